@@ -75,6 +75,12 @@ struct BenchProgram {
         {
             clocks.server = { LocalProcess.processorNanoseconds(of: process) }
         }
+        let hasServer: Bool = clocks.server != nil
+        clocks.devices = {
+            DeviceCounters(hasServer: hasServer) { path in
+                (try? SmallFiles.read(path, limit: 1 << 20)).map { String(decoding: $0, as: UTF8.self) }
+            }
+        }
         return clocks
     }
 }

@@ -6,6 +6,8 @@ package struct ProcessorClocks: Sendable {
     package var server: (@Sendable () -> UInt64?)?
     /// Of this process.
     package var client: (@Sendable () -> UInt64)?
+    /// Of this machine.
+    package var devices: (@Sendable () -> DeviceCounters)?
 
     package init(server: (@Sendable () -> UInt64?)? = nil, client: (@Sendable () -> UInt64)? = nil) {
         self.server = server
@@ -20,12 +22,14 @@ struct PhaseClock {
     private let clocks: ProcessorClocks
     private let server: UInt64?
     private let client: UInt64?
+    private let devices: DeviceCounters?
 
     init(_ time: any TimeSource, _ clocks: ProcessorClocks) {
         self.time = time
         self.clocks = clocks
         self.server = clocks.server?()
         self.client = clocks.client?()
+        self.devices = clocks.devices?()
         self.startNanoseconds = time.monotonicNanoseconds
     }
 
@@ -37,9 +41,13 @@ struct PhaseClock {
 
     func end() -> TimeUsed {
         let elapsed: UInt64 = time.monotonicNanoseconds &- startNanoseconds
-        return TimeUsed(
+        var used = TimeUsed(
             elapsedNanoseconds: elapsed, serverNanoseconds: PhaseClock.difference(server, clocks.server?()),
             clientNanoseconds: PhaseClock.difference(client, clocks.client?()))
+        if let devices, let now = clocks.devices?() {
+            (used.disk, used.network) = now.use(since: devices, seconds: Double(elapsed) / 1e9)
+        }
+        return used
     }
 
     static func difference(_ before: UInt64?, _ after: UInt64?) -> UInt64? {

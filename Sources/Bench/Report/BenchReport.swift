@@ -8,6 +8,9 @@ package struct TimeUsed: Sendable, Equatable {
     /// Processor time; nil when it is not known.
     package var serverNanoseconds: UInt64?
     package var clientNanoseconds: UInt64?
+    /// The busiest of the load tool's machine; nil when it is not known.
+    package var disk: DeviceUse?
+    package var network: DeviceUse?
 
     package init(elapsedNanoseconds: UInt64, serverNanoseconds: UInt64? = nil, clientNanoseconds: UInt64? = nil) {
         self.elapsedNanoseconds = elapsedNanoseconds
@@ -241,6 +244,11 @@ package struct BenchReport: Sendable, Equatable {
         }
         fields.append("\"server_cpu_us\":\(serverMicroseconds.map { DecimalText.of($0, places: 3) } ?? "null")")
         fields.append("\"client_cpu_us\":\(clientMicroseconds.map { DecimalText.of($0, places: 3) } ?? "null")")
+        for case (let name, let device?) in [("disk", used.disk), ("network", used.network)] {
+            fields.append(
+                "\"\(name)\":{\"name\":\(JSONText.string(device.name)),\"share\":\(DecimalText.of(device.share, places: 2))}"
+            )
+        }
         if let surroundings { fields += surroundings.fields }
         if !series.isEmpty { fields.append("\"series\":[\(series.map(\.json).joined(separator: ","))]") }
         if !percentiles.isEmpty {

@@ -7,7 +7,7 @@ extension ReportPage {
         const colour = (index) => colours[index % colours.length];
         const known = new Set(["workload", "started_ms", "target", "machine", "processors", "threads", "requests", "seconds",
           "requests_per_second", "errors", "missing", "backlog", "failures", "latency_us", "server_cpu_us", "client_cpu_us",
-          "series", "percentiles", "operations", "verified", "conditions_refused", "row_count"]);
+          "series", "percentiles", "operations", "verified", "conditions_refused", "row_count", "disk", "network"]);
         let chosen = runs.length - 1;
 
         function make(name, attributes = {}, ...children) {
@@ -111,6 +111,8 @@ extension ReportPage {
         // 99.9 % stands at 3: each further nine takes as much room as the one before.
         const nines = (percentile) => -Math.log10(1 - Math.min(percentile, 99.99999) / 100);
 
+        const use = (device) => device ? `${Math.round(device.share * 100)} % (${device.name})` : "not known";
+
         function notes(run) {
           const found = [];
           if (run.errors > 0) found.push(`${count(run.errors)} requests failed: ` +
@@ -137,6 +139,8 @@ extension ReportPage {
           if (run.processors && mean(7) + mean(8) > 0.9 * run.processors) found.push(
             `The machine was used up: server and load tool together took ${(mean(7) + mean(8)).toFixed(1)} of ` +
             `${run.processors} processors.`);
+          if (run.disk?.share > 0.8) found.push(`The disk may have been the limit: it was at work for ${use(run.disk)} of the time.`);
+          if (run.network?.share > 0.8) found.push(`The network was the limit: ${use(run.network)} of the link's speed was used.`);
           return found;
         }
 
@@ -149,6 +153,7 @@ extension ReportPage {
             ["errors", (run) => run.errors.toLocaleString()],
             ["server, processor time a request", (run) => run.server_cpu_us === null ? "" : time(run.server_cpu_us)],
             ["load tool, the same", (run) => run.client_cpu_us === null ? "" : time(run.client_cpu_us)],
+            ["disk at work", (run) => use(run.disk)], ["network link in use", (run) => use(run.network)],
             ["machine", (run) => run.machine ?? ""]];
           const head = make("tr", {}, make("th", { scope: "col" }), ...runs.map((run, index) =>
             make("th", { scope: "col" }, name(run, index))));
