@@ -60,6 +60,7 @@ let cLibraries: [Target] = [
     .target(name: "CChecksums"),
     .target(name: "CVectors"),
     .target(name: "CSystemCalls"),
+    .systemLibrary(name: "CPrefetch"),
     .systemLibrary(name: "CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
     .systemLibrary(name: "CZstd", pkgConfig: "libzstd", providers: [.apt(["libzstd-dev"])]),
     .systemLibrary(name: "CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"])]),
@@ -75,7 +76,7 @@ let layers: [Target] = [
     layer("DataModel", imports: ["Primitives", "CVectors"]),
     // Local.
     layer("CQL", imports: ["DataModel", "Primitives", "CLZ4"]),
-    layer("Storage", imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd"]),
+    layer("Storage", imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CPrefetch"]),
     layer("Cluster", imports: ["Environment", "DataModel", "Primitives", "CLZ4"]),
     // What Apache Cassandra wrote, as rows of ours.
     layer("CassandraFiles", imports: ["Environment", "DataModel", "Primitives", "CLZ4", "CZstd", "CZlib"]),
@@ -245,7 +246,7 @@ let benchmarks: [Target] =
             path: "Benchmarks/FloorServer", swiftSettings: settings),
         .executableTarget(
             name: "martlet-measure",
-            dependencies: ["SystemHost", "Server", "CQL", "Environment", "DataModel", "Primitives"],
+            dependencies: ["SystemHost", "Server", "Storage", "CQL", "Environment", "DataModel", "Primitives"],
             path: "Benchmarks/InProcess", swiftSettings: settings),
         .executableTarget(
             name: "martlet-stream",

@@ -56,7 +56,7 @@ final class MemoryConnection: Connection, @unchecked Sendable {
     let loop: any Loop
     let remoteAddress: SocketAddress = .loopback(port: 1)
     let localAddress: SocketAddress = .loopback(port: 9_042)
-    private unowned let client: MeasureClient
+    private let client: MeasureClient
 
     init(loop: any Loop, client: MeasureClient) {
         self.loop = loop

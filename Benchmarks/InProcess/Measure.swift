@@ -1,31 +1,33 @@
 import Environment
 import Glibc
 import Server
+import Storage
 import SystemHost
 
-/// `martlet-measure read|write COUNT SYNC FOLDER [BURST] [role]`: drives one connection's session inside the process; with
-/// `role` that of somebody who has logged in and may do nothing else.
+/// `martlet-measure SYNC FOLDER anybody|role|shards=N STEP…`: drives one connection's session inside the process; with `role` that of
+/// somebody who has logged in and may do nothing else; with `shards` one on each shard, at the same time and for
+/// the rows of that shard. A step is `KIND:BURST:COUNT`, or `flush`.
 ///
 /// Bytes of requests go in and bytes of answers come out, without sockets, so that a counter of instructions sees the
-/// node's own work and nothing of the kernel's. Run for two counts under callgrind: the difference belongs to the
-/// requests alone. `main` is synchronous because callgrind follows such a program more reliably.
+/// node's own work and nothing of the kernel's. What is measured of a step lies between a call of `getppid` and one of
+/// `getpgrp`, which nothing else makes: callgrind begins and ends its counts there. `main` is synchronous because
+/// callgrind follows such a program more reliably.
 @main
 enum Measure {
     static func main() {
         guard let order = MeasureOrder(CommandLine.arguments) else {
-            _ = Terminal.write("usage: martlet-measure read|write COUNT periodic|batch|group FOLDER [BURST] [role]\n", to: .error)
+            let usage = "periodic|batch|group FOLDER anybody|role|shards=N KIND:BURST:COUNT|flush…"
+            _ = Terminal.write("usage: martlet-measure \(usage)\n", to: .error)
             exit(64)
         }
-        let system = OperatingSystem(loopCount: 1, diskThreadCount: 4)
+        let system = OperatingSystem(loopCount: order.shardCount, diskThreadCount: 4)
         let host: Host = system.host
         let end = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
         sem_init(end, 0, 0)
         let place = UInt(bitPattern: end)
         host.background.run("measure", on: host.loops[0]) {
             do {
-                let nanoseconds: UInt64 = try await measure(order, host)
-                let each: UInt64 = nanoseconds / UInt64(max(1, order.count))
-                _ = Terminal.write("\(order.count) \(order.isRead ? "reads" : "writes"), \(each) ns each\n")
+                try await measure(order, host)
             } catch {
                 _ = Terminal.write("martlet-measure: \(error)\n", to: .error)
                 exit(1)
@@ -37,7 +39,7 @@ enum Measure {
         exit(0)
     }
 
-    private static func measure(_ order: MeasureOrder, _ host: Host) async throws -> UInt64 {
+    private static func measure(_ order: MeasureOrder, _ host: Host) async throws {
         let network = CapturedNetwork(host.network)
         let world = Host(
             time: host.time, entropy: host.entropy, disk: host.disk, network: network, background: host.background,
@@ -55,34 +57,71 @@ enum Measure {
         let owner = try MeasureClient(loop: host.loops[0], handler: network.handler(host.loops[0]))
         try await owner.connect(as: "cassandra")
         try await owner.prepareNode(for: order.hasRole ? "bench" : nil)
-        let client = try MeasureClient(loop: host.loops[0], handler: network.handler(host.loops[0]))
-        try await client.connect(as: "bench")
-        let nanoseconds: UInt64 = try await client.run(order, time: host.time)
-        return withExtendedLifetime(node) { nanoseconds }
+        var clients: [MeasureClient] = []
+        for loop in host.loops {
+            let client = try MeasureClient(loop: loop, of: order.shardCount, handler: network.handler(loop))
+            try await client.connect(as: "bench")
+            try await client.fill(withPartitions: order.steps.contains { $0?.kind == .page })
+            clients.append(client)
+        }
+        for step in order.steps {
+            guard let step else {
+                try await node.engine.flush()
+                continue
+            }
+            var loads: [(client: MeasureClient, bursts: [[UInt8]])] = []
+            for client in clients {
+                let bursts: [[UInt8]] = try await client.requests(step.kind, burst: step.burst, atMost: step.count)
+                try await client.send(bursts, max(1, min(step.count / 8, MeasuredKind.rowCount)), step.burst)
+                loads.append((client, bursts))
+            }
+            let before: UInt64 = host.time.monotonicNanoseconds
+            _ = getppid()
+            try await withThrowingDiscardingTaskGroup { group in
+                for (client, bursts) in loads { group.addTask { try await client.send(bursts, step.count, step.burst) } }
+            }
+            _ = getpgrp()
+            extendLifetime(loads)
+            let each: UInt64 = (host.time.monotonicNanoseconds - before) / UInt64(step.count)
+            _ = Terminal.write("\(step.kind.rawValue), \(step.burst) at once: \(each) ns each\n")
+        }
     }
 }
 
 /// What is to be measured.
 struct MeasureOrder: Sendable {
-    let isRead: Bool
-    let count: Int
+    struct Step {
+        let kind: MeasuredKind
+        /// Requests that are in one read of the connection.
+        let burst: Int
+        let count: Int
+    }
+
     let sync: String
     let folder: String
-    /// Requests that are in one read of the connection.
-    let burst: Int
     /// Whether the client logs in and is held to what it has been granted.
     let hasRole: Bool
+    let shardCount: Int
+    /// Nil brings all rows into files.
+    private(set) var steps: [Step?] = []
 
     init?(_ arguments: [String]) {
-        guard arguments.count >= 5, ["read", "write"].contains(arguments[1]), let count = Int(arguments[2]), count > 0,
-            ["periodic", "batch", "group"].contains(arguments[3])
-        else { return nil }
-        self.isRead = arguments[1] == "read"
-        self.count = count
-        self.sync = arguments[3]
-        self.folder = arguments[4]
-        self.burst = arguments.count > 5 ? max(1, min(1_024, Int(arguments[5]) ?? 32)) : 32
-        self.hasRole = arguments.count > 6 && arguments[6] == "role"
+        guard arguments.count >= 5, ["periodic", "batch", "group"].contains(arguments[1]) else { return nil }
+        self.sync = arguments[1]
+        self.folder = arguments[2]
+        self.hasRole = arguments[3] == "role"
+        self.shardCount = max(1, Int(arguments[3].trimmingPrefix("shards=")) ?? 1)
+        for text in arguments[4...] {
+            if text == "flush" {
+                steps.append(nil)
+                continue
+            }
+            let parts: [String] = text.split(separator: ":").map { String($0) }
+            guard parts.count == 3, let kind = MeasuredKind(rawValue: parts[0]), let burst = Int(parts[1]),
+                let count = Int(parts[2]), (1...1_024).contains(burst), count >= burst
+            else { return nil }
+            steps.append(Step(kind: kind, burst: burst, count: count))
+        }
     }
 }
 

@@ -11,26 +11,27 @@ final class MeasureClient: @unchecked Sendable {
         let description: String
     }
 
-    /// Rows of a table that stays in the memtable and whose nodes do not all fit the fastest cache.
-    private static let rows = 8_192
-    private static let columns = 5
-    private static let valueByteCount = 34
     /// Reads of the connection that are handed over in one turn of the loop, as long as they are answered at once.
     private static let burstsInTurn = 64
 
     private let loop: any Loop
+    private let slices: ShardSlices
     private let session: any ConnectionHandler
     private let version: ProtocolVersion = .v5
     private var splitter = FrameSplitter(side: .client, limits: .client)
     private var frames: FrameWriter
     private var answer: UnsafeContinuation<Response, any Error>?
     private var isCounting = false
+    private var isInside = false
     private var answeredCount = 0
+    /// Bytes that are still to come of an answer that is larger than a segment.
+    private var missingByteCount = 0
     private var failure: String?
     private var advance: (() -> Void)?
 
-    init(loop: any Loop, handler: @Sendable () -> any ConnectionHandler) throws {
+    init(loop: any Loop, of shardCount: Int = 1, handler: @Sendable () -> any ConnectionHandler) throws {
         self.loop = loop
+        self.slices = ShardSlices(count: shardCount)
         self.frames = FrameWriter(version: .v5)
         self.session = handler()
     }
@@ -62,16 +63,18 @@ final class MeasureClient: @unchecked Sendable {
         while place &+ 6 <= bytes.count {
             let payload = Int(bytes[place]) | Int(bytes[place &+ 1]) << 8 | Int(bytes[place &+ 2] & 1) << 16
             let end: Int = place &+ 6 &+ payload
-            place &+= 6
+            place &+= 6 &+ missingByteCount
             while place &+ 9 <= end, end <= bytes.count {
                 if bytes[place &+ 4] != Opcode.result.rawValue { failure = "an answer is no result" }
                 let body = Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: place &+ 5, as: UInt32.self)))
                 place &+= 9 &+ body
                 answeredCount &+= 1
             }
+            missingByteCount = max(0, place &- end)
             place = end &+ 4
         }
-        advance?()
+        // Inside of a turn, that goes on by itself.
+        if !isInside { advance?() }
     }
 
     // MARK: Requests
@@ -128,53 +131,53 @@ final class MeasureClient: @unchecked Sendable {
         _ = try await ask(.authResponse) { $0.writeAuthResponse(token) }
     }
 
-    private static let names: [String] = (0..<columns).map { "c\($0)" }
-
     /// Makes the table, and a role that may read and write it.
     func prepareNode(for role: String?) async throws {
         try await query("CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
-        let definitions: String = MeasureClient.names.map { $0 + " blob" }.joined(separator: ", ")
+        let definitions: String = MeasuredKind.columns.map { $0 + " blob" }.joined(separator: ", ")
         try await query("CREATE TABLE bench.kv (key blob PRIMARY KEY, \(definitions))")
+        try await query("CREATE TABLE bench.wide (key blob, place bigint, \(definitions), PRIMARY KEY (key, place))")
         guard let role else { return }
         try await query("CREATE ROLE \(role) WITH PASSWORD = '\(role)' AND LOGIN = true")
         try await query("GRANT SELECT ON bench.kv TO \(role)")
         try await query("GRANT MODIFY ON bench.kv TO \(role)")
     }
 
-    /// Returns how many nanoseconds the requests took.
-    func run(_ order: MeasureOrder, time: any TimeSource) async throws -> UInt64 {
-        let list: String = MeasureClient.names.joined(separator: ", ")
-        let insert = try await prepare("INSERT INTO bench.kv (key, \(list)) VALUES (?, ?, ?, ?, ?, ?)")
-        let select = try await prepare("SELECT \(list) FROM bench.kv WHERE key = ?")
-        let writes: [[UInt8]] = await onLoop { [self] in bursts(insert, order.burst, isRead: false) }
-        let reads: [[UInt8]] = await onLoop { [self] in bursts(select, order.burst, isRead: true) }
-        try await send(writes, MeasureClient.rows, order.burst)
-        let before: UInt64 = time.monotonicNanoseconds
-        try await send(order.isRead ? reads : writes, order.count, order.burst)
-        return time.monotonicNanoseconds - before
+    /// Writes all rows once.
+    func fill(withPartitions: Bool) async throws {
+        for kind in withPartitions ? [MeasuredKind.write, .append] : [.write] {
+            try await send(requests(kind, burst: 32, atMost: .max), MeasuredKind.rowCount, 32)
+        }
     }
 
-    /// Requests for all rows, each row once, in an order that is not that of their keys.
-    private func bursts(_ statement: PreparedResult, _ size: Int, isRead: Bool) -> [[UInt8]] {
+    /// Requests for the rows, each row once, as they come in reads of the connection.
+    func requests(_ kind: MeasuredKind, burst: Int, atMost count: Int) async throws -> [[UInt8]] {
+        let statement: PreparedResult? = kind.isPrepared ? try await prepare(kind.statement) : nil
+        return await onLoop { [self] in bursts(kind, statement, burst, min(count, MeasuredKind.rowCount)) }
+    }
+
+    private func bursts(_ kind: MeasuredKind, _ statement: PreparedResult?, _ size: Int, _ count: Int) -> [[UInt8]] {
         var generator = SeededGenerator(seed: 1)
-        let keys: [[UInt8]] = (0..<MeasureClient.rows).map { row in
-            withUnsafeBytes(of: (SplitMix64.first(row), UInt64(row).bigEndian)) { [UInt8]($0) }
-        }
         var options = QueryOptions(consistency: .localOne)
-        options.skipsMetadata = isRead
+        options.skipsMetadata = kind.isPrepared && !kind.isWrite
+        let text: String = kind.statement
         var bursts: [[UInt8]] = []
         var output = ByteWriter()
-        for (index, key) in keys.enumerated() {
-            var values: [BoundValue] = [.bytes(key)]
-            if !isRead {
-                for _ in 0..<MeasureClient.columns {
-                    values.append(.bytes(generator.bytes(MeasureClient.valueByteCount)))
-                }
+        var number = 0
+        for index in 0..<count {
+            var values: [[UInt8]]
+            repeat {
+                values = kind.values(number, &generator)
+                number += 1
+            } while !(values.first.map(isOwn) ?? true)
+            frames.begin(statement == nil ? .query : .execute, stream: Int16(index % size), into: &output)
+            if let statement {
+                output.writeExecute(
+                    statementID: statement.statementID, resultMetadataID: statement.resultMetadataID, options: options,
+                    values: values.map(BoundValue.bytes), version: version)
+            } else {
+                output.writeQuery(MeasuredKind.text(text, values), options: options, version: version)
             }
-            frames.begin(.execute, stream: Int16(index % size), into: &output)
-            output.writeExecute(
-                statementID: statement.statementID, resultMetadataID: statement.resultMetadataID, options: options,
-                values: values, version: version)
             frames.end(in: &output)
             if index % size == size - 1 {
                 frames.finish(&output)
@@ -187,18 +190,19 @@ final class MeasureClient: @unchecked Sendable {
         return bursts
     }
 
+    private func isOwn(_ key: [UInt8]) -> Bool { slices.shard(of: Token(ofKey: key.span.bytes)) == loop.index }
+
     /// Sends `count` requests, burst after burst, each when the one before is answered.
-    private func send(_ bursts: [[UInt8]], _ count: Int, _ size: Int) async throws {
+    func send(_ bursts: [[UInt8]], _ count: Int, _ size: Int) async throws {
         let total: Int = (count + size - 1) / size
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             loop.execute { [self] in
                 isCounting = true
                 answeredCount = 0
                 var sent = 0
-                var isInside = false
+                // The arrays are kept until the end.
+                let places: [UnsafeRawBufferPointer] = bursts.map { $0.withUnsafeBytes { $0 } }
                 advance = { [self] in
-                    // Called from inside of the turn: the turn goes on by itself.
-                    if isInside { return }
                     if answeredCount < sent * size { return }
                     loop.execute { [self] in turn() }
                 }
@@ -206,10 +210,10 @@ final class MeasureClient: @unchecked Sendable {
                     isInside = true
                     var left: Int = MeasureClient.burstsInTurn
                     while left > 0, sent < total, answeredCount >= sent * size {
-                        let burst: [UInt8] = bursts[sent % bursts.count]
+                        let burst: UnsafeRawBufferPointer = places[sent % places.count]
                         sent += 1
                         left -= 1
-                        burst.withUnsafeBytes { hand($0) }
+                        hand(burst)
                     }
                     isInside = false
                     guard answeredCount >= sent * size else { return }
@@ -222,6 +226,7 @@ final class MeasureClient: @unchecked Sendable {
                 turn()
             }
         }
+        extendLifetime(bursts)
         if let failure { throw Failed(description: failure) }
     }
 
@@ -229,13 +234,5 @@ final class MeasureClient: @unchecked Sendable {
 
     private func onLoop<Value: Sendable>(_ work: @escaping @Sendable () -> Value) async -> Value {
         await withUnsafeContinuation { continuation in loop.execute { continuation.resume(returning: work()) } }
-    }
-}
-
-extension SplitMix64 {
-    /// The first number from a seed.
-    fileprivate static func first(_ seed: Int) -> UInt64 {
-        var generator = SplitMix64(state: UInt64(seed))
-        return generator.next()
     }
 }

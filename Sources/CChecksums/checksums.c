@@ -68,39 +68,54 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_hardware(uint32_t state
 
 // Folding by carry-less multiplication: V. Gopal and others, "Fast CRC Computation for Generic Polynomials Using
 // PCLMULQDQ Instruction", Intel 2009; the constants are x^k mod P for the reflected IEEE polynomial, from its table.
-__attribute__((target("pclmul,sse4.1"))) static uint32_t crc32_folded(uint32_t state, const uint8_t *at, size_t count) {
+// For 16 bytes and more.
+__attribute__((target("pclmul,sse4.1"), always_inline)) static inline uint32_t fold(uint32_t state, const uint8_t *at, size_t count) {
     const __m128i fold64 = _mm_set_epi64x(0x1c6e41596, 0x154442bd4);
     const __m128i fold16 = _mm_set_epi64x(0x0ccaa009e, 0x1751997d0);
-    __m128i a = _mm_loadu_si128((const __m128i *)at), b = _mm_loadu_si128((const __m128i *)(at + 16));
-    __m128i c = _mm_loadu_si128((const __m128i *)(at + 32)), d = _mm_loadu_si128((const __m128i *)(at + 48));
-    a = _mm_xor_si128(a, _mm_cvtsi32_si128((int)state));
-    at += 64;
-    count -= 64;
+    const uint8_t *end = at + count;
+#define LOAD(from) _mm_loadu_si128((const __m128i *)(from))
 #define FOLD(into, with, next) \
     into = _mm_xor_si128(_mm_xor_si128(_mm_clmulepi64_si128(into, with, 0x00), _mm_clmulepi64_si128(into, with, 0x11)), next)
-    while (count >= 64) {
-        FOLD(a, fold64, _mm_loadu_si128((const __m128i *)at));
-        FOLD(b, fold64, _mm_loadu_si128((const __m128i *)(at + 16)));
-        FOLD(c, fold64, _mm_loadu_si128((const __m128i *)(at + 32)));
-        FOLD(d, fold64, _mm_loadu_si128((const __m128i *)(at + 48)));
-        at += 64;
-        count -= 64;
+    __m128i a = _mm_xor_si128(LOAD(at), _mm_cvtsi32_si128((int)state));
+    at += 16;
+    if (count >= 64) {
+        __m128i b = LOAD(at), c = LOAD(at + 16), d = LOAD(at + 32);
+        for (at += 48; at <= end - 64; at += 64) {
+            FOLD(a, fold64, LOAD(at));
+            FOLD(b, fold64, LOAD(at + 16));
+            FOLD(c, fold64, LOAD(at + 32));
+            FOLD(d, fold64, LOAD(at + 48));
+        }
+        FOLD(a, fold16, b);
+        FOLD(a, fold16, c);
+        FOLD(a, fold16, d);
     }
-    FOLD(a, fold16, b);
-    FOLD(a, fold16, c);
-    FOLD(a, fold16, d);
-    while (count >= 16) {
-        FOLD(a, fold16, _mm_loadu_si128((const __m128i *)at));
-        at += 16;
-        count -= 16;
+    for (; at <= end - 16; at += 16) FOLD(a, fold16, LOAD(at));
+    if (at < end) {
+        // As many bytes as are left leave at the front, and are folded onto the rest of the 16 with the last ones behind it.
+        const __m128i places = _mm_setr_epi8(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15);
+        const __m128i front = _mm_add_epi8(places, _mm_set1_epi8((char)(end - at - 16)));
+        const __m128i kept = _mm_shuffle_epi8(a, _mm_and_si128(front, _mm_set1_epi8(15)));
+        a = _mm_shuffle_epi8(a, front);
+        FOLD(a, fold16, _mm_blendv_epi8(LOAD(end - 16), kept, front));
     }
 #undef FOLD
-    // What is left is congruent to the folded prefix: finish it, and the tail, with the tables.
-    uint8_t rest[16];
-    _mm_storeu_si128((__m128i *)rest, a);
-    fill_tables();
-    state = sliced(ieee, 0, rest, 16);
-    return sliced(ieee, state, at, count);
+#undef LOAD
+    // From 128 bits to 64, and by Barrett's reduction to 32.
+    const __m128i low = _mm_setr_epi32(-1, 0, 0, 0), barrett = _mm_set_epi64x(0x1f7011641, 0x1db710641);
+    a = _mm_xor_si128(_mm_srli_si128(a, 8), _mm_clmulepi64_si128(a, fold16, 0x10));
+    a = _mm_xor_si128(_mm_srli_si128(a, 4), _mm_clmulepi64_si128(_mm_and_si128(a, low), _mm_set_epi64x(0, 0x163cd6124), 0x00));
+    const __m128i quotient = _mm_and_si128(_mm_clmulepi64_si128(_mm_and_si128(a, low), barrett, 0x10), low);
+    return (uint32_t)_mm_extract_epi32(_mm_xor_si128(a, _mm_clmulepi64_si128(quotient, barrett, 0x00)), 1);
+}
+
+__attribute__((target("pclmul,sse4.1"))) static uint32_t crc32_folded(uint32_t state, const uint8_t *at, size_t count) {
+    return fold(state, at, count);
+}
+
+// Instructions with three operands need no copies of registers.
+__attribute__((target("pclmul,avx"))) static uint32_t crc32_folded_avx(uint32_t state, const uint8_t *at, size_t count) {
+    return fold(state, at, count);
 }
 
 uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
@@ -109,8 +124,8 @@ uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
 }
 
 uint32_t martlet_crc32(uint32_t seed, const void *bytes, size_t count) {
-    if (count >= 64 && __builtin_cpu_supports("pclmul")) return ~crc32_folded(~seed, bytes, count);
-    return martlet_crc32_portable(seed, bytes, count);
+    if (count < 16 || !__builtin_cpu_supports("pclmul")) return martlet_crc32_portable(seed, bytes, count);
+    return ~(__builtin_cpu_supports("avx") ? crc32_folded_avx(~seed, bytes, count) : crc32_folded(~seed, bytes, count));
 }
 #elif defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
 #include <arm_acle.h>

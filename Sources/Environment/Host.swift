@@ -2,7 +2,9 @@
 ///
 /// `SystemHost` fills it with the operating system, `SimulatedHost` with a seed. No other code reads a clock, draws a
 /// random number, or touches a file or a socket.
-public struct Host: Sendable {
+///
+/// A class, because a value would be copied whole, with all its references, for each look at the clock.
+public final class Host: Sendable {
     public let time: any TimeSource
     public let entropy: any Entropy
     public let disk: any Disk

@@ -3,7 +3,7 @@ public import Primitives
 /// The single thread of one shard: jobs run on it one after another, in the order they were given.
 ///
 /// What is confined to a loop needs no lock. A connection, a shard's memtables and its caches each live on one loop.
-/// Between jobs it looks at its sockets: work that takes long yields (`Task.yield`) at least every half millisecond.
+/// Between jobs it looks at its sockets: work that takes long yields (`Task.yield`) about every 50 microseconds.
 public protocol Loop: AnyObject, Sendable {
     /// The place of this loop in `Host.loops`.
     var index: Int { get }

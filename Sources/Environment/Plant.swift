@@ -20,6 +20,7 @@ package enum Plant: String, CaseIterable, Sendable {
     case forgetRestOfMerge = "forget-rest-of-merge"
     case overlookRevival = "overlook-revival"
     case loseIndexEntries = "lose-index-entries"
+    case batchOverlooksVersions = "batch-overlooks-versions"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
     package nonisolated(unsafe) static var active: Plant?
@@ -42,6 +43,8 @@ package enum Plant: String, CaseIterable, Sendable {
         case .confirmRulesEarly: "a node says that it goes by new rules of access while its shards go by the old ones"
         case .overlookRevival: "reads pass over rows that were dead and have been written again"
         case .loseIndexEntries: "the file of an index lacks some of the rows of its table's file"
+        case .batchOverlooksVersions:
+            "a read takes rows of one file by the batch without a look at what other files have"
         case .forgetSilentNodes: "a change of access is confirmed without a word of the nodes that have not heard of it"
         case .forgetRestOfMerge: "a merge removes its inputs when the first piece of the result is written"
         }

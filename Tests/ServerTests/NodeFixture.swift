@@ -45,6 +45,15 @@ enum NodeFixture {
 }
 
 extension WireClient {
+    /// The bytes of QUERY messages that go together, on the streams from 0 on.
+    func queries(_ texts: [String]) -> [UInt8] {
+        messages { write in
+            for (index, text) in texts.enumerated() {
+                write(.query, Int16(index), []) { $0.writeQuery(text, options: QueryOptions(), version: version) }
+            }
+        }
+    }
+
     /// The bytes of EXECUTE messages that go together, on the streams from 0 on.
     func executions(
         _ statement: PreparedResult, _ values: [[BoundValue]], options: QueryOptions = QueryOptions()

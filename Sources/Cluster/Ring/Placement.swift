@@ -5,7 +5,7 @@ public import DataModel
 /// Made by `Topology` and immutable. Whoever holds one across a change of the members sees the old placement.
 public final class Placement: Sendable {
     /// Where ranges end, ascending; range *i* starts where range *i − 1* ends, and the first where the last does.
-    @usableFromInline let ends: [Token]
+    public let ends: [Token]
     /// For each range, who holds it.
     @usableFromInline let sets: [ReplicaSet]
 

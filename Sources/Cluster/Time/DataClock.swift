@@ -34,8 +34,11 @@ public final class DataClock: Sendable {
     /// that may give none is not to be used.
     ///
     /// Hot: once per write that brings no timestamp.
-    public func next() -> Int64 {
-        let now: Int64 = self.now
+    public func next() -> Int64 { next(atWall: time.wallMicroseconds) }
+
+    /// The same for somebody who has just looked at the wall clock.
+    public func next(atWall wall: Int64) -> Int64 {
+        let now: Int64 = wall &+ correction.load(ordering: .relaxed)
         if isRefused.load(ordering: .relaxed) { return now }
         var known: Int64 = last.load(ordering: .relaxed)
         while true {

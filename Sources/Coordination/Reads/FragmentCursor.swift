@@ -116,7 +116,14 @@ package final class FragmentCursor: SourceCursor {
         span.withUnsafeBytes { $0 }
     }
 
-    package func nextRow() throws(StorageError) -> SourceStep {
+    package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
+        while batch.add(clustering: clustering, body: row, before: bound) {
+            guard nextRow() == .ready else { return false }
+        }
+        return true
+    }
+
+    package func nextRow() -> SourceStep {
         guard nextRowIndex < rows.count else { return .end }
         clustering = rows[nextRowIndex].clustering
         row = rows[nextRowIndex].body

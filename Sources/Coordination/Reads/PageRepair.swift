@@ -106,7 +106,7 @@ package struct PageRepair {
         _ active: [Bool], _ deletion: Deletion, _ ranges: RangeDeletions, _ missing: inout [Missing]
     ) throws(StorageError) {
         var onRow: [Bool] = cursors.map { _ in false }
-        for index in cursors.indices where active[index] { onRow[index] = try isReady(cursors[index].nextRow()) }
+        for index in cursors.indices where active[index] { onRow[index] = isReady(cursors[index].nextRow()) }
         while let first = firstRow(onRow) {
             let clustering = [UInt8](cursors[first].clustering)
             let has: [Bool] = cursors.indices.map { index in
@@ -116,7 +116,7 @@ package struct PageRepair {
             let shadow: Deletion = deletion.merged(with: clustering.withUnsafeBytes { ranges.covering($0) })
             let (merged, differing) = try merge(bodies, shadow: shadow)
             if !merged.isEmpty { for index in differing { missing[index].rows.append((clustering, merged)) } }
-            for index in cursors.indices where has[index] { onRow[index] = try isReady(cursors[index].nextRow()) }
+            for index in cursors.indices where has[index] { onRow[index] = isReady(cursors[index].nextRow()) }
         }
     }
 

@@ -224,7 +224,9 @@ package final class PageWriter: @unchecked Sendable {
             var reader = try RowReader(row)
             var isLive: Bool = reader.marker?.isLive(at: request.nowSeconds) ?? false
             if !reader.deletion.isNone { tombstoneCount += 1 }
-            while let cell = try reader.next() {
+            var uniform: UniformRow? = isLive ? UniformRow(row.unsafeBytes) : nil
+            let hasMoreToSay: Bool = uniform?.countCells() == nil
+            while hasMoreToSay, let cell = try reader.next() {
                 if !cell.isLive(at: request.nowSeconds) {
                     tombstoneCount += 1
                 } else if cell.column != HiddenColumn.writtenValues {

@@ -47,7 +47,9 @@ public struct RowDigest: Hashable, Sendable {
         scratch.removeAll(keepingAtMost: 64 << 10)
         var deletion: Deletion = shadow
         var oldest: Int64 = .min
-        if let row {
+        if let row, let written = RowDigest.writeUniform(row.unsafeBytes, frame, to: &scratch) {
+            oldest = written
+        } else if let row {
             var reader = try RowReader(row)
             deletion = deletion.merged(with: reader.deletion)
             oldest = try RowDigest.write(&reader, row, frame, to: &scratch)
@@ -62,6 +64,32 @@ public struct RowDigest: Hashable, Sendable {
             let hash: (low: UInt64, high: UInt64) = Murmur3.hash(scratch.span)
             self.init(low: hash.low, high: hash.high)
         }
+    }
+
+    /// As `write`, for a uniform row that was inserted; nil, and nothing is written, for all others.
+    private static func writeUniform(
+        _ bytes: UnsafeRawBufferPointer, _ frame: Frame, to scratch: inout ByteWriter
+    ) -> Int64? {
+        guard var row = UniformRow(bytes), row.hasMarker else { return nil }
+        var room: ReservedRoom = scratch.room(for: 18 &+ bytes.count &+ 15 &* frame.columns.count)
+        room.put(UInt8(0xFE))
+        room.put(row.timestamp)
+        room.put(Int64.max)
+        var (place, liveCount): (Int, Int) = (0, 0)
+        while row.next() {
+            while place < frame.columns.count, Int(frame.columns[place]) < row.column { place &+= 1 }
+            guard place < frame.columns.count, Int(frame.columns[place]) == row.column else { continue }
+            room.put(frame.columns[place])
+            room.put(UInt8(1))
+            room.put(row.timestamp)
+            room.put(UInt32(truncatingIfNeeded: row.valueByteCount))
+            room.put(row.value, count: row.valueByteCount)
+            (place, liveCount) = (place &+ 1, liveCount &+ 1)
+        }
+        guard row.isAtEnd else { return nil }
+        room.put(UInt8(0xFD))
+        scratch.take(room)
+        return liveCount == frame.columns.count ? row.timestamp : .min
     }
 
     /// Writes the marker and the wanted cells. Returns the oldest of their timestamps; `.min` when something that is
@@ -119,16 +147,18 @@ public enum RowRequest {
         table: UUID, token: Token, key: RawSpan, clustering: RawSpan, _ frame: RowDigest.Frame,
         to writer: inout ByteWriter
     ) {
-        writer.write(table.high)
-        writer.write(table.low)
-        writer.write(token.value)
-        writer.write(frame.nowSeconds)
-        writer.write(frame.graceStart)
-        writer.write(UInt16(truncatingIfNeeded: key.byteCount))
-        writer.write(key)
-        writer.write(UInt32(truncatingIfNeeded: clustering.byteCount))
-        writer.write(clustering)
-        writer.write(UInt16(truncatingIfNeeded: frame.columns.count))
-        for column in frame.columns { writer.write(column) }
+        var room: ReservedRoom = writer.room(for: 48 + key.byteCount + clustering.byteCount + 2 * frame.columns.count)
+        room.put(table.high)
+        room.put(table.low)
+        room.put(token.value)
+        room.put(frame.nowSeconds)
+        room.put(frame.graceStart)
+        room.put(UInt16(truncatingIfNeeded: key.byteCount))
+        room.put(key.unsafeBytes)
+        room.put(UInt32(truncatingIfNeeded: clustering.byteCount))
+        room.put(clustering.unsafeBytes)
+        room.put(UInt16(truncatingIfNeeded: frame.columns.count))
+        for column in frame.columns { room.put(column) }
+        writer.take(room)
     }
 }

@@ -71,7 +71,7 @@ public final class ReplicaShard: @unchecked Sendable {
     // MARK: Writes
 
     /// How long a write waits for memory and for the log before it counts as failed.
-    private static let patienceNanoseconds: UInt64 = 2_000_000_000
+    package static var patienceNanoseconds: UInt64 { 2_000_000_000 }
 
     /// Tells `waiter` once the write at `position` may be acknowledged, or shown; false, and it is not told, when it may
     /// be now. Where the log has failed already nobody is told before time is up.
@@ -81,7 +81,7 @@ public final class ReplicaShard: @unchecked Sendable {
         for position: LogPosition, _ waiter: any DurabilityWaiter, tag: UInt64, isCounter: Bool = false
     ) -> Bool {
         store.loop.mustBeCurrent()
-        if store.log.acknowledgeable >= position { return false }
+        if store.isDurable(position) { return false }
         durability.add(position, waiter, tag: tag, ticks: isCounter ? counterWriteTicks : writeTicks)
         if !isTicking { startTicking() }
         return true
@@ -153,14 +153,19 @@ public final class ReplicaShard: @unchecked Sendable {
         _ mutation: [UInt8], to table: TableStore, unless isUnwanted: () -> Bool
     ) async throws(StorageError) -> LogPosition? {
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ ReplicaShard.patienceNanoseconds
+        var hasTurn = false
         while true {
             if isUnwanted() { return nil }
             do throws(StorageError) {
-                return try store.apply(mutation.span.bytes, to: table)
+                return try store.attempt(hasTurn: hasTurn) { () throws(StorageError) in
+                    try store.apply(mutation.span.bytes, to: table)
+                }
             } catch {
                 guard case .overloaded = error, host.time.monotonicNanoseconds < deadline else { throw error }
             }
-            await store.pauseForRoom()
+            hasTurn = await withUnsafeContinuation { (waiter: UnsafeContinuation<Bool, Never>) in
+                store.waitForTurn(byteCount: mutation.count, until: deadline) { waiter.resume(returning: $0) }
+            }
         }
     }
 

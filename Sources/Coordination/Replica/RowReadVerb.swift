@@ -75,7 +75,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     /// Has `asker` answer once what was read is durable. On the loop that has read it.
     @inline(__always)
     private func settle(_ outcome: Outcome, _ reply: ReplyPlace, for asker: RowReadVerb) {
-        if case .digest(let digest, let position) = outcome, position > replica.store.log.acknowledgeable {
+        if case .digest(let digest, let position) = outcome, !replica.store.isDurable(position) {
             return wait(Waiting(digest: digest, position: position, reply: reply, asker: asker))
         }
         pass(outcome, reply, to: asker)

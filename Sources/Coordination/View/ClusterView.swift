@@ -16,6 +16,7 @@ public final class ClusterView: @unchecked Sendable {
     /// The epoch of the placement that plans are made by.
     public private(set) var placementEpoch: UInt64
     private var plans: [ObjectIdentifier: ReplicaPlan] = [:]
+    private var rings: [ObjectIdentifier: RingPlans] = [:]
     /// Plans that were asked for last, by bits of where their sets are: most requests are about a few sets.
     private var recent = InlineArray<8, ReplicaPlan?>(repeating: nil)
 
@@ -43,6 +44,7 @@ public final class ClusterView: @unchecked Sendable {
         self.topology = topology
         placementEpoch = topology.epoch
         plans = [:]
+        rings = [:]
         recent = InlineArray(repeating: nil)
         version &+= 1
     }
@@ -58,6 +60,13 @@ public final class ClusterView: @unchecked Sendable {
         plans[ObjectIdentifier(set)] = plan
         recent[slot] = plan
         return plan
+    }
+
+    /// The plans for all of a placement of the present topology.
+    package func plans(for placement: Placement, _ counts: ReplicaCounts) -> RingPlans {
+        let ring: RingPlans = rings[ObjectIdentifier(placement)] ?? RingPlans(placement, counts, self)
+        rings[ObjectIdentifier(placement)] = ring
+        return ring
     }
 
     /// The same plan by the present placement, for a request that has waited since it was planned.

@@ -19,6 +19,9 @@ public final class ReplicaPlan {
     let counts: ReplicaCounts
     private var readRules: [AnswerRule?]
     private var writeRules: [AnswerRule?]
+    /// The levels, as bits, of which it is known that they need no other node.
+    private var levelsReadHere: UInt16 = 0
+    private var levelsWrittenHere: UInt16 = 0
 
     package init(_ set: ReplicaSet, _ counts: ReplicaCounts, local: NodeID, placement: UInt64 = 0) {
         self.placement = placement
@@ -54,6 +57,25 @@ public final class ReplicaPlan {
 
     /// Whether this node owns the data, and may answer for it.
     package var isLocalReader: Bool { localPosition >= 0 && localPosition < self.set.natural.count }
+
+    /// Whether this node's own answer is all that a read at a level needs. Hot: once per request.
+    public func isReadHere(at level: Consistency) -> Bool {
+        let bit: UInt16 = 1 &<< level.rawValue
+        if levelsReadHere & bit != 0 { return true }
+        // What was only proposed may have to be decided first, also where there is one replica.
+        guard !level.isSerial, localBit != 0, readRule(level).isMet(by: localBit) else { return false }
+        levelsReadHere |= bit
+        return true
+    }
+
+    /// Whether this node is the only replica, and that is enough for a write at a level. Hot: once per request.
+    public func isWrittenHere(at level: Consistency) -> Bool {
+        let bit: UInt16 = 1 &<< level.rawValue
+        if levelsWrittenHere & bit != 0 { return true }
+        guard isLocalOnly, writeRule(level).isMet(by: 1) else { return false }
+        levelsWrittenHere |= bit
+        return true
+    }
 
     /// What a level asks of reads. Hot: once per request.
     public func readRule(_ level: Consistency) -> AnswerRule {

@@ -96,6 +96,37 @@ public struct MutationWriter: Sendable {
     }
 }
 
+/// A mutation of one row and nothing else, in two steps around the row's body.
+///
+/// Hot: once per write.
+extension MutationWriter {
+    /// Writes all that is before the body, and returns where that starts.
+    public static func beginSingleRow(
+        table: UUID, token: Token, key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer,
+        to writer: inout ByteWriter
+    ) -> Int {
+        var room: ReservedRoom = writer.room(for: 39 &+ key.count &+ clustering.count)
+        room.put(table.high)
+        room.put(table.low)
+        room.put(token.value)
+        room.put(UInt16(truncatingIfNeeded: key.count))
+        room.put(key)
+        room.put(UInt8(0))
+        room.put(UInt32(1))
+        room.put(UInt32(truncatingIfNeeded: clustering.count))
+        room.put(clustering)
+        room.put(UInt32(0))
+        writer.take(room)
+        return writer.count
+    }
+
+    @inlinable
+    public static func endSingleRow(_ start: Int, _ writer: inout ByteWriter) {
+        writer.overwrite(UInt32(truncatingIfNeeded: writer.count &- start), at: start &- 4)
+        writer.write(UInt32(0))
+    }
+}
+
 public struct MutationFlags: OptionSet, Sendable {
     public let rawValue: UInt8
     @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }

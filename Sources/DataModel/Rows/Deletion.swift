@@ -14,7 +14,7 @@ public struct Deletion: Equatable, Sendable {
     }
 
     /// Deletes nothing.
-    public static let none: Deletion = Deletion(timestamp: .min, localSeconds: .max)
+    @inlinable public static var none: Deletion { Deletion(timestamp: .min, localSeconds: .max) }
 
     @inlinable public var isNone: Bool { timestamp == .min }
 

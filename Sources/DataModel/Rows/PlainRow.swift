@@ -116,6 +116,12 @@ public struct PlainRow {
     ///
     /// Hot: once per overwrite of a row. It saves the merge when a whole row is written again.
     public static func overwrites(_ newer: UnsafeRawBufferPointer, _ older: UnsafeRawBufferPointer) -> Bool {
+        if var new = UniformRow(newer), var old = UniformRow(older), new.repeats(&old) { return true }
+        return covers(newer, older)
+    }
+
+    @inline(never)
+    private static func covers(_ newer: UnsafeRawBufferPointer, _ older: UnsafeRawBufferPointer) -> Bool {
         guard var new = PlainRow(newer), var old = PlainRow(older) else { return false }
         guard new.baseTimestamp > old.baseTimestamp else { return false }
         guard new.flags.contains(.marker) || !old.flags.contains(.marker) else { return false }

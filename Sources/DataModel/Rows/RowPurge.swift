@@ -13,6 +13,12 @@ public enum RowPurge {
     public static func purge(
         _ row: RawSpan, now: Int64, graceStart: Int64, purgeableBefore: Int64, to writer: inout ByteWriter
     ) throws(DecodingError) -> Bool {
+        if var uniform = UniformRow(row.unsafeBytes), uniform.countCells() != nil,
+            uniform.column < Int(HiddenColumn.writtenValues)
+        {
+            writer.write(row)
+            return true
+        }
         var source = try RowReader(row)
         func isPurgeable(_ timestamp: Int64, _ seconds: Int64) -> Bool {
             timestamp < purgeableBefore && seconds < graceStart

@@ -11,13 +11,15 @@ public struct RowWriter: Sendable {
     /// Writes the head of a row. `baseTimestamp` is the marker's timestamp when there is a marker, else any timestamp
     /// that most cells share.
     @inlinable
+    @inline(__always)
     public init(marker: RowMarker?, baseTimestamp: Int64, deletion: Deletion, to writer: inout ByteWriter) {
         self.start = writer.count
         var flags: RowFlags = []
         self.baseTimestamp = marker?.timestamp ?? baseTimestamp
-        writer.reserve(40)
-        writer.write(UInt8(0))
-        writer.write(self.baseTimestamp)
+        var room: ReservedRoom = writer.room(for: 40)
+        room.put(UInt8(0))
+        room.put(self.baseTimestamp)
+        writer.take(room)
         if let marker {
             flags.formUnion(.marker)
             if marker.ttl != 0 {
@@ -46,18 +48,20 @@ public struct RowWriter: Sendable {
         writer.write(value)
     }
 
-    /// Writes a cell that lives for ever, as `live` does, if it has the row's timestamp and a short value: most have.
-    ///
-    /// - Returns: whether it was written.
+    /// Puts a cell of a uniform row, as `live` writes it: at most five bytes and the value, which has less than 16 KiB.
     @inlinable
     @inline(__always)
-    public mutating func plain(column: UInt16, timestamp: Int64, value: RawSpan, to writer: inout ByteWriter) -> Bool {
-        let count: Int = value.byteCount
-        guard timestamp == baseTimestamp, count < 0x80 else { return false }
-        // The column, no flag, and the length in one byte.
-        writer.write(UInt32(column) << 16 | UInt32(truncatingIfNeeded: count))
-        writer.write(value)
-        return true
+    public static func putUniform(
+        column: UInt16, value: UnsafeRawPointer, byteCount: Int, into room: inout ReservedRoom
+    ) {
+        // The column, no flag, and the length in one byte or two.
+        if byteCount < 0x80 {
+            room.put(UInt32(column) << 16 | UInt32(truncatingIfNeeded: byteCount))
+        } else {
+            room.put(UInt32(column) << 16 | 0x80 | UInt32(truncatingIfNeeded: byteCount >> 8))
+            room.put(UInt8(truncatingIfNeeded: byteCount))
+        }
+        room.put(value, count: byteCount)
     }
 
     /// Writes the tombstone of a cell.

@@ -65,6 +65,49 @@ public enum ComparableDecoder {
         }
     }
 
+    /// As `decodeElement`, for a key that is one number, time or identifier and nothing else: at most 20 bytes.
+    ///
+    /// - Returns: where the room goes on; nil for every other key.
+    public static func decodeLone(
+        _ key: UnsafeRawBufferPointer, kind: ValueKind, descending: Bool, into room: ReservedRoom
+    ) -> ReservedRoom? {
+        let mask: UInt64 = descending ? .max : 0
+        guard key.count >= 5, key[0] ^ UInt8(truncatingIfNeeded: mask) == ComparableEncoder.valueHeader else {
+            return nil
+        }
+        var room: ReservedRoom = room
+        room.put(UInt32(truncatingIfNeeded: key.count &- 1))
+        if key.count == 9, kind == .timestamp || kind == .bigint {
+            room.put(kind.unsorted(UInt64(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask))
+        } else if key.count == 5, kind == .int || kind == .date {
+            let bits = UInt32(bigEndian: key.loadUnaligned(fromByteOffset: 1, as: UInt32.self))
+            room.put(kind.unsorted(bits ^ UInt32(truncatingIfNeeded: mask)))
+        } else if key.count == 17, kind == .timeuuid || kind == .uuid {
+            let (high, low) = kind.unsortedUUID(key.bytes.uint64(at: 1) ^ mask, key.bytes.uint64(at: 9) ^ mask)
+            room.put(high)
+            room.put(low)
+        } else {
+            return nil
+        }
+        return room
+    }
+
+    /// The same for the usual key of a series: a `timestamp` or a `bigint`.
+    ///
+    /// - Parameter mask: all ones for descending order, else none.
+    @inlinable
+    @inline(__always)
+    public static func decodeLoneInteger(
+        _ key: UnsafeRawPointer, _ byteCount: Int, mask: UInt64, into room: ReservedRoom
+    ) -> ReservedRoom? {
+        // Null and the empty value have one byte.
+        guard byteCount == 9 else { return nil }
+        var room: ReservedRoom = room
+        room.put(UInt32(8))
+        room.put(UInt64(bigEndian: unsafe key.loadUnaligned(fromByteOffset: 1, as: UInt64.self)) ^ mask ^ 1 << 63)
+        return room
+    }
+
     /// Moves past one component.
     public static func skip(
         _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool

@@ -36,7 +36,7 @@ public struct ByteReader: ~Escapable {
     @inline(__always)
     public mutating func readUInt8() throws(DecodingError) -> UInt8 {
         try need(1)
-        let value: UInt8 = unsafe bytes.unsafeLoad(fromByteOffset: offset, as: UInt8.self)
+        let value: UInt8 = unsafe bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
         moveForward(1)
         return value
     }
@@ -45,7 +45,7 @@ public struct ByteReader: ~Escapable {
     @inline(__always)
     public mutating func readUInt16() throws(DecodingError) -> UInt16 {
         try need(2)
-        let stored = unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt16.self)
+        let stored = unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt16.self)
         moveForward(2)
         return UInt16(bigEndian: stored)
     }
@@ -54,7 +54,7 @@ public struct ByteReader: ~Escapable {
     @inline(__always)
     public mutating func readUInt32() throws(DecodingError) -> UInt32 {
         try need(4)
-        let stored = unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt32.self)
+        let stored = unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt32.self)
         moveForward(4)
         return UInt32(bigEndian: stored)
     }
@@ -63,7 +63,7 @@ public struct ByteReader: ~Escapable {
     @inline(__always)
     public mutating func readUInt64() throws(DecodingError) -> UInt64 {
         try need(8)
-        let stored = unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt64.self)
+        let stored = unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt64.self)
         moveForward(8)
         return UInt64(bigEndian: stored)
     }
@@ -143,6 +143,7 @@ public struct ByteReader: ~Escapable {
 
     @usableFromInline
     mutating func readLongVint(_ first: UInt8) throws(DecodingError) -> UInt64 {
+        if first < 0xC0, remaining > 0 { return UInt64(first & 0x3F) << 8 | UInt64(try readUInt8()) }
         let extra: Int = (~first).leadingZeroBitCount
         guard remaining >= extra else {
             let start = offset - 1

@@ -15,8 +15,16 @@ public struct ByteWriter: ~Copyable {
         self.capacity = rounded
     }
 
+    private init(unallocated: StaticString) {
+        self.base = UnsafeMutableRawPointer(mutating: unallocated.utf8Start)
+        self.capacity = 0
+    }
+
+    /// A writer that has no memory until something is written: for what is seldom needed by owners that are made often.
+    public static func unallocated() -> ByteWriter { ByteWriter(unallocated: "nowhere") }
+
     deinit {
-        base.deallocate()
+        if capacity > 0 { base.deallocate() }
     }
 
     /// How many bytes have been written.
@@ -32,9 +40,16 @@ public struct ByteWriter: ~Copyable {
     }
 
     /// Forgets what was written and gives back memory beyond `limit` bytes, so that one large message does not stay.
+    @inlinable
+    @inline(__always)
     public mutating func removeAll(keepingAtMost limit: Int) {
         used = 0
-        guard capacity > limit else { return }
+        if capacity > max(0, limit) { shrink(to: limit) }
+    }
+
+    @inline(never)
+    @usableFromInline
+    mutating func shrink(to limit: Int) {
         base.deallocate()
         capacity = max(16, limit)
         base = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 16)
@@ -52,6 +67,13 @@ public struct ByteWriter: ~Copyable {
         require(count >= 0 && count <= used, "a writer loses no more than it has")
         memmoveBytes(base, base + count, used - count)
         used -= count
+    }
+
+    /// Copies bytes that were written over others that were; the two places may overlap.
+    public mutating func copy(_ range: Range<Int>, to offset: Int) {
+        require(range.lowerBound >= 0 && range.upperBound <= used, "what is copied was written")
+        require(offset >= 0 && offset <= used - range.count, "a copy stays inside what was written")
+        memmoveBytes(base + offset, base + range.lowerBound, range.count)
     }
 
     /// The bytes written so far, valid until the next change.
@@ -206,10 +228,10 @@ public struct ByteWriter: ~Copyable {
     @inline(never)
     @usableFromInline
     mutating func grow(_ extra: Int) {
-        let wanted: Int = max(used + extra, capacity * 2)
+        let wanted: Int = max(16, used + extra, capacity * 2)
         let larger = UnsafeMutableRawPointer.allocate(byteCount: wanted, alignment: 16)
         unsafe larger.copyMemory(from: base, byteCount: used)
-        base.deallocate()
+        if capacity > 0 { base.deallocate() }
         base = larger
         capacity = wanted
     }
@@ -217,6 +239,7 @@ public struct ByteWriter: ~Copyable {
     @inline(never)
     @usableFromInline
     mutating func writeLongVint(_ value: UInt64) {
+        if value < 0x4000 { return write(UInt16(truncatingIfNeeded: value) | 0x8000) }
         let significantBits: Int = 64 - value.leadingZeroBitCount
         let extra: Int = min(8, (significantBits - 1) / 7)
         reserve(9)

@@ -16,9 +16,10 @@ public enum Murmur3 {
         var h2: UInt64 = 0
         var offset = 0
         while offset &+ 16 <= count {
-            let k1 = UInt64(littleEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt64.self))
+            let k1 = UInt64(
+                littleEndian: unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt64.self))
             let k2 = UInt64(
-                littleEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: offset &+ 8, as: UInt64.self))
+                littleEndian: unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset &+ 8, as: UInt64.self))
             h1 ^= mix1(k1)
             h1 = (rotate(h1, 27) &+ h2) &* 5 &+ 0x52dc_e729
             h2 ^= mix2(k2)
@@ -29,14 +30,14 @@ public enum Murmur3 {
         if tail > 8 {
             var k2: UInt64 = 0
             for index in 8..<tail {
-                k2 ^= signExtended(bytes, offset &+ index) << UInt64((index &- 8) &* 8)
+                k2 ^= signExtended(bytes, offset &+ index) &<< UInt64(truncatingIfNeeded: (index &- 8) &* 8)
             }
             h2 ^= mix2(k2)
         }
         if tail > 0 {
             var k1: UInt64 = 0
             for index in 0..<min(tail, 8) {
-                k1 ^= signExtended(bytes, offset &+ index) << UInt64(index &* 8)
+                k1 ^= signExtended(bytes, offset &+ index) &<< UInt64(truncatingIfNeeded: index &* 8)
             }
             h1 ^= mix1(k1)
         }
@@ -53,7 +54,7 @@ public enum Murmur3 {
 
     @inlinable
     static func signExtended(_ bytes: RawSpan, _ offset: Int) -> UInt64 {
-        let byte = unsafe bytes.unsafeLoad(fromByteOffset: offset, as: Int8.self)
+        let byte = unsafe bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: Int8.self)
         return UInt64(bitPattern: Int64(byte))
     }
 

@@ -28,7 +28,8 @@ public struct LogHistogram: Sendable, Hashable {
         let value: UInt64 = Swift.min(value, largestValue)
         if value < 8 { return Int(truncatingIfNeeded: value) }
         let exponent: Int = 63 &- value.leadingZeroBitCount
-        return (exponent &- 2) &* 8 &+ Int(truncatingIfNeeded: (value >> UInt64(exponent &- 3)) & 7)
+        return (exponent &- 2) &* 8
+            &+ Int(truncatingIfNeeded: (value &>> UInt64(truncatingIfNeeded: exponent &- 3)) & 7)
     }
 
     /// The least value of a bucket.
@@ -52,6 +53,7 @@ public struct LogHistogram: Sendable, Hashable {
         sum &+= value &* times
     }
 
+    @inline(never)
     private mutating func grow(to bucket: Int) {
         counts += [UInt64](repeating: 0, count: bucket + 1 - counts.count)
     }

@@ -13,7 +13,7 @@ package final class CurrentPosition {
     /// Empty for a row of static columns only.
     package private(set) var clustering = UnsafeRawBufferPointer(start: nil, count: 0)
     package private(set) var hasRow = false
-    private var decoded = ByteWriter(capacity: 64)
+    private var decoded = ByteWriter.unallocated()
     /// Where the decoded clustering columns lie in `decoded`, each as the protocol's [bytes]; one more for the end.
     private var decodedOffsets: [Int] = []
     private var isDecoded = false
@@ -32,7 +32,7 @@ package final class CurrentPosition {
         self.key = key
         hasRow = false
         regulars.clear()
-        try statics.fill(staticRow, now: now)
+        if !staticRow.isEmpty || !statics.rowBytes.isEmpty { try statics.fill(staticRow, now: now) }
     }
 
     package func enterRow(
@@ -42,6 +42,11 @@ package final class CurrentPosition {
         hasRow = true
         isDecoded = false
         try regulars.fill(row, now: now)
+    }
+
+    /// Stands on a row of which only the keys will be asked for.
+    func enterKeys(_ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
+        (self.key, self.clustering, hasRow, isDecoded) = (key, clustering, true, false)
     }
 
     private var keptMemory: [UnsafeMutableRawBufferPointer] = []
@@ -79,15 +84,9 @@ package final class CurrentPosition {
             try decodeClustering()
             let range: Range<Int> = decodedOffsets[column.slot]..<decodedOffsets[column.slot + 1]
             decoded.withUnsafeBytes { writer.write(UnsafeRawBufferPointer(rebasing: $0[range])) }
-        case .static: CurrentPosition.write(statics, column.slot, to: &writer)
-        case .regular: CurrentPosition.write(regulars, column.slot, to: &writer)
+        case .static: statics.write(column.slot, to: &writer)
+        case .regular: regulars.write(column.slot, to: &writer)
         }
-    }
-
-    private static func write(_ slots: RowSlots, _ slot: Int, to writer: inout ByteWriter) {
-        guard slots.values[slot].hasValue else { return writer.write(Int32(-1)) }
-        writer.write(Int32(truncatingIfNeeded: slots.values[slot].byteCount))
-        writer.write(slots.bytes(slot))
     }
 
     private func writeKeyComponent(_ index: Int, to writer: inout ByteWriter) throws(DecodingError) {
@@ -129,6 +128,7 @@ package final class CurrentPosition {
 
     /// A copy of the value of a column; nil for null.
     package func array(_ column: CompiledColumn) throws(DecodingError) -> [UInt8]? {
+        if column.kind == .regular { return regulars.array(column.slot) }
         var writer = ByteWriter(capacity: 64)
         try write(column, to: &writer)
         let bytes = writer.array()

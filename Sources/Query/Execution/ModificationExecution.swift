@@ -29,20 +29,21 @@ package struct WriteTimes: Sendable {
         self.nowSeconds = bindings.nowSeconds
         if let expression = plan.timestamp, case let value = try expression.evaluate(bindings), value != .unset {
             guard let bytes = value.bytes else { throw .invalid(message: "Invalid null value of timestamp") }
-            self.timestamp = try WriteTimes.timestamp(bytes)
+            self.timestamp = try WriteTimes.timestamp(bytes.span.bytes)
         } else {
             self.timestamp = defaultTimestamp
             self.isStandard = true
         }
         if let expression = plan.timeToLive, case let value = try expression.evaluate(bindings), value != .unset {
-            self.timeToLive = value.isNull ? 0 : try WriteTimes.timeToLive(value.bytes ?? [])
+            let bytes: [UInt8] = value.bytes ?? []
+            self.timeToLive = try WriteTimes.timeToLive(bytes.span.bytes)
         } else {
             self.timeToLive = UInt32(clamping: plan.table.definition.options.defaultTimeToLive)
         }
     }
 
-    package static func timestamp(_ bytes: [UInt8]) throws(CQLError) -> Int64 {
-        var reader = ByteReader(bytes.span.bytes)
+    package static func timestamp(_ bytes: RawSpan) throws(CQLError) -> Int64 {
+        var reader = ByteReader(bytes)
         do {
             let value = try reader.readInt64()
             guard value != .min else {
@@ -52,9 +53,9 @@ package struct WriteTimes: Sendable {
         } catch let error as CQLError { throw error } catch { throw .invalid(message: "Invalid timestamp value: null") }
     }
 
-    package static func timeToLive(_ bytes: [UInt8]) throws(CQLError) -> UInt32 {
+    package static func timeToLive(_ bytes: RawSpan) throws(CQLError) -> UInt32 {
         if bytes.isEmpty { return 0 }
-        var reader = ByteReader(bytes.span.bytes)
+        var reader = ByteReader(bytes)
         do {
             return try timeToLive(Int64(try reader.readInt32()))
         } catch let error as CQLError { throw error } catch { throw .invalid(message: "Invalid TTL value") }

@@ -66,22 +66,29 @@ package struct QueryResult: Sendable {
 
 /// The rows of a result, each value already in the protocol's encoding.
 package struct QueryRows: Sendable {
+    /// `Sendable` is unchecked because nothing is written once it is made.
+    private final class Encoded: @unchecked Sendable {
+        var writer = ByteWriter.unallocated()
+    }
+
     package var metadata: ResultMetadata
     package var rowCount: Int
-    package var bytes: [UInt8]
+    private let encoded: Encoded
     package var pagingState: [UInt8]?
     /// Whether the columns are not those that the statement was prepared with.
     package var hasOwnMetadata: Bool = false
 
+    /// - Parameter rows: gives up its memory, and is empty afterwards.
     package init(
-        metadata: ResultMetadata, rowCount: Int, bytes: [UInt8], pagingState: [UInt8]? = nil,
+        metadata: ResultMetadata, rowCount: Int, taking rows: inout ByteWriter, pagingState: [UInt8]? = nil,
         hasOwnMetadata: Bool = false
     ) {
         self.metadata = metadata
         self.rowCount = rowCount
-        self.bytes = bytes
+        self.encoded = Encoded()
         self.pagingState = pagingState
         self.hasOwnMetadata = hasOwnMetadata
+        swap(&encoded.writer, &rows)
     }
 
     /// Rows that were made up value by value.
@@ -94,8 +101,17 @@ package struct QueryRows: Sendable {
             }
         }
         self.init(
-            metadata: ResultMetadata(columns: columns), rowCount: rows.count, bytes: writer.array(),
+            metadata: ResultMetadata(columns: columns), rowCount: rows.count, taking: &writer,
             hasOwnMetadata: hasOwnMetadata)
+    }
+
+    /// A copy of all rows.
+    package var bytes: [UInt8] { encoded.writer.array() }
+
+    package func write(to output: inout ByteWriter) {
+        // With room for what frames add, which would otherwise have it all copied once more.
+        output.reserve(encoded.writer.count + encoded.writer.count >> 10 + 64)
+        encoded.writer.withUnsafeBytes { output.write($0) }
     }
 }
 

@@ -58,6 +58,20 @@ final class RowGroup {
         }
     }
 
+    /// Adds rows to a group that is open, and whose aggregates are all `count(*)`.
+    func count(rows: Int) {
+        for state in states { (state as? CountState)?.count += Int64(rows) }
+    }
+
+    /// Adds what another group has seen of later rows.
+    func absorb(_ later: RowGroup) throws(CQLError) {
+        if !isOpen { (isOpen, first) = (true, later.first) }
+        for (state, other) in zip(states, later.states) { try (state as? any DivisibleState)?.absorb(other) }
+    }
+
+    /// Whether parts of the rows can be aggregated by themselves.
+    var isDivisible: Bool { states.allSatisfy { $0 is any DivisibleState } }
+
     /// The values of the group's row; the group is empty afterwards.
     func finish(_ bindings: Bindings) throws -> [[UInt8]?] {
         var results: [[UInt8]?] = []

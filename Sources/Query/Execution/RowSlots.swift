@@ -27,7 +27,7 @@ public struct SlotValue: Sendable {
 public final class RowSlots {
     public private(set) var values: [SlotValue]
     /// Values of multi-cell columns, in the encoding of the native protocol.
-    public private(set) var assembled = ByteWriter(capacity: 64)
+    public private(set) var assembled = ByteWriter.unallocated()
     /// Whether anything of the row is alive: its marker, or any cell.
     public private(set) var isLive = false
     public private(set) var tombstoneCount = 0
@@ -59,7 +59,7 @@ public final class RowSlots {
     /// Forgets the last row.
     public func clear() {
         for index in values.indices { values[index] = .none }
-        assembled.removeAll()
+        assembled.removeAll(keepingAtMost: 16 << 10)
         isLive = false
         tombstoneCount = 0
         row = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -137,24 +137,14 @@ public final class RowSlots {
 
     /// Appends a value as the protocol has it: its length, −1 for none, and its bytes.
     func write(_ slot: Int, to output: inout ByteWriter) {
-        output.write(Int32(truncatingIfNeeded: values[slot].hasValue ? values[slot].byteCount : -1))
-        output.write(bytes(slot))
-    }
-
-    /// Appends values one behind the other. Hot: once per row that is read by its key.
-    func write(_ slots: [Int], to output: inout ByteWriter) {
-        values.withUnsafeBufferPointer { values in
-            for slot in slots {
-                let value: SlotValue = values[slot]
-                output.write(Int32(truncatingIfNeeded: value.hasValue ? value.byteCount : -1))
-                guard value.hasValue else { continue }
-                if value.isAssembled {
-                    output.write(bytes(slot))
-                } else if let base = row.baseAddress, value.offset &+ value.byteCount <= row.count {
-                    output.write(UnsafeRawBufferPointer(start: base + value.offset, count: value.byteCount))
-                }
-            }
-        }
+        let value: SlotValue = values[slot]
+        guard value.hasValue else { return output.write(Int32(-1)) }
+        let source: UnsafeRawBufferPointer = value.isAssembled ? assembled.unsafeBytes : row
+        require(value.offset &+ value.byteCount <= source.count, "a value lies in its row")
+        var room: ReservedRoom = output.room(for: 4 &+ value.byteCount)
+        room.put(Int32(truncatingIfNeeded: value.byteCount))
+        if let start = source.baseAddress { room.put(unsafe start + value.offset, count: value.byteCount) }
+        output.take(room)
     }
 
     private func putInOrder(_ slot: Int) {

@@ -14,6 +14,9 @@ final class SelectRead: @unchecked Sendable {
     private(set) var endsInside = false
     /// Whether all of the result was read.
     var isComplete = false
+    /// Whether a scan may read this node's copy without pages and digests, where its level needs no other; and whether it does.
+    var mayScanOwnCopy = false
+    var scansOwnCopy = false
     private let plan: SelectPlan
     private let isResuming: Bool
     let consistency: Consistency
@@ -75,7 +78,9 @@ final class SelectRead: @unchecked Sendable {
             }
             try addPartitions(keys, slices, resuming)
         } else {
-            try addRange(try plan.restrictions.tokenRange(bindings), slices, resuming)
+            // The only row of a partition is all of it, and whole partitions are read by the batch.
+            let wanted: [ClusteringSlice] = plan.isScan && plan.table.clustering.isEmpty ? [.everything] : slices
+            try addRange(try plan.restrictions.tokenRange(bindings), wanted, resuming)
         }
     }
 
@@ -169,6 +174,14 @@ final class SelectRead: @unchecked Sendable {
         return false
     }
 
+    /// Whether a command is a range whose shards can each aggregate their own rows.
+    func canAggregateByShard(_ place: Int) -> Bool {
+        guard case .range = commands[place].partitions, plan.groupColumnCount == 0, !isResuming, !endsInside else {
+            return false
+        }
+        return !run.isInsidePartition && run.group?.isDivisible ?? false
+    }
+
     /// Takes all that a cursor has, waiting for the disk where that is needed; true when the page is full.
     ///
     /// - Parameter loop: the loop of the cursor's shard, where the caller is.
@@ -230,7 +243,7 @@ final class SelectRead: @unchecked Sendable {
 
     func result(complete: Bool) -> QueryRows {
         QueryRows(
-            metadata: plan.metadata, rowCount: run.rowCount, bytes: run.rows.array(),
+            metadata: plan.metadata, rowCount: run.rowCount, taking: &run.rows,
             pagingState: complete || run.isDone || plan.isAggregate && plan.groupColumnCount == 0
                 ? nil : run.pagingState.encoded)
     }

@@ -15,35 +15,44 @@ package final class SelectRun: @unchecked Sendable {
         case pausing
     }
 
-    private let plan: SelectPlan
-    private let bindings: Bindings
+    let plan: SelectPlan
+    private(set) var bindings: Bindings
     /// What rows are to be near, when the nearest come first.
-    private let nearest: NearVector?
+    let nearest: NearVector?
     /// Seconds since 1970: what counts as expired.
-    let now: Int64
-    private let position: CurrentPosition
-    private let pageSize: Int
-    package private(set) var rows = ByteWriter(capacity: 512)
-    package private(set) var rowCount = 0
-    private var remaining: Int
-    private let perPartitionLimit: Int
-    private var remainingInPartition: Int
+    private(set) var now: Int64
+    let position: CurrentPosition
+    /// Where all outputs are plain columns: the slots of the regular ones, −1 for others.
+    private let plainSlots: [Int]
+    private(set) var pageSize: Int
+    package internal(set) var rows = ByteWriter(capacity: 512)
+    package internal(set) var rowCount = 0
+    var remaining: Int
+    let perPartitionLimit: Int
+    var remainingInPartition: Int
     /// The partition that was begun on the page before; nil when that ended with a whole one.
     private var resumedKey: [UInt8]?
     private var isInPartition = false
-    private var partitionHasRows = false
+    var partitionHasRows = false
     /// Whether a cursor has ended inside the partition, and the next one may go on in it.
     private var isSuspended = false
     /// Whether nothing more of the partition is wanted.
-    private var hasPassedPartition = false
-    private let held = HeldPartition()
-    private var group: RowGroup?
+    private(set) var hasPassedPartition = false
+    let held = HeldPartition()
+    private(set) var group: RowGroup?
     /// For ORDER BY over several partitions: rows of the result, with what decides about their order.
     private var sorted: [(order: [UInt8], bytes: [UInt8])] = []
     private var groupOrder: [UInt8] = []
-    private var lastKey: [UInt8] = []
-    private var lastMark: [UInt8] = []
-    package private(set) var tombstoneCount = 0
+    private(set) var lastKey = ByteWriter.unallocated()
+    private(set) var lastMark = ByteWriter.unallocated()
+    lazy var batch = RowBatch()
+    /// Set where every live row is one of the result, and its columns are shown as they are.
+    private(set) lazy var projection: RowProjection? =
+        plan.showsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
+    /// Steps until the cursor is asked for a batch again, and how many they will be when that brings none.
+    var stepsUntilBatch = 4
+    var batchPause = 1
+    package internal(set) var tombstoneCount = 0
     let tombstones: TombstoneLimit
     /// An aggregate reads as many rows as there are, in pages that only it sees, and the limit is one of pages: how many
     /// tombstones there were before the present one, and how many rows it has.
@@ -53,10 +62,10 @@ package final class SelectRun: @unchecked Sendable {
     /// Whether the limit of tombstones is held here; replicas that are asked for pages hold it by themselves.
     var checksTombstones = true
     /// Bytes of rows with which a page counts as full.
-    private let pageByteCount: Int
+    let pageByteCount: Int
 
     /// The largest result of one page, in bytes.
-    private static let maximumByteCount = 256 << 20
+    static let maximumByteCount = 256 << 20
     /// Steps of a cursor before others on the loop have their turn: well below 0.1 ms of work for small rows.
     private static let stepsInATurn = 128
 
@@ -72,6 +81,7 @@ package final class SelectRun: @unchecked Sendable {
         self.nearest = nearest
         self.now = bindings.nowSeconds
         self.position = CurrentPosition(plan.table)
+        self.plainSlots = plan.plainColumns?.map { $0.kind == .regular ? $0.slot : -1 } ?? []
         self.pageSize = plan.isAggregate && plan.groupColumnCount == 0 || pageSize <= 0 ? .max : pageSize
         self.remaining = resuming?.remaining ?? limit
         self.perPartitionLimit = perPartitionLimit
@@ -80,7 +90,25 @@ package final class SelectRun: @unchecked Sendable {
         if plan.isAggregate { self.group = RowGroup(plan) }
     }
 
-    var lastPartitionKey: [UInt8] { lastKey }
+    /// Begins the first page of another request with the same plan, which shows every row and needs no values for that.
+    func restart(nowMicroseconds: Int64, limit: Int, pageSize: Int) {
+        bindings.nowMicroseconds = nowMicroseconds
+        now = bindings.nowSeconds
+        self.pageSize = pageSize <= 0 ? .max : pageSize
+        remaining = limit
+        rows.removeAll()
+        (rowCount, tombstoneCount, isInPartition, stepsUntilBatch, batchPause) = (0, 0, false, 1, 1)
+    }
+
+    /// Gives back the memory that large rows have needed, in a run that is kept.
+    func forgetRows() {
+        let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
+        held.hold(key: nothing, staticRow: nothing)
+        position.statics.clear()
+        position.leaveRow()
+    }
+
+    var lastPartitionKey: [UInt8] { lastKey.array() }
 
     /// Counts tombstones that replicas have read for a page, and that no cursor here comes to.
     func noteTombstones(_ count: Int) { tombstoneCount += count }
@@ -92,7 +120,14 @@ package final class SelectRun: @unchecked Sendable {
     ///
     /// - Parameter endsInside: whether the cursor ends inside of a partition, of which a later one has the rest.
     package func drive(_ cursor: ReadCursor, endsInside: Bool = false) throws -> Progress {
-        for _ in 0..<SelectRun.stepsInATurn {
+        var stepCount = 0
+        while stepCount < SelectRun.stepsInATurn {
+            stepCount &+= 1
+            if stepsUntilBatch <= 0, !isSuspended, resumedKey == nil {
+                if let end = try takeBatch(from: cursor, &stepCount) { return end }
+                continue
+            }
+            stepsUntilBatch &-= 1
             switch try cursor.step() {
             case .blocked: return .blocked
             case .end:
@@ -106,9 +141,10 @@ package final class SelectRun: @unchecked Sendable {
                 try leavePartition()
                 if isFull { return .pageIsFull }
                 if isDone { return .finished }
-                try enterPartition(cursor)
+                try enterPartition(key: cursor.key, staticRow: cursor.staticRow)
+                tombstoneCount += cursor.rangeDeletions.count
             case .row:
-                if try !takeRow(cursor) { return isDone ? .finished : .pageIsFull }
+                if try !takeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
             }
         }
         return .pausing
@@ -130,12 +166,12 @@ package final class SelectRun: @unchecked Sendable {
     /// The tombstones of the present page.
     var pageTombstoneCount: Int { tombstoneCount - earlierTombstoneCount }
 
-    private var isFull: Bool { rowCount >= pageSize || rows.count >= pageByteCount }
+    var isFull: Bool { rowCount >= pageSize || rows.count >= pageByteCount }
     package var isPageFull: Bool { isFull }
 
-    private func enterPartition(_ cursor: ReadCursor) throws {
+    func enterPartition(key: UnsafeRawBufferPointer, staticRow: UnsafeRawBufferPointer) throws {
         // Copied, because the partition is left only when the cursor already stands on what follows.
-        held.hold(key: cursor.key, staticRow: cursor.staticRow)
+        held.hold(key: key, staticRow: staticRow)
         try position.enterPartition(key: held.key, staticRow: held.staticRow, now: now)
         isInPartition = true
         isSuspended = false
@@ -144,7 +180,7 @@ package final class SelectRun: @unchecked Sendable {
         partitionHasRows = isResumed
         if !isResumed { remainingInPartition = perPartitionLimit }
         resumedKey = nil
-        tombstoneCount += position.statics.tombstoneCount + cursor.rangeDeletions.count
+        tombstoneCount += position.statics.tombstoneCount
     }
 
     /// Goes on with the partition in which the last cursor ended.
@@ -177,8 +213,10 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     /// Takes one row; false when the page or the limit is full.
-    private func takeRow(_ cursor: ReadCursor) throws -> Bool {
-        try position.enterRow(clustering: cursor.clustering, row: cursor.row, now: now)
+    func takeRow(_ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, _ cursor: ReadCursor) throws
+        -> Bool
+    {
+        try position.enterRow(clustering: clustering, row: row, now: now)
         let deadCount: Int = position.regulars.tombstoneCount
         tombstoneCount += deadCount
         if deadCount > 0 || !position.regulars.isLive {
@@ -221,15 +259,15 @@ package final class SelectRun: @unchecked Sendable {
         return true
     }
 
-    private func countInnerPage() {
-        innerPageRowCount += 1
-        guard innerPageRowCount == SelectRun.innerPageSize else { return }
-        innerPageRowCount = 0
+    func countInnerPage(_ count: Int = 1) {
+        innerPageRowCount += count
+        guard innerPageRowCount >= SelectRun.innerPageSize else { return }
+        innerPageRowCount -= SelectRun.innerPageSize
         earlierTombstoneCount = tombstoneCount
     }
 
     /// Ends the current partition: one without rows still shows its static columns.
-    private func leavePartition() throws {
+    func leavePartition() throws {
         guard isInPartition else { return }
         isInPartition = false
         isSuspended = false
@@ -258,19 +296,36 @@ package final class SelectRun: @unchecked Sendable {
     // MARK: Output
 
     private func mark() {
-        lastKey = [UInt8](position.key)
         // Of DISTINCT, a partition is one row: what comes next is another partition.
-        lastMark = position.hasRow && !plan.isDistinct ? [UInt8](position.clustering) : []
+        let isInside: Bool = position.hasRow && !plan.isDistinct
+        mark(position.key, isInside ? position.clustering : UnsafeRawBufferPointer(start: nil, count: 0))
+    }
+
+    /// Remembers where the result has come to.
+    func mark(_ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
+        lastKey.removeAll()
+        lastKey.write(key)
+        lastMark.removeAll()
+        lastMark.write(clustering)
+    }
+
+    /// Appends the plain columns of the row that `position` stands on.
+    func writeColumns(to writer: inout ByteWriter) throws {
+        for index in 0..<plainSlots.count {
+            if plainSlots[index] >= 0 {
+                position.regulars.write(plainSlots[index], to: &writer)
+            } else if let column = plan.plainColumns?[index] {
+                try position.write(column, to: &writer)
+            }
+            // A statement may name a large column many thousand times.
+            if writer.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
+        }
     }
 
     private func emit() throws {
         let start: Int = rows.count
-        if let columns = plan.plainColumns {
-            for column in columns {
-                try position.write(column, to: &rows)
-                // A statement may name a large column many thousand times.
-                if rows.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
-            }
+        if !plainSlots.isEmpty {
+            try writeColumns(to: &rows)
         } else {
             for output in plan.outputs {
                 SelectRun.write(try SelectorEvaluation.value(output.selector, position, bindings, []), to: &rows)
@@ -312,7 +367,7 @@ package final class SelectRun: @unchecked Sendable {
         guard rows.count <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
     }
 
-    private static var tooLarge: CQLError {
+    static var tooLarge: CQLError {
         .invalid(message: "The result is larger than \(maximumByteCount) bytes; ask for smaller pages")
     }
 
@@ -365,49 +420,7 @@ package final class SelectRun: @unchecked Sendable {
     /// Where the next page starts, when this one is full.
     package var pagingState: PagingState {
         PagingState(
-            partitionKey: lastKey, rowMark: lastMark, remaining: remaining,
+            partitionKey: lastKey.array(), rowMark: lastMark.array(), remaining: remaining,
             remainingInPartition: max(0, remainingInPartition))
-    }
-}
-
-/// Runs for single partitions that were read at the same time, and what becomes of them.
-extension SelectRun {
-    /// The most bytes of rows that are kept of one partition of several.
-    private static let partByteCount = 1 << 20
-
-    /// A run for one partition, which takes no more than this one could still use.
-    func makePart() -> SelectRun {
-        SelectRun(
-            plan: plan, bindings: bindings, nearest: nearest, limit: remaining, perPartitionLimit: perPartitionLimit,
-            pageSize: pageSize == .max ? -1 : max(1, pageSize - rowCount), resuming: nil, tombstones: tombstones,
-            pageByteCount: SelectRun.partByteCount)
-    }
-
-    /// Takes the rows of a partition that was read apart; false when they do not fit, and nothing was taken then.
-    func take(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
-        guard !isCut, part.rowCount <= remaining, pageSize == .max || rowCount + part.rowCount <= pageSize,
-            rows.count + part.rows.count <= SelectRun.maximumByteCount
-        else { return false }
-        tombstoneCount += part.tombstoneCount
-        try tombstones.check(tombstoneCount)
-        guard part.rowCount > 0 else { return true }
-        part.rows.withUnsafeBytes { rows.write($0) }
-        rowCount += part.rowCount
-        remaining -= part.rowCount
-        remainingInPartition = part.remainingInPartition
-        lastKey = part.lastKey
-        lastMark = part.lastMark
-        return true
-    }
-
-    /// What the client is told of the tombstones that were passed.
-    func tombstoneWarnings(_ text: String, limit: Int) -> [String] {
-        guard tombstones.isCounted, tombstoneCount > limit else { return [] }
-        let key: [UInt8] = lastKey
-        let token: String = key.isEmpty ? "unknown" : "\(Token(ofKey: key.span.bytes).value)"
-        return [
-            "Read \(rowCount) live rows and \(tombstoneCount) tombstone cells for query \(text.prefix(512)); token "
-                + "\(token) (see tombstone_warn_threshold)"
-        ]
     }
 }

@@ -12,7 +12,11 @@ extension ShardExecutor {
 
     /// Takes one page of what a SELECT reads.
     func readStored(_ read: SelectRead, _ plan: SelectPlan, _ context: RequestContext) async throws {
-        if var parts = try placedParts(read.commands, plan, context.consistency) {
+        let placed: [PlacedRead]? = try placedParts(read.commands, plan, context.consistency)
+        if let placed, read.mayScanOwnCopy {
+            read.scansOwnCopy = placed.allSatisfy { $0.plan.isReadHere(at: context.consistency) }
+        }
+        if var parts = placed, !read.scansOwnCopy {
             if read.endsInside, let last = parts.indices.last { parts[last].endsInside = true }
             return try await ReplicaReading(self, read, plan, context).run(parts)
         }
@@ -25,6 +29,9 @@ extension ShardExecutor {
                 context.trace?.add("Reading \(end - next) partitions")
                 if try await readAhead(read, plan, next..<end, context.trace) { return }
                 next = end
+            } else if group.executors.count > 1, read.canAggregateByShard(next) {
+                try await aggregateByShard(read, plan, next, context.trace)
+                next += 1
             } else {
                 let endsInside: Bool = read.endsInside && next == read.commands.count - 1
                 if try await readInOrder(read, plan, read.commands[next], context, endsInside: endsInside) { return }
@@ -95,7 +102,19 @@ extension ShardExecutor {
         return false
     }
 
-    /// The rows of one partition of several.
+    /// Has all shards of a range aggregate their rows at once.
+    private func aggregateByShard(_ read: SelectRead, _ plan: SelectPlan, _ place: Int, _ trace: RequestTrace?)
+        async throws
+    {
+        let shards: ClosedRange<Int> = read.commands[place].partitions.shards(group.slices)
+        trace?.add("Aggregating on \(shards.count) shards at once")
+        let found: [(shard: Int, parts: [PartitionPart])] = try await group.run(
+            group.executors.indices.map { shards.contains($0) ? [place] : [] }, from: self
+        ) { executor, places in (executor.index, try await executor.readParts(read, plan, places, trace)) }
+        for part in found.sorted(by: { $0.shard < $1.shard }).flatMap(\.parts) { try read.run.absorb(part.run) }
+    }
+
+    /// The rows of one partition of several, or of one shard.
     private struct PartitionPart: Sendable {
         let place: Int
         let run: SelectRun

@@ -35,7 +35,14 @@ public final class ShardExecutor: @unchecked Sendable {
     /// The least random number that has a request not traced; 0 for no draw.
     package internal(set) var traceThreshold: UInt64 = 0
     // Kept between requests so that the hot paths allocate nothing.
-    var fast = FastScratch()
+    var fastStatements = FastStatements()
+    let buffers = FastBuffers()
+    let texts = TextStatements()
+    let slices: ShardSlices
+    let dataClock: DataClock
+    let time: any TimeSource
+    /// The statements of the hot path without their values, by the slots of their tables.
+    var shapes: [Int: [String]] = [:]
 
     package init(
         index: Int, store: ShardStore, host: Host, node: NodeContext, group: ShardGroup, catalog: Catalog,
@@ -49,6 +56,9 @@ public final class ShardExecutor: @unchecked Sendable {
         self.host = host
         self.node = node
         self.group = group
+        self.slices = group.slices
+        self.time = host.time
+        self.dataClock = coordination.view.clock.data
         self.catalog = catalog
         self.identifiers = TimeUUIDSource(time: host.time, entropy: host.entropy)
         self.statements = StatementCache(byteLimit: limits.statementCacheByteCount)
@@ -66,7 +76,7 @@ public final class ShardExecutor: @unchecked Sendable {
     }
 
     /// A timestamp for a write that brings none.
-    package func nextTimestamp() -> Int64 { coordination.view.clock.data.next() }
+    package func nextTimestamp() -> Int64 { dataClock.next() }
 
     /// The values of a request, with what its expressions need besides.
     package func bindings(_ values: [TermValue], _ context: RequestContext) -> Bindings {
@@ -99,7 +109,7 @@ public final class ShardExecutor: @unchecked Sendable {
             var own = context
             if let timestamp = batch.timestamp {
                 let value = try timestamp.evaluate(bindings(values, context))
-                if let bytes = value.bytes { own.timestamp = try WriteTimes.timestamp(bytes) }
+                if let bytes = value.bytes { own.timestamp = try WriteTimes.timestamp(bytes.span.bytes) }
             }
             return try await modify(batch.plans.map { ($0, values) }, kind: batch.kind, own)
         case .truncate(let table):
@@ -147,11 +157,13 @@ public final class ShardExecutor: @unchecked Sendable {
 
     // MARK: Reads
 
-    /// - Parameter text: the statement, for the warnings that show it.
+    /// - Parameters:
+    ///   - text: the statement, for the warnings that show it.
+    ///   - trustsOwnCopy: false after this node's files have failed the read.
     package func select(
-        _ plan: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String
+        _ asked: SelectPlan, _ values: [TermValue], _ context: RequestContext, text: String, trustsOwnCopy: Bool = true
     ) async throws -> QueryResult {
-        let plan: SelectPlan = try visible(plan, context)
+        let plan: SelectPlan = try visible(asked, context)
         let bindings = self.bindings(values, context)
         let read = try SelectRead(
             plan, bindings, context, tombstones: TombstoneLimit(plan.table, context, node), timeouts, host)
@@ -161,8 +173,11 @@ public final class ShardExecutor: @unchecked Sendable {
             try read.run.finish()
             return QueryResult(.rows(read.result(complete: true)), warnings: plan.warnings)
         }
+        read.mayScanOwnCopy = trustsOwnCopy && plan.isScan && context.trace == nil && store.log.failure == nil
         do {
             try await carryOut(read, plan, bindings, context)
+        } catch is StorageError where read.scansOwnCopy {
+            return try await select(asked, values, context, text: text, trustsOwnCopy: false)
         } catch {
             if TombstoneReport.isCause(of: error) {
                 node.noteTombstones(TombstoneReport(read, plan, context, isFailure: true))

@@ -101,6 +101,8 @@ extension ShardExecutor {
     func take(_ catalog: Catalog) {
         self.catalog = catalog
         placements.forget()
+        fastStatements.forget()
+        texts.forget()
         statements.keepOnly { $0.holds(in: catalog) }
     }
 }

@@ -22,3 +22,9 @@ package protocol AggregateState: AnyObject {
     func add(_ value: [UInt8]?) throws(CQLError)
     func result() throws(CQLError) -> [UInt8]?
 }
+
+/// An aggregate that comes to exactly the same when parts of the rows are aggregated first. Those that round do not.
+protocol DivisibleState: AggregateState {
+    /// Adds what another state of the same function has seen of later rows.
+    func absorb(_ later: any AggregateState) throws(CQLError)
+}

@@ -48,14 +48,15 @@ package enum AggregateFunctions {
     }
 }
 
-private final class CountState: AggregateState {
-    private var count: Int64 = 0
+final class CountState: DivisibleState {
+    var count: Int64 = 0
 
     func add(_ value: [UInt8]?) throws(CQLError) { count += 1 }
+    func absorb(_ later: any AggregateState) { count += (later as? CountState)?.count ?? 0 }
     func result() throws(CQLError) -> [UInt8]? { SelectorEvaluation.bigint(count) }
 }
 
-private final class ExtremeState: AggregateState {
+private final class ExtremeState: DivisibleState {
     private let form: ComparableForm
     private let isMaximum: Bool
     private var best: [UInt8]?
@@ -75,5 +76,6 @@ private final class ExtremeState: AggregateState {
         if isMaximum ? order > 0 : order < 0 { self.best = value }
     }
 
+    func absorb(_ later: any AggregateState) throws(CQLError) { try add(try later.result()) }
     func result() throws(CQLError) -> [UInt8]? { best }
 }

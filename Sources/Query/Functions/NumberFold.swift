@@ -19,7 +19,7 @@ enum NumberFold {
     }
 }
 
-private final class IntegerFold<Integer: FixedWidthInteger>: AggregateState {
+private final class IntegerFold<Integer: FixedWidthInteger>: DivisibleState {
     private let isAverage: Bool
     private var sum: Int128 = 0
     private var count: Int128 = 0
@@ -34,6 +34,12 @@ private final class IntegerFold<Integer: FixedWidthInteger>: AggregateState {
         for byte in value { number = number << 8 | Integer(truncatingIfNeeded: byte) }
         sum += Int128(number)
         count += 1
+    }
+
+    func absorb(_ later: any AggregateState) {
+        guard let later = later as? IntegerFold else { return }
+        sum += later.sum
+        count += later.count
     }
 
     func result() throws(CQLError) -> [UInt8]? {

@@ -226,6 +226,7 @@ public final class FastWrite: Sendable {
                     column: change.column.definition.id, kind: change.column.type.kind,
                     source: Int32(truncatingIfNeeded: place)))
         }
+        guard Set(cells.map(\.source)).count == cells.count else { return nil }
         self.partitionKey = partitionKey
         self.clustering = clustering
         self.cells = cells

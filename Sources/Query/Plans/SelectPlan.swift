@@ -106,8 +106,11 @@ package final class SelectPlan: Sendable {
     package let plainColumns: [CompiledColumn]?
     /// The ids of the static and regular columns that have to be read, ascending; nil for all of them.
     package let wantedColumns: [UInt16]?
-    /// When the statement reads at most one row of one partition by bound or constant values: where they come from.
+    /// When the statement reads rows of one partition by bound or constant values: where they come from.
     package let fast: FastRead?
+    /// Whether every live row becomes a row of the result, in the order in which it is read; or is only counted.
+    let showsEveryRow: Bool
+    let countsEveryRow: Bool
     /// The same statement for those who see masks instead of values; nil when it shows nothing that is masked.
     let masked: SelectPlan?
     /// The masked columns that it restricts.
@@ -174,12 +177,19 @@ package final class SelectPlan: Sendable {
             table.hasMasks ? restrictions.columns(of: table) + (order.nearest.map { [$0.index.column] } ?? []) : []
         let restrictedMasks: [CompiledColumn] = restricted.filter { $0.mask != nil }
         self.restrictedMasks = restrictedMasks
+        let takesEveryRow: Bool =
+            restrictions.filters.isEmpty && grouping.columnCount == 0 && !isDistinct && !order.sortsRows
+            && order.nearest == nil
+        self.showsEveryRow = takesEveryRow && aggregates.isEmpty
+        self.countsEveryRow = takesEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
+        let isSimple: Bool = showsEveryRow && plainColumns != nil && perPartitionLimit == nil && indexes.isEmpty
         self.fast =
-            masked == nil && restrictedMasks.isEmpty && aggregates.isEmpty && grouping.columnCount == 0 && !isDistinct
-                && !isJSON && limit == nil && perPartitionLimit == nil && !table.isComputed
-            ? FastRead(table: table, restrictions: restrictions, outputs: plain, columns: wantedColumns) : nil
+            isSimple && masked == nil && restrictedMasks.isEmpty && warnings.isEmpty && !table.isComputed
+            ? FastRead(table: table, restrictions: restrictions, outputs: plain ?? [], limit: limit) : nil
     }
 
+    /// Whether it goes through a range of the table itself.
+    var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && nearest == nil }
     package var groupColumnCount: Int { grouping.columnCount }
     package var isAggregate: Bool { !aggregates.isEmpty || groupColumnCount > 0 }
 
@@ -194,68 +204,5 @@ package final class SelectPlan: Sendable {
         if let nearest = order.nearest { columns.append(nearest.index.column) }
         let ids: Set<UInt16> = Set(columns.filter { !$0.isPrimaryKey }.map(\.definition.id))
         return ids.count == table.statics.count + table.regulars.count ? nil : ids.sorted()
-    }
-}
-
-/// A read of one row by its full key, of columns that are a single cell: what most prepared SELECTs are.
-///
-/// A class, so that a request retains one thing and not every array.
-public final class FastRead: Sendable {
-    public let partitionKey: [FastValue]
-    public let clustering: [FastValue]
-    public let outputs: [FastOutput]
-    /// The slots of the outputs where all are regular columns; else empty.
-    let slots: [Int]
-    /// The ids of the columns that have to be read, ascending; nil for all of them.
-    public let columns: [UInt16]?
-
-    /// Where the value of an output column comes from.
-    public enum FastOutput: Sendable {
-        /// The value that the request gave for the partition key's column, or the clustering column.
-        case partitionKey(Int)
-        case clustering(Int)
-        /// A regular column's slot.
-        case regular(Int)
-    }
-
-    init?(table: CompiledTable, restrictions: Restrictions, outputs: [CompiledColumn]?, columns: [UInt16]?) {
-        guard let outputs, restrictions.filters.isEmpty, restrictions.clusteringTuples == nil,
-            !restrictions.hasTokenRange, restrictions.clusteringRange == nil,
-            restrictions.clustering.count == table.clustering.count,
-            restrictions.namesOnePartition
-        else { return nil }
-        guard let partitionKey = FastValue.keys(restrictions.partitionKey, table.partitionKey),
-            let clustering = FastValue.keys(restrictions.clustering, table.clustering)
-        else { return nil }
-        var fast: [FastOutput] = []
-        for column in outputs {
-            switch column.kind {
-            case .partitionKey: fast.append(.partitionKey(column.slot))
-            // A decimal is not kept as it was written, so what the client gave is not what the row has.
-            case .clustering where column.form.isExact: fast.append(.clustering(column.slot))
-            case .regular where !column.isMultiCell && column.type != .counter: fast.append(.regular(column.slot))
-            default: return nil
-            }
-        }
-        // A row of a table with static columns may exist by them alone.
-        guard table.statics.isEmpty else { return nil }
-        self.partitionKey = partitionKey
-        self.clustering = clustering
-        self.outputs = fast
-        let slots: [Int] = fast.compactMap { output in
-            if case .regular(let slot) = output { slot } else { nil }
-        }
-        self.slots = slots.count == fast.count ? slots : []
-        self.columns = columns
-    }
-}
-
-extension ComparableForm {
-    /// Whether every value has one encoding only, so that equal keys were given by equal bytes.
-    var isExact: Bool {
-        switch kind {
-        case .decimal, .varint, .float, .double, .boolean, .list, .set, .map, .tuple, .userDefined, .vector: false
-        default: true
-        }
     }
 }

@@ -10,6 +10,7 @@ import CQL
 package struct StatementCache {
     private struct Entry {
         var statement: PreparedStatement?
+        let identity: ObjectIdentifier
         /// A statement may go by two identifiers: with the keyspace of the session and without.
         var ids: [StatementID]
         var byteCount: Int
@@ -45,6 +46,18 @@ package struct StatementCache {
 
     /// The statement with an identifier, which counts as a use.
     package mutating func find(_ id: StatementID) -> PreparedStatement? {
+        guard let place = use(id) else { return nil }
+        return entries[place].statement
+    }
+
+    /// The same without a hold on it: all shards count their references to a statement in one place.
+    mutating func identity(of id: StatementID) -> ObjectIdentifier? {
+        guard let place = use(id) else { return nil }
+        return entries[place].identity
+    }
+
+    @inline(__always)
+    private mutating func use(_ id: StatementID) -> Int? {
         let slot = Int(truncatingIfNeeded: id.low & 7)
         var place: Int32 = memoPlaces[slot]
         if place == StatementCache.none || memoIDs[slot] != id {
@@ -57,7 +70,7 @@ package struct StatementCache {
             unlink(place)
             linkAsNewest(place)
         }
-        return entries[Int(place)].statement
+        return Int(place)
     }
 
     /// Keeps a statement as the one used last; returns those that had to go for it, the oldest first.
@@ -74,7 +87,8 @@ package struct StatementCache {
             remove(at: oldest)
         }
         let entry = Entry(
-            statement: statement, ids: ids, byteCount: size, newer: StatementCache.none, older: StatementCache.none)
+            statement: statement, identity: ObjectIdentifier(statement), ids: ids, byteCount: size,
+            newer: StatementCache.none, older: StatementCache.none)
         let place: Int32
         if let reused = free.popLast() {
             place = reused

@@ -1,5 +1,6 @@
 package import CQL
 package import DataModel
+import Primitives
 
 /// From a constant as written to the bytes of a value of a known type.
 package enum LiteralBinding {
@@ -24,5 +25,61 @@ package enum LiteralBinding {
         do throws(InvalidValue) {
             return try type.valueBytes(ofText: literal.rawText)
         } catch { throw .invalid(message: error.description) }
+    }
+}
+
+/// The same for constants that no parser has seen (`StatementOutline`).
+///
+/// Hot: once per constant. Texts, whole numbers and blobs allocate nothing.
+extension LiteralBinding {
+    /// Appends the value of a constant; false where that takes the binder, which also says what is wrong with it.
+    static func append(
+        _ text: UnsafeRawBufferPointer, _ kind: LiteralKind, as type: CQLType, to writer: inout ByteWriter
+    ) -> Bool {
+        guard type.accepts(kind) else { return false }
+        switch (kind, type.kind) {
+        case (_, .custom), (_, .tuple), (_, .userDefined): return false
+        case (.hexadecimal, _): return appendBlob(text, to: &writer)
+        case (.string, .text), (.string, .ascii): appendUnquoted(text, to: &writer)
+        case (.integer, .int) where text.count <= 9: writer.write(Int32(truncatingIfNeeded: number(text)))
+        case (.integer, .bigint) where text.count <= 18: writer.write(number(text))
+        // 'now' is a call.
+        case (.string, .timestamp) where text.count == 3: return false
+        default:
+            guard text.count <= 64, text.allSatisfy({ $0 < 0x80 && $0 != UInt8(ascii: "'") }),
+                let bytes = try? type.valueBytes(ofText: String(decoding: text, as: UTF8.self))
+            else { return false }
+            writer.write(bytes)
+        }
+        return true
+    }
+
+    private static func number(_ text: UnsafeRawBufferPointer) -> Int64 {
+        let isNegative: Bool = text.first == UInt8(ascii: "-")
+        let size: Int64 = text.dropFirst(isNegative ? 1 : 0).reduce(0) { $0 &* 10 &+ Int64($1 & 0x0F) }
+        return isNegative ? -size : size
+    }
+
+    private static func appendBlob(_ digits: UnsafeRawBufferPointer, to writer: inout ByteWriter) -> Bool {
+        guard digits.count.isMultiple(of: 2) else { return false }
+        var room: ReservedRoom = writer.room(for: digits.count / 2)
+        for index in 0..<(digits.count / 2) {
+            // Letters have the seventh bit, and are worth nine more than their lower four.
+            let pair = UInt16(littleEndian: digits.loadUnaligned(fromByteOffset: index &* 2, as: UInt16.self))
+            let nibbles: UInt16 = (pair & 0x0F0F) &+ (pair >> 6 & 0x0101) &* 9
+            room.put(UInt8(truncatingIfNeeded: nibbles << 4 | nibbles >> 8))
+        }
+        writer.take(room)
+        return true
+    }
+
+    private static func appendUnquoted(_ text: UnsafeRawBufferPointer, to writer: inout ByteWriter) {
+        var room: ReservedRoom = writer.room(for: text.count)
+        var index = 0
+        while index < text.count {
+            room.put(text[index])
+            index &+= text[index] == UInt8(ascii: "'") ? 2 : 1
+        }
+        writer.take(room)
     }
 }

@@ -88,20 +88,6 @@ final class AuditLog: Sendable {
         }
     }
 
-    /// Notes a prepared statement that was refused on the hot path, when its client may not do what it says. For anything
-    /// else that happens there `wantsRequests` has requests go another way.
-    func noteRefusal(_ error: any Error, _ envelope: Envelope, of session: Session) {
-        guard case CQLError.unauthorized(let message) = error, envelope.header.opcode == .execute else { return }
-        let body = unsafe RawSpan(_unsafeBytes: envelope.body)
-        guard let request = try? ExecuteRequest(decoding: body, version: envelope.header.version),
-            let id = StatementID(body.bytes(of: request.statementID)), let statement = session.executor.prepared(id)
-        else { return }
-        var entry: AuditEntry = makeEntry(
-            .unauthorizedAttempt, session.role, session.connection?.remoteAddress, statement.text)
-        entry.fail(.unauthorized(message: message), AuditedStatement(statement))
-        writeAtOnce(entry)
-    }
-
     // MARK: Logins and operators
 
     /// Notes that somebody has logged in, or has not been let in.

@@ -56,8 +56,9 @@ package final class ClientLoad: Sendable {
 
 /// What one connection has under way, and through it its address and the node.
 ///
-/// Others see it in steps, so that a request of the usual size touches no memory that shards share.
-struct SessionLoad {
+/// Others see it in steps, so that a request of the usual size touches no memory that shards share. `Sendable` is
+/// unchecked because only its session has it.
+final class SessionLoad: @unchecked Sendable {
     private let address: ClientLoad.Bytes
     private let node: ClientLoad.Bytes
     private let addressLimit: Int
@@ -76,13 +77,13 @@ struct SessionLoad {
         self.step = min(SessionLoad.largestStep, min(addressLimit, nodeLimit) / 64)
     }
 
-    mutating func add(_ count: Int) {
+    func add(_ count: Int) {
         byteCount += count
         let difference: Int = byteCount - shown
         if difference > step || difference < -step { show() }
     }
 
-    private mutating func show() {
+    private func show() {
         let difference: Int = byteCount - shown
         address.count.add(difference, ordering: .relaxed)
         node.count.add(difference, ordering: .relaxed)
@@ -103,7 +104,7 @@ struct SessionLoad {
     }
 
     /// Takes what is under way out of the sums of the others: the connection is gone.
-    mutating func leave() {
+    func leave() {
         byteCount = 0
         show()
     }

@@ -6,138 +6,183 @@ import Primitives
 import Query
 import Storage
 
-/// A simple prepared statement whose partition another shard has: it goes there and back once.
+/// A simple statement that cannot run where and when it has come: another shard has its partition, or it is a write that has to
+/// wait for its turn. Those of one read of a connection go to a shard together, and those that are done together come back so.
 ///
 /// `Sendable` is unchecked because it is on one loop at a time: the hops between the loops hand it over.
 final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendable {
-    let session: Session
-    let header: FrameHeader
-    let version: ProtocolVersion
-    let body: [UInt8]
-    let statement: PreparedStatement
-    let tag: WriteTag
-    private var reply = ByteWriter(capacity: 512)
-    private var failure: CQLError?
-    private var isUnfit = false
-    private var consistency: Consistency = .one
-    /// Of the shard that has the partition.
-    private var executor: ShardExecutor?
-
-    init(_ session: Session, _ header: FrameHeader, _ body: [UInt8], _ statement: PreparedStatement, _ tag: WriteTag) {
-        self.tag = tag
-        self.session = session
-        self.header = header
-        self.version = session.version
-        self.body = body
-        self.statement = statement
+    fileprivate enum End {
+        case replied
+        /// It is for the general way.
+        case unfit
+        case failed(CQLError)
     }
+
+    fileprivate var statement: PreparedStatement?
+    fileprivate var request = FastRequest(
+        QueryParameters(consistency: .one), body: .init(start: nil, count: 0), version: .v4)
+    fileprivate var kind: RequestKind = .read
+    fileprivate var body = ByteWriter(capacity: 512)
+    fileprivate var reply = ByteWriter(capacity: 512)
+    fileprivate var end: End = .replied
+    private var trip: ForwardedTrip?
+
+    /// So many are kept by a shard, with so much memory in each buffer.
+    fileprivate static let kept: (count: Int, byteCount: Int) = (1_024, 4_096)
+
+    private var tag: WriteTag { WriteTag(bits: request.tag) }
 
     /// Runs on the shard that has the partition.
-    func run(on executor: ShardExecutor) {
-        self.executor = executor
+    ///
+    /// - Parameter deadline: until when a write waits for room, once it does.
+    fileprivate func run(_ trip: ForwardedTrip, until deadline: UInt64? = nil) {
+        self.trip = trip
+        let executor: ShardExecutor = trip.executor
+        guard let statement, let fast = executor.fastStatement(statement) else { return goBack(.unfit) }
         do {
-            let bytes: [UInt8] = body
-            let span = bytes.span.bytes
-            let request = try ExecuteRequest(decoding: span, version: version)
-            consistency = request.parameters.consistency
-            let isChanged: Bool =
-                version.hasResultMetadataID && !statement.isResult(span.bytes(of: request.resultMetadataID))
             let outcome: FastOutcome =
-                statement.fastRead != nil
-                ? try executor.readFast(
-                    statement, request.parameters, span, version: version, hasOwnMetadata: isChanged, observer: self,
-                    tag: 0, into: &reply)
-                : try executor.writeFast(
-                    statement, request.parameters, span, version: version, observer: self, tag: 0)
+                fast.isRead
+                ? try executor.readFast(fast, request, observer: self, into: &reply)
+                : try executor.writeFast(fast, request, observer: self)
             switch outcome {
-            case .replied: goBack()
+            case .replied: goBack(.replied)
             case .pending: break
-            case .written(let position):
-                reply.writeVoidResult()
-                if !executor.replica.wait(for: position, self, tag: 0) { goBack() }
-            case .elsewhere, .notFast:
-                isUnfit = true
-                goBack()
+            case .written(let position): if !executor.replica.wait(for: position, self, tag: 0) { goBack(.replied) }
+            case .noRoom: waitForRoom(trip, until: deadline)
+            case .elsewhere, .notFast: goBack(.unfit)
             }
-        } catch StorageError.overloaded {
-            // The general way waits for room, unless the client wants to know.
-            failure = StorageFailure.cqlError(StorageError.overloaded)
-            isUnfit = true
-            goBack()
         } catch {
-            failure = StorageFailure.cqlError(error)
-            goBack()
+            goBack(.failed(StorageFailure.cqlError(error)))
         }
     }
 
-    func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+    private func waitForRoom(_ trip: ForwardedTrip, until known: UInt64?) {
+        let now: UInt64 = trip.executor.host.time.monotonicNanoseconds
+        let deadline: UInt64 = known ?? now &+ trip.patienceNanoseconds
+        guard now < deadline else { return goBack(.failed(StorageFailure.cqlError(StorageError.overloaded))) }
+        trip.executor.store.waitForTurn(byteCount: body.count, until: deadline) { [self] hasTurn in
+            trip.executor.store.attempt(hasTurn: hasTurn) { run(trip, until: deadline) }
+        }
+    }
+
+    func writeEnded(_: UInt64, _ end: WriteEnd) {
         switch end {
-        case .durable: break
-        case .failed(let failure): self.failure = StorageFailure.cqlError(failure)
-        case .timedOut: failure = .writeTimeout(.simple, consistency, received: 0, required: 1)
+        case .durable: goBack(.replied)
+        case .failed(let failure): goBack(.failed(StorageFailure.cqlError(failure)))
+        case .timedOut: goBack(.failed(tag.timeout))
         }
-        goBack()
     }
 
-    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
-        if let failure {
-            self.failure = executor?.clientError(failure) ?? StorageFailure.cqlError(failure)
-        } else {
-            reply.writeVoidResult()
-        }
-        goBack()
+    func coordinatedWriteEnded(_: UInt64, _ failure: (any Error)?) {
+        guard let failure else { return goBack(.replied) }
+        goBack(.failed(trip?.executor.clientError(failure) ?? StorageFailure.cqlError(failure)))
     }
 
     func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
         switch end {
-        case .agreed: read.reply.withUnsafeBytes { reply.write($0) }
-        case .unsettled: isUnfit = true
+        case .agreed:
+            reply.write(read.reply.unsafeBytes)
+            goBack(.replied)
+        case .unsettled: goBack(.unfit)
         case .timedOut(let received, let required):
-            failure = .readTimeout(consistency, received: received, required: required, isDataPresent: true)
+            goBack(.failed(.readTimeout(tag.consistency, received: received, required: required, isDataPresent: true)))
         }
-        goBack()
     }
 
-    private func goBack() {
-        session.executor.loop.execute { [self] in session.take(self) }
+    private func goBack(_ end: End) {
+        self.end = end
+        trip.take()?.add(self)
+    }
+}
+
+/// The way of some requests of a session to a shard and back.
+///
+/// `Sendable` is unchecked because once it is made only that shard touches it.
+private final class ForwardedTrip: @unchecked Sendable {
+    let executor: ShardExecutor
+    /// How long a write waits for room: not at all where the client wants to be told that there is too much.
+    let patienceNanoseconds: UInt64
+    private let session: Session
+    private var done: [ForwardedRequest] = []
+    private var isLeaving = true
+
+    init(_ session: Session, to executor: ShardExecutor) {
+        self.session = session
+        self.executor = executor
+        self.patienceNanoseconds = session.throwsOnOverload ? 0 : ReplicaShard.patienceNanoseconds
     }
 
-    /// Runs on the session's loop.
-    func write(to output: inout ByteWriter) {
-        reply.withUnsafeBytes { output.write($0) }
+    func run(_ requests: [ForwardedRequest]) {
+        done.reserveCapacity(requests.count)
+        for request in requests { request.run(self) }
+        leave()
     }
 
-    var outcome: (failure: CQLError?, isUnfit: Bool) { (failure, isUnfit) }
+    func add(_ request: ForwardedRequest) {
+        done.append(request)
+        guard !isLeaving else { return }
+        isLeaving = true
+        executor.loop.execute { self.leave() }
+    }
+
+    private func leave() {
+        isLeaving = false
+        guard !done.isEmpty else { return }
+        session.executor.loop.execute { [session, done] in session.take(done) }
+        done = []
+    }
 }
 
 extension Session {
-    func forward(
-        _ header: FrameHeader, _ body: [UInt8], _ statement: PreparedStatement, to shard: Int, _ tag: WriteTag
-    ) {
-        let request = ForwardedRequest(self, header, body, statement, tag)
-        begin(body.count)
-        let target: ShardExecutor = executor.group.executors[shard]
-        target.loop.execute { request.run(on: target) }
-        pauseIfFull()
+    /// Keeps a request for a shard, until all of this read of the connection have been looked at.
+    @inline(never)
+    func forward(_ statement: FastStatement, _ request: FastRequest, to shard: Int) {
+        let forwarded: ForwardedRequest = sessions.spareRequests.popLast() ?? ForwardedRequest()
+        forwarded.statement = statement.prepared
+        forwarded.kind = statement.isRead ? .read : .write
+        forwarded.body.write(request.body)
+        forwarded.request = request
+        forwarded.request.body = forwarded.body.unsafeBytes
+        while outgoing.count <= shard { outgoing.append([]) }
+        outgoing[shard].append(forwarded)
+        hasOutgoing = true
+        begin(request.body.count)
+        if isFull { pauseIfFull() }
     }
 
-    /// The request is back from the other shard.
-    func take(_ request: ForwardedRequest) {
-        end(request.body.count)
-        guard !isClosed else { return }
-        let outcome = request.outcome
-        if outcome.isUnfit, outcome.failure == nil || !throwsOnOverload {
-            return runCold(request.header, request.body)
+    func sendOutgoing() {
+        hasOutgoing = false
+        for shard in outgoing.indices where !outgoing[shard].isEmpty {
+            let (trip, requests) = (ForwardedTrip(self, to: executor.group.executors[shard]), outgoing[shard])
+            outgoing[shard] = []
+            outgoing[shard].reserveCapacity(min(requests.count, 64))
+            if shard == executor.index { trip.run(requests) } else { trip.executor.loop.execute { trip.run(requests) } }
         }
-        let kind: RequestKind = request.statement.fastRead != nil ? .read : .write
-        if let failure = outcome.failure {
-            answer(failure, request.header.stream, kind)
-        } else {
-            noteAnswer(kind, request.tag)
-            frames.begin(.result, stream: request.header.stream, into: &output)
-            request.write(to: &output)
-            frames.end(in: &output)
+    }
+
+    /// The requests are back.
+    fileprivate func take(_ requests: [ForwardedRequest]) {
+        for forwarded in requests {
+            end(forwarded.body.count)
+            if !isClosed { answer(forwarded) }
+            forwarded.statement = nil
+            forwarded.body.removeAll(keepingAtMost: ForwardedRequest.kept.byteCount)
+            forwarded.reply.removeAll(keepingAtMost: ForwardedRequest.kept.byteCount)
+            if sessions.spareRequests.count < ForwardedRequest.kept.count { sessions.spareRequests.append(forwarded) }
         }
         scheduleFlush()
+    }
+
+    private func answer(_ forwarded: ForwardedRequest) {
+        let tag = WriteTag(bits: forwarded.request.tag)
+        switch forwarded.end {
+        case .replied:
+            frames.begin(.result, stream: tag.stream, into: &output)
+            if forwarded.kind == .read { output.write(forwarded.reply.unsafeBytes) } else { output.writeVoidResult() }
+            frames.end(in: &output)
+            noteAnswer(forwarded.kind, tag)
+        case .failed(let failure) where refuse(tag, failure, forwarded.kind): break
+        case .failed, .unfit: runCold(tag, forwarded.body.unsafeBytes)
+        }
     }
 }

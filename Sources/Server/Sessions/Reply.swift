@@ -22,7 +22,7 @@ struct Reply: Sendable {
             let place = output.beginRows(
                 rows.metadata, version: version, pagingState: rows.pagingState,
                 isSkipped: isSkipped && !rows.hasOwnMetadata, isChanged: isChanged)
-            output.write(rows.bytes)
+            rows.write(to: &output)
             output.endRows(place, rowCount: rows.rowCount)
         case .setKeyspace(let name): output.writeSetKeyspaceResult(name)
         case .prepared(let statement):

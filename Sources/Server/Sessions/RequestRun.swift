@@ -77,7 +77,7 @@ struct RequestRun {
         running.text = text
         let context = try self.context(request.parameters, body, trace)
         told.request = "Execute CQL3 query"
-        told.parameters = parameters(text, context)
+        if trace != nil { told.parameters = parameters(text, context) }
         trace?.add("Parsing \(StatementSecrets.hidden(text))")
         let statement = try executor.parse(text, keyspace: context.keyspace)
         running.statements = [statement]
@@ -118,7 +118,7 @@ struct RequestRun {
         running.statements = [statement]
         let context = try self.context(request.parameters, body, trace)
         told.request = "Execute CQL3 prepared query"
-        told.parameters = parameters(statement.text, context)
+        if trace != nil { told.parameters = parameters(statement.text, context) }
         let values = try self.values(request.parameters, body, statement)
         executor.requests.noteStatement(isPrepared: true)
         let result = try await executor.measured(statement, context) {
@@ -145,7 +145,7 @@ struct RequestRun {
         let context = try self.context(request.parameters, body, trace)
         running.text = "BATCH of \(request.statementCount) statements"
         told.request = "Execute batch of CQL3 queries"
-        told.parameters = parameters("", context)
+        if trace != nil { told.parameters = parameters("", context) }
         if request.parameters.hasNames {
             throw CQLError.protocolError(message: "Values with names are not possible in a BATCH message")
         }

@@ -1,6 +1,16 @@
 import CQL
 import Environment
 import Query
+import Synchronization
+
+/// The requests of a connection: counted by its session alone, read by anybody.
+final class RequestCount: Sendable {
+    private let count = Atomic<Int64>(0)
+
+    var value: Int64 { count.load(ordering: .relaxed) }
+
+    func addOne() { count.store(value &+ 1, ordering: .relaxed) }
+}
 
 extension Session {
     /// The connection as `system_views.clients` shows it.

@@ -8,7 +8,10 @@ import Query
 /// What a session sends when, and when it stops taking more from its client.
 extension Session {
     /// Sends what has been written since the last time.
-    func flush() {
+    func flush() { flush(to: connection) }
+
+    @inline(__always)
+    func flush(to connection: (any Connection)?) {
         guard !output.isEmpty else { return }
         frames.finish(&output)
         connection?.send(&output)
@@ -119,12 +122,12 @@ extension Session {
     // MARK: Idleness
 
     func noteActivity() {
-        if limits.idleTimeout > .zero { lastActiveNanoseconds = executor.host.time.monotonicNanoseconds }
+        if mayBeTooIdle { lastActiveNanoseconds = executor.host.time.monotonicNanoseconds }
     }
 
     /// Closes the connection when nothing has come or left for too long.
     func watchIdleness() {
-        guard limits.idleTimeout > .zero else { return }
+        guard mayBeTooIdle else { return }
         noteActivity()
         waitForIdleness(limits.idleTimeout)
     }
@@ -143,7 +146,9 @@ extension Session {
     }
 }
 
-/// What a write of the hot path is known by while it waits for the log.
+/// What a request of the hot path is known by while it waits.
+///
+///     table (12 bits) · start (26) · statement (5) · text (1) · level (4) · stream (16)
 struct WriteTag {
     let bits: UInt64
 
@@ -154,25 +159,38 @@ struct WriteTag {
     /// - Parameters:
     ///   - start: when the request began, on the monotonic clock.
     ///   - slot: where the requests of its table are counted.
-    init(stream: Int16, consistency: Consistency, start nanoseconds: UInt64 = 0, slot: Int = 0) {
+    ///   - statement: which of its table's statements it is of.
+    init(
+        stream: Int16, consistency: Consistency, start nanoseconds: UInt64 = 0, slot: Int = 0, statement: Int = 0,
+        isText: Bool = false
+    ) {
         let microseconds: UInt64 = nanoseconds / 1_000 & WriteTag.timeMask
-        let low = UInt64(consistency.rawValue & 0xFF) << 16 | UInt64(UInt16(bitPattern: stream))
-        self.bits = UInt64(truncatingIfNeeded: slot & 0xFFF) << 52 | microseconds << 24 | low
+        let low =
+            UInt64(consistency.rawValue & 0x0F | (isText ? 0x10 : 0)) << 16 | UInt64(
+                truncatingIfNeeded: statement & 0x1F) << 21 | UInt64(UInt16(bitPattern: stream))
+        self.bits = UInt64(truncatingIfNeeded: slot & 0xFFF) << 52 | microseconds << 26 | low
     }
 
-    /// Four minutes, in microseconds: longer than any request.
-    private static let timeMask: UInt64 = (1 << 28) - 1
+    /// A minute, in microseconds: longer than clients wait for a simple statement.
+    private static let timeMask: UInt64 = (1 << 26) - 1
 
     var slot: Int { Int(truncatingIfNeeded: bits >> 52) }
 
     /// How long ago the request began.
     func elapsedNanoseconds(_ now: UInt64) -> UInt64 {
-        ((now / 1_000) &- (bits >> 24)) & WriteTag.timeMask &* 1_000
+        ((now / 1_000) &- (bits >> 26)) & WriteTag.timeMask &* 1_000
     }
 
     var stream: Int16 { Int16(bitPattern: UInt16(truncatingIfNeeded: bits)) }
 
-    var consistency: Consistency { Consistency(rawValue: UInt16(truncatingIfNeeded: bits >> 16 & 0xFF)) ?? .one }
+    /// Whether it is a QUERY.
+    var isText: Bool { bits >> 16 & 0x10 != 0 }
+
+    var statement: Int { Int(truncatingIfNeeded: bits >> 21 & 0x1F) }
+
+    var level: Int { Int(truncatingIfNeeded: bits >> 16 & 0x0F) }
+
+    var consistency: Consistency { Consistency(rawValue: UInt16(truncatingIfNeeded: level)) ?? .one }
 
     var timeout: CQLError {
         .writeTimeout(.simple, consistency, received: 0, required: 1)

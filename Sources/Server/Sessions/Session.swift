@@ -1,24 +1,24 @@
 import CQL
-package import Coordination
 import DataModel
 package import Environment
 import Logging
 import Primitives
 package import Query
-import Storage
 
 /// One client's connection: frames in, frames out.
 ///
 ///     bytes ─▶ FrameSplitter ─▶ envelope ─▶ hot path ─▶ output ─▶ one send for each read
 ///                                   └─────▶ task ─▶ … ─▶ output ─▶ one send for each turn of the loop
 ///
-/// It lives on one loop, with the shard of that loop. A prepared single-row statement of that shard runs at once, between
+/// It lives on one loop, with the shard of that loop. A simple statement of that shard runs at once, between
 /// the read buffer and the output; whatever waits or is rare runs as a task. `Sendable` is unchecked because everything
 /// is touched on the loop only, and tasks of the session run there.
-package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, @unchecked Sendable {
+package final class Session: ConnectionHandler, @unchecked Sendable {
     let executor: ShardExecutor
     let sessions: ShardSessions
     let limits: SessionLimits
+    let time: any TimeSource
+    let mayBeTooIdle: Bool
     private(set) var connection: (any Connection)?
     private var splitter: FrameSplitter
     var frames: FrameWriter
@@ -50,10 +50,16 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
     private(set) var startup = StartupRequest(options: [:])
     /// Whether the client wants to hear of it when there is too much, instead of having to wait.
     private(set) var throwsOnOverload = false
-    private(set) var requestCount: Int64 = 0
+    let requests = RequestCount()
+    var requestCount: Int64 { requests.value }
     var inFlightCount = 0
+    /// Requests whose tasks have not begun.
+    private(set) var unbegunCount = 0
+    /// Requests of this read of the connection that are for other shards, by shard.
+    var outgoing: [[ForwardedRequest]] = []
+    var hasOutgoing = false
     /// When the request at hand began, on the monotonic clock: at the end of the one before it, or when its bytes came.
-    private var clockNanoseconds: UInt64 = 0
+    var clockNanoseconds: UInt64 = 0
     var load: SessionLoad?
     var handshakeTimer: (any LoopTimer)?
     var idleTimer: (any LoopTimer)?
@@ -65,6 +71,8 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
         self.executor = executor
         self.sessions = sessions
         self.limits = limits
+        self.time = executor.host.time
+        self.mayBeTooIdle = limits.idleTimeout > .zero
         self.splitter = FrameSplitter(side: .server, limits: FrameLimits(frameByteCount: limits.frameByteCount))
         self.frames = FrameWriter(version: .v4)
     }
@@ -87,41 +95,49 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
     package func received(_ bytes: UnsafeRawBufferPointer) -> Int {
         executor.loop.mustBeCurrent()
         isReading = true
-        clockNanoseconds = executor.host.time.monotonicNanoseconds
+        clockNanoseconds = time.monotonicNanoseconds
         var used = 0
-        while !isClosed {
-            if isPaused { return used }
-            let rest = UnsafeRawBufferPointer(rebasing: bytes[used...])
-            switch splitter.next(rest) {
-            case .needMore(let consumed):
-                return used + consumed
-            case .envelope(let envelope, let consumed):
+        while !isClosed, !isPaused, used < bytes.count || !splitter.isAtRest {
+            if let envelope = splitter.nextUsual(bytes, &used) {
                 handle(envelope)
-                used += consumed
-                if output.count > SessionLimits.outputByteCount {
-                    flush()
-                    pauseIfFull()
-                }
-            case .rejected(let fault, let stream, let consumed):
-                frames.writeError(fault.error.cqlError, stream: stream, into: &output)
-                used += consumed
-            case .unsupportedVersion(let client) where isStarted:
-                // Versions are agreed on at the start only: later, this is damage, and told in the version that is spoken.
-                let fault = FrameFault.versionChanged(got: client.number, connection: version)
-                frames.writeError(fault.error.cqlError, stream: client.stream, into: &output)
-                close()
-                return bytes.count
-            case .unsupportedVersion(let client):
-                guard let consumed = refuse(client, rest) else { return bytes.count }
-                used += consumed
-            case .broken(let fault, let stream):
-                sessions.log.debug("A client sent what is no message", metadata: ["reason": "\(fault.error.message)"])
-                frames.writeError(fault.error.cqlError, stream: stream, into: &output)
-                close()
-                return bytes.count
+            } else if !takeUnusual(bytes, &used) {
+                break
+            }
+            if output.count > SessionLimits.outputByteCount {
+                flush()
+                pauseIfFull()
             }
         }
-        return bytes.count
+        if hasOutgoing { sendOutgoing() }
+        return isClosed ? bytes.count : used
+    }
+
+    /// Deals with whatever comes next; false when that takes more bytes.
+    @inline(never)
+    private func takeUnusual(_ bytes: UnsafeRawBufferPointer, _ used: inout Int) -> Bool {
+        let rest = UnsafeRawBufferPointer(rebasing: bytes[used...])
+        switch splitter.next(rest) {
+        case .needMore(let consumed):
+            used += consumed
+            return false
+        case .envelope(let envelope, let consumed):
+            handle(envelope)
+            used += consumed
+        case .rejected(let fault, let stream, let consumed):
+            frames.writeError(fault.error.cqlError, stream: stream, into: &output)
+            used += consumed
+        case .unsupportedVersion(let client) where isStarted:
+            // Versions are agreed on at the start only: later, this is damage, and told in the version that is spoken.
+            let fault = FrameFault.versionChanged(got: client.number, connection: version)
+            frames.writeError(fault.error.cqlError, stream: client.stream, into: &output)
+            close()
+        case .unsupportedVersion(let client): used += refuse(client, rest) ?? 0
+        case .broken(let fault, let stream):
+            sessions.log.debug("A client sent what is no message", metadata: ["reason": "\(fault.error.message)"])
+            frames.writeError(fault.error.cqlError, stream: stream, into: &output)
+            close()
+        }
+        return true
     }
 
     /// Goes on with the messages that the splitter has taken out of a compressed segment; what the connection holds is
@@ -150,10 +166,12 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
 
     package func receiveCompleted() {
         isReading = false
-        flush()
+        guard let connection else { return }
+        flush(to: connection)
         noteActivity()
-        pauseIfFull()
-        goOn()
+        // Most reads of a connection are answered at once, and leave nothing that could be too much.
+        if inFlightCount > 0 || connection.unsentByteCount > limits.unsentByteCount { pauseIfFull() }
+        if isLeaving || isPaused || hasInputEnded { goOn() }
     }
 
     package func drained() {
@@ -182,7 +200,21 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
 
     // MARK: Requests
 
+    @inline(__always)
     private func handle(_ envelope: Envelope) {
+        requests.addOne()
+        do {
+            guard isReady, envelope.header.opcode == .execute || envelope.header.opcode == .query else {
+                return try handleOther(envelope)
+            }
+            try run(envelope.header, envelope.body)
+        } catch {
+            fail(envelope.header.stream, error)
+        }
+    }
+
+    @inline(never)
+    private func handleOther(_ envelope: Envelope) throws {
         let header: FrameHeader = envelope.header
         if !isStarted {
             version = header.version
@@ -193,31 +225,24 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
                 return close()
             }
         }
-        requestCount &+= 1
-        do {
-            if header.opcode == .execute, isReady { return try execute(header, envelope.body) }
-            switch header.opcode {
-            case .options:
-                reply(.supported, header.stream) { output in
-                    output.writeSupported(sessions.supportedOptions)
-                }
-            case .startup: try start(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
-            case .query, .prepare, .batch, .register, .authResponse, .execute:
-                guard isStarted else {
-                    throw CQLError.protocolError(
-                        message: "Unexpected message \(header.opcode.name), expecting STARTUP or OPTIONS")
-                }
-                guard isReady || header.opcode == .authResponse else {
-                    throw CQLError.protocolError(
-                        message: "Unexpected message \(header.opcode.name), expecting SASL_RESPONSE")
-                }
-                try handleStarted(envelope)
-            default:
-                throw CQLError.protocolError(message: "Unexpected message \(header.opcode.name)")
+        switch header.opcode {
+        case .options:
+            reply(.supported, header.stream) { output in
+                output.writeSupported(sessions.supportedOptions)
             }
-        } catch {
-            sessions.audit?.noteRefusal(error, envelope, of: self)
-            fail(header.stream, error)
+        case .startup: try start(header, unsafe RawSpan(_unsafeBytes: try envelope.requestBody()))
+        case .query, .prepare, .batch, .register, .authResponse, .execute:
+            guard isStarted else {
+                throw CQLError.protocolError(
+                    message: "Unexpected message \(header.opcode.name), expecting STARTUP or OPTIONS")
+            }
+            guard isReady || header.opcode == .authResponse else {
+                throw CQLError.protocolError(
+                    message: "Unexpected message \(header.opcode.name), expecting SASL_RESPONSE")
+            }
+            try handleStarted(envelope)
+        default:
+            throw CQLError.protocolError(message: "Unexpected message \(header.opcode.name)")
         }
     }
 
@@ -261,147 +286,6 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
         frames.startFraming(version: version, compression: compression)
     }
 
-    /// Runs a prepared statement, at once if it is simple and its partition is on this shard.
-    ///
-    /// Hot: most requests are this.
-    private func execute(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
-        let isDrawn: Bool = executor.traceThreshold != 0 && executor.drawsTrace()
-        guard header.flags.isEmpty, !isDrawn, !sessions.auditsRequests else {
-            return runCold(header, [UInt8](body), isDrawn: isDrawn)
-        }
-        let span = unsafe RawSpan(_unsafeBytes: body)
-        let request = try ExecuteRequest(decoding: span, version: version)
-        guard let id = StatementID(span.bytes(of: request.statementID)), let statement = executor.prepared(id) else {
-            throw CQLError.unprepared(statementID: span.array(of: request.statementID) ?? [])
-        }
-        if let login, !login.permits(statement) {
-            // The general way says what is missing.
-            return runCold(header, [UInt8](body))
-        }
-        if throwsOnOverload, isFull { throw Session.overloaded }
-        let isChanged: Bool =
-            version.hasResultMetadataID && !statement.isResult(span.bytes(of: request.resultMetadataID))
-        let slot: Int = statement.table.map { executor.requests.slot(of: $0.definition.id) } ?? 0
-        let tag = WriteTag(
-            stream: header.stream, consistency: request.parameters.consistency, start: clockNanoseconds, slot: slot)
-        // Until it is known to have been answered; a write that others take part in may end within the call.
-        inFlightCount &+= 1
-        let outcome: FastOutcome
-        let isRead: Bool = statement.fastRead != nil
-        if isRead { frames.begin(.result, stream: header.stream, into: &output) }
-        do {
-            outcome =
-                isRead
-                ? try executor.readFast(
-                    statement, request.parameters, span, version: version, hasOwnMetadata: isChanged, observer: self,
-                    tag: tag.bits, into: &output)
-                : try executor.writeFast(
-                    statement, request.parameters, span, version: version, observer: self, tag: tag.bits)
-        } catch {
-            inFlightCount &-= 1
-            if isRead { frames.abandon(in: &output) }
-            // The general way waits for room.
-            if case StorageError.overloaded = error, !throwsOnOverload {
-                return runCold(header, [UInt8](body))
-            }
-            noteMishap(StorageFailure.cqlError(error), isRead ? .read : .write)
-            throw error
-        }
-        if case .pending = outcome {
-            if isRead { frames.abandon(in: &output) }
-            return
-        }
-        inFlightCount &-= 1
-        finish(outcome, header, body, statement, tag)
-    }
-
-    private func finish(
-        _ outcome: FastOutcome, _ header: FrameHeader, _ body: UnsafeRawBufferPointer, _ statement: PreparedStatement,
-        _ tag: WriteTag
-    ) {
-        switch outcome {
-        case .replied:
-            frames.end(in: &output)
-            noteAnswer(.read, tag)
-        case .pending: break
-        case .written(let position):
-            if executor.replica.wait(for: position, self, tag: tag.bits) {
-                inFlightCount &+= 1
-            } else {
-                replyVoid(header.stream)
-                noteAnswer(.write, tag)
-            }
-        case .elsewhere(let shard):
-            if statement.fastRead != nil { frames.abandon(in: &output) }
-            forward(header, [UInt8](body), statement, to: shard, tag)
-        case .notFast:
-            if statement.fastRead != nil { frames.abandon(in: &output) }
-            runCold(header, [UInt8](body))
-        }
-    }
-
-    private func replyVoid(_ stream: Int16) {
-        frames.begin(.result, stream: stream, into: &output)
-        output.writeVoidResult()
-        frames.end(in: &output)
-    }
-
-    /// A write of the hot path has become durable, or never will.
-    package func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
-        executor.loop.mustBeCurrent()
-        inFlightCount &-= 1
-        guard !isClosed else { return }
-        let tag = WriteTag(bits: tag)
-        switch end {
-        case .durable:
-            replyVoid(tag.stream)
-            noteAnswer(.write, tag)
-        case .failed(let failure): answer(StorageFailure.cqlError(failure), tag.stream, .write)
-        case .timedOut: answer(tag.timeout, tag.stream, .write)
-        }
-        scheduleFlush()
-    }
-
-    /// A write of the hot path that other nodes take part in has been acknowledged at its level, or can not be.
-    package func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
-        executor.loop.mustBeCurrent()
-        inFlightCount &-= 1
-        guard !isClosed else { return }
-        let tag = WriteTag(bits: tag)
-        if let failure {
-            answer(executor.clientError(failure), tag.stream, .write)
-        } else {
-            replyVoid(tag.stream)
-            noteAnswer(.write, tag)
-        }
-        scheduleFlush()
-    }
-
-    /// The other replicas of a row of the hot path have said whether they have the same.
-    package func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
-        executor.loop.mustBeCurrent()
-        inFlightCount &-= 1
-        guard !isClosed else { return }
-        let tag = WriteTag(bits: read.tag)
-        switch end {
-        case .agreed:
-            frames.begin(.result, stream: tag.stream, into: &output)
-            read.reply.withUnsafeBytes { output.write($0) }
-            frames.end(in: &output)
-            noteAnswer(.read, tag)
-        case .unsettled:
-            let body: [UInt8] = read.request.withUnsafeBytes { [UInt8]($0) }
-            return runCold(
-                FrameHeader(
-                    version: version, flags: [], stream: tag.stream, opcode: .execute, bodyByteCount: body.count), body)
-        case .timedOut(let received, let required):
-            answer(
-                .readTimeout(tag.consistency, received: received, required: required, isDataPresent: true), tag.stream,
-                .read)
-        }
-        scheduleFlush()
-    }
-
     static let overloaded = CQLError.overloaded(
         message: "Server is in overloaded state. Cannot accept more requests at this point")
 
@@ -414,7 +298,9 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
         let latest = Deadline(limits.queueTimeout, executor.host.time)
         let request: RunningRequest = sessions.arrived()
         request.client = connection?.remoteAddress
+        unbegunCount += 1
         executor.host.background.run("request", on: executor.loop) { [self] in
+            unbegunCount -= 1
             let answer: Answer
             do {
                 if latest.hasPassed(executor.host.time) { throw Session.tooOld }
@@ -447,8 +333,10 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
             frames.begin(.result, stream: stream, prefix: reply.prefix, into: &output)
             reply.write(to: &output, version: version)
             frames.end(in: &output)
-            if case .setKeyspace(let name) = reply.body { keyspace = name }
-            sessions.note(self)
+            if case .setKeyspace(let name) = reply.body {
+                keyspace = name
+                sessions.note(self)
+            }
         }
         scheduleFlush()
     }
@@ -468,28 +356,5 @@ package final class Session: ConnectionHandler, DurabilityWaiter, FastObserver, 
         executor.loop.mustBeCurrent()
         frames.writeError(failure, stream: stream, into: &output)
         sessions.note(failure)
-    }
-
-    /// As above, for a request of the hot path, which is counted.
-    func answer(_ failure: CQLError, _ stream: Int16, _ kind: RequestKind) {
-        noteMishap(failure, kind)
-        answer(failure, stream)
-    }
-
-    private func noteMishap(_ failure: CQLError, _ kind: RequestKind) {
-        if let mishap = RequestStatistics.Mishap(failure) { executor.requests.note(mishap, kind) }
-    }
-
-    /// Counts a request of the hot path that has been answered, and how long that took.
-    ///
-    /// Hot: one look at the clock for each request.
-    func noteAnswer(_ kind: RequestKind, _ tag: WriteTag) {
-        let now: UInt64 = executor.host.time.monotonicNanoseconds
-        let duration: UInt64 = tag.elapsedNanoseconds(now)
-        executor.requests.noteStatement(isPrepared: true)
-        executor.requests.note(
-            kind, level: Int(tag.consistency.rawValue), slot: tag.slot, nanoseconds: duration)
-        clockNanoseconds = now
-        if duration >= sessions.slowNanoseconds { noteSlow(kind, tag, duration) }
     }
 }

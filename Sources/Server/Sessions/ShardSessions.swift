@@ -40,7 +40,7 @@ package struct SessionLimits: Sendable {
 
 /// The sessions of one shard. Confined to its loop, as they are; only `descriptions` may be asked from elsewhere.
 package final class ShardSessions: @unchecked Sendable {
-    private let described = Mutex<[UInt64: ClientDescription]>([:])
+    private let described = Mutex<[UInt64: (client: ClientDescription, requests: RequestCount)]>([:])
     private let load: ClientLoad
     private let limits: SessionLimits
     private let time: any TimeSource
@@ -57,6 +57,8 @@ package final class ShardSessions: @unchecked Sendable {
     let authenticator: Authenticator?
     /// Those who have logged in, by their role, as long as the rules are the same.
     var logins: [String: Login] = [:]
+    /// Used again for what goes to other shards.
+    var spareRequests: [ForwardedRequest] = []
     private var running: [UInt64: RunningRequest] = [:]
     private var nextRequest: UInt64 = 0
     private var addresses: [UInt64: SocketAddress] = [:]
@@ -111,7 +113,7 @@ package final class ShardSessions: @unchecked Sendable {
         guard let address = addresses[session.identifier] else { return }
         let description = session.description(address)
         noteHistory(session, address)
-        described.withLock { $0[session.identifier] = description }
+        described.withLock { $0[session.identifier] = (description, session.requests) }
     }
 
     func remove(_ session: Session) {
@@ -221,9 +223,13 @@ package final class ShardSessions: @unchecked Sendable {
         for key in sessions.keys.sorted() { sessions[key]?.close() }
     }
 
-    /// The connections as they were when something about them changed last.
+    /// The connections as they are.
     package var descriptions: [ClientDescription] {
-        described.withLock { found in found.keys.sorted().compactMap { found[$0] } }
+        described.withLock { found in found.keys.sorted().compactMap { found[$0] } }.map { known in
+            var client: ClientDescription = known.client
+            client.requestCount = known.requests.value
+            return client
+        }
     }
 }
 

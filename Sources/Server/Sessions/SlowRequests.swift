@@ -10,7 +10,7 @@ struct SlowRequest: Sendable {
     var endedMilliseconds: Int64
     var count = 1
     let durationNanoseconds: UInt64
-    /// Without its values; of a prepared statement about a single row what it does with the row.
+    /// Without its values.
     let statement: String
     /// Of what was read or written, where the statement does not say it.
     var table: UUID?

@@ -49,17 +49,34 @@ final class Block: CachedPart, @unchecked Sendable {
         UnsafeMutableRawPointer(mutating: base).deallocate()
     }
 
-    /// The ordinal of a segment's token.
-    @inline(__always)
-    func ordinal(_ index: Int) -> UInt64 {
-        UInt64(bigEndian: tokens.loadUnaligned(fromByteOffset: index &* 8, as: UInt64.self))
+    /// Where the segments of a block are, without a hold on it.
+    struct Directory {
+        fileprivate let base: UnsafeRawPointer
+        fileprivate let tokens: UnsafeRawPointer
+        fileprivate let offsets: UnsafeRawPointer
+        let count: Int
+
+        @inline(__always)
+        func ordinal(_ index: Int) -> UInt64 {
+            UInt64(bigEndian: tokens.loadUnaligned(fromByteOffset: index &* 8, as: UInt64.self))
+        }
+
+        @inline(__always)
+        func start(_ index: Int) -> UnsafeRawPointer {
+            base + Int(UInt32(bigEndian: offsets.loadUnaligned(fromByteOffset: index &* 4, as: UInt32.self)))
+        }
     }
 
-    @inline(__always)
-    func segment(_ index: Int) -> BlockSegment {
-        let start = Int(UInt32(bigEndian: offsets.loadUnaligned(fromByteOffset: index &* 4, as: UInt32.self)))
-        return BlockSegment(base + start)
+    @inline(__always) var directory: Directory {
+        Directory(base: base, tokens: tokens, offsets: offsets, count: segmentCount)
     }
+
+    /// The ordinal of a segment's token.
+    @inline(__always)
+    func ordinal(_ index: Int) -> UInt64 { directory.ordinal(index) }
+
+    @inline(__always)
+    func segment(_ index: Int) -> BlockSegment { BlockSegment(directory.start(index)) }
 
     /// The first segment whose token is not before `ordinal`; `segmentCount` when all are.
     @inline(__always)

@@ -164,7 +164,14 @@ func loadVint(_ place: inout UnsafeRawPointer) -> Int {
         place += 1
         return Int(first)
     }
-    return loadLongVint(&place, first)
+    if first < 0xC0 {
+        defer { place += 2 }
+        return Int(UInt16(bigEndian: place.loadUnaligned(as: UInt16.self)) & 0x3FFF)
+    }
+    // A copy, so that the caller's place can stay in a register.
+    var moved: UnsafeRawPointer = place
+    defer { place = moved }
+    return loadLongVint(&moved, first)
 }
 
 @inline(never)

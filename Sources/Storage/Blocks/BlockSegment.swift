@@ -79,6 +79,17 @@ struct BlockSegment {
         self.rows = place
     }
 
+    /// The row of a segment that is a whole partition with nothing else; nil for all others.
+    @inline(__always)
+    static func onlyRow(at start: UnsafeRawPointer) -> RowBatch.Row? {
+        let keyCount = Int(UInt16(bigEndian: start.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
+        let afterKey: UnsafeRawPointer = start + (3 &+ keyCount)
+        guard start.load(as: UInt8.self) == 0, afterKey.load(as: UInt8.self) == 1 else { return nil }
+        let row = BlockRow(at: afterKey + 1)
+        return RowBatch.Row(
+            key: UnsafeRawBufferPointer(start: start + 3, count: keyCount), clustering: row.suffix, body: row.body)
+    }
+
     static func restartCount(_ rowCount: Int) -> Int {
         (rowCount &+ restartInterval &- 1) / restartInterval
     }

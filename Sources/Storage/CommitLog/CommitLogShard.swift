@@ -117,22 +117,26 @@ public final class CommitLogShard: @unchecked Sendable {
         }
     }
 
+    /// In periodic mode with zeros behind it.
+    @inline(__always)
     private func writeRecord(_ mutation: RawSpan, _ position: LogPosition) {
         let checksum: UInt32 = mutation.withUnsafeBytes { LogFormat.checksum($0, position, shard: index) }
-        gathered.reserve(mutation.byteCount &+ 2 &* LogFormat.recordHeadByteCount)
-        gathered.write(UInt32(truncatingIfNeeded: mutation.byteCount))
-        gathered.write(checksum)
-        gathered.write(mutation)
+        var room: ReservedRoom = gathered.room(for: mutation.byteCount &+ 2 &* LogFormat.recordHeadByteCount)
+        room.put(UInt32(truncatingIfNeeded: mutation.byteCount))
+        room.put(checksum)
+        room.put(mutation.unsafeBytes)
+        if isPeriodic { room.put(UInt64(0)) }
+        gathered.take(room)
     }
 
     // MARK: Periodic
 
     /// Puts a record into the chunk, and zeros behind it that end the chunk until the next record.
+    @inline(__always)
     private func store(_ mutation: RawSpan, _ position: LogPosition) {
         guard let segment else { return }
         gathered.removeAll(keepingAtMost: 256 << 10)
         writeRecord(mutation, position)
-        gathered.write(UInt64(0))
         gathered.withUnsafeBytes { segment.file.store($0, at: chunkOffset) }
         chunkOffset &+= gathered.count &- LogFormat.recordHeadByteCount
         lastEnd = LogPlace(segment: segment.id, offset: chunkOffset)

@@ -278,9 +278,9 @@ final class LogSegments: Sendable {
         return true
     }
 
-    /// Removes clean segments beyond the one that the next preparation will use.
+    /// Removes clean segments beyond those that the next seconds will use: a new one has to be filled with zeros first.
     private func removeSurplus() async {
-        while let old = readState({ $0.clean.count > 1 ? LogSegments.takeUnlisted(&$0) : nil }) {
+        while let old = readState({ spareCount(&$0) < $0.clean.count ? LogSegments.takeUnlisted(&$0) : nil }) {
             await old.file.close()
             // A file that cannot be removed holds only what is in SSTables: the next start removes it. Each removal is
             // made durable before the next, so that a crash leaves no gap.
@@ -322,7 +322,8 @@ final class LogSegments: Sendable {
     private func pressSpace(isFull: Bool = false) {
         let oldest: [DirtyTable] = readState { state in
             let count: Int =
-                state.sealed.count + state.clean.count + (state.active == nil ? 0 : 1) + max(0, state.spares.count - 1)
+                state.sealed.count + min(1, state.clean.count) + (state.active == nil ? 0 : 1)
+                + max(0, state.spares.count - 1)
             let isTooMuch: Bool =
                 count * options.segmentByteCount > options.totalByteCount
                 || state.ledger.heldUpCount >= LogSegments.heldUpLimit

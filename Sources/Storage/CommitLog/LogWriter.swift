@@ -249,9 +249,11 @@ final class LogWriter: Sendable {
     private static func encode(
         _ group: Group, _ byteCount: Int, _ segment: LogSegment, _ offset: Int, _ trustedFrom: UInt64
     ) -> [UInt8] {
-        var writer = ByteWriter(capacity: byteCount)
+        var writer = ByteWriter(capacity: ChunkHead.byteCount)
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(byteCount)
         for (index, entry) in group.enumerated() {
-            let start: Int = writer.count
+            let start: Int = bytes.count
             let used: Int = ChunkHead.byteCount + entry.parcel.bytes.count
             let isLast: Bool = index == group.count - 1
             let extent: Int = isLast ? byteCount - start : LogFormat.rounded(used, to: LogFormat.chunkAlignment)
@@ -259,11 +261,13 @@ final class LogWriter: Sendable {
                 kind: .exact, segment: segment.id, trustedFrom: trustedFrom, durableBefore: offset, byteCount: used,
                 firstPosition: entry.parcel.first, shard: entry.shard.index, recordCount: entry.parcel.count,
                 extent: extent, previousEnd: segment.previousEnd, segmentByteCount: segment.byteCount)
+            writer.removeAll()
             head.write(to: &writer)
-            writer.write(entry.parcel.bytes)
-            writer.writeZeros(start + extent - writer.count)
+            bytes += writer.array()
+            bytes += entry.parcel.bytes
+            bytes += [UInt8](repeating: 0, count: start + extent - bytes.count)
         }
-        return writer.array()
+        return bytes
     }
 
     // MARK: Syncs

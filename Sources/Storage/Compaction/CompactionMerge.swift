@@ -43,6 +43,8 @@ private final class MergeSource {
     let cursor: any SourceCursor
     var partition: State = .behind
     var row: State = .ended
+    /// Of the partition that it stands on.
+    var token: Token = .minimum
 
     init(_ cursor: any SourceCursor) {
         self.cursor = cursor
@@ -60,9 +62,8 @@ final class CompactionMerge {
     private var members: [MergeSource] = []
     private var fold = RowFold()
     private var purged = ByteWriter(capacity: 4_096)
-    private var purgeLimit: Int64 = .min
-    /// Tombstones of the current partition that were made before this second may go.
-    private var graceStart: Int64 = .min
+    /// Of the current partition, once somebody has asked.
+    private var knownLimits: PurgeLimits?
     private var allRanges = RangeDeletions()
     /// The members whose current row was given out last.
     private var used: [MergeSource] = []
@@ -75,7 +76,7 @@ final class CompactionMerge {
     private(set) var partitionsBySourceCount: [Int] = []
 
     private(set) var token: Token = .minimum
-    private(set) var key: [UInt8] = []
+    private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The deletions that stay.
     private(set) var partitionDeletion: Deletion = .none
     private(set) var ranges: [RangeDeletion] = []
@@ -113,7 +114,7 @@ final class CompactionMerge {
                 foreignPartitionCount += 1
                 continue
             }
-            key = [UInt8](members[0].cursor.key)
+            key = members[0].cursor.key
             for member in members { member.row = .behind }
             try mergeHead()
             return .ready
@@ -126,6 +127,7 @@ final class CompactionMerge {
         used.removeAll(keepingCapacity: true)
         for source in sources where source.partition == .behind {
             guard try move(source, \.partition, try source.cursor.nextPartition()) else { return .blocked }
+            source.token = source.cursor.token
         }
         for source in sources where source.partition == .ready { join(source) }
         guard let first = members.first else { return .end }
@@ -152,9 +154,9 @@ final class CompactionMerge {
     private func join(_ source: MergeSource) {
         if let first = members.first {
             let order: Int =
-                source.cursor.token == first.cursor.token
+                source.token == first.token
                 ? ByteOrder.compare(source.cursor.key, first.cursor.key)
-                : (source.cursor.token < first.cursor.token ? -1 : 1)
+                : (source.token < first.token ? -1 : 1)
             if order > 0 { return }
             if order < 0 { members.removeAll(keepingCapacity: true) }
         }
@@ -163,14 +165,16 @@ final class CompactionMerge {
 
     private func mergeHead() throws(StorageError) {
         fullDeletion = .none
-        allRanges = RangeDeletions()
+        knownLimits = nil
+        if !allRanges.isEmpty { (allRanges, ranges) = (RangeDeletions(), []) }
+        if !staticRow.isEmpty { staticRow = [] }
+        partitionDeletion = .none
+        if members.count == 1, members[0].cursor.hasOnlyRows { return }
         for member in members {
             fullDeletion = fullDeletion.merged(with: member.cursor.partitionDeletion)
             for range in member.cursor.rangeDeletions { allRanges.insert(range) }
         }
-        purgeLimit = key.withUnsafeBytes { purge.purgeableBefore(token, $0) }
-        graceStart = purge.graceStart.map { $0(token) } ?? purge.graceStartSeconds
-        partitionDeletion = isPurgeable(fullDeletion) ? .none : fullDeletion
+        if !fullDeletion.isNone, !isPurgeable(fullDeletion) { partitionDeletion = fullDeletion }
         ranges = allRanges.ranges.filter {
             $0.deletion.timestamp > fullDeletion.timestamp && !isPurgeable($0.deletion)
         }
@@ -179,8 +183,19 @@ final class CompactionMerge {
         staticRow = [UInt8](try purgedRow(try fold.finish()))
     }
 
+    /// Tombstones may go that have a timestamp before the one and were made before the other, in seconds.
+    private typealias PurgeLimits = (timestamp: Int64, graceStart: Int64)
+
+    /// Found out only for partitions of which something can die: it takes a look into every memtable and filter.
+    private var limits: PurgeLimits {
+        let limits: PurgeLimits =
+            knownLimits ?? (purge.purgeableBefore(token, key), purge.graceStart?(token) ?? purge.graceStartSeconds)
+        knownLimits = limits
+        return limits
+    }
+
     private func isPurgeable(_ deletion: Deletion) -> Bool {
-        deletion.timestamp < purgeLimit && deletion.localSeconds < graceStart
+        deletion.timestamp < limits.timestamp && deletion.localSeconds < limits.graceStart
     }
 
     /// Moves to the next row of the partition that something is left of.
@@ -220,8 +235,8 @@ final class CompactionMerge {
         purged.removeAll()
         do throws(DecodingError) {
             try RowPurge.purge(
-                unsafe RawSpan(_unsafeBytes: row), now: purge.nowSeconds, graceStart: graceStart,
-                purgeableBefore: purgeLimit, to: &purged)
+                unsafe RawSpan(_unsafeBytes: row), now: purge.nowSeconds, graceStart: limits.graceStart,
+                purgeableBefore: limits.timestamp, to: &purged)
         } catch {
             throw .decoding(error)
         }

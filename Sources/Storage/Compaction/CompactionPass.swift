@@ -167,9 +167,7 @@ package final class CompactionPass {
     private var hasHead: Bool { !merge.partitionDeletion.isNone || !merge.ranges.isEmpty || !merge.staticRow.isEmpty }
 
     private func open(_ writer: SSTableWriter) throws(StorageError) {
-        merge.key.withUnsafeBytes {
-            writer.beginPartition(token: merge.token, key: $0, deletion: merge.partitionDeletion)
-        }
+        writer.beginPartition(token: merge.token, key: merge.key, deletion: merge.partitionDeletion)
         let staticRow: [UInt8] = merge.staticRow
         if !staticRow.isEmpty {
             try staticRow.span.bytes.withUnsafeBytes { (row) throws(StorageError) in
@@ -195,7 +193,7 @@ private struct CompactionTurn {
     /// Rows between two looks at the clock and at cancellation.
     static let rowCount = 128
     /// How long a merge keeps its loop.
-    private static let nanoseconds: UInt64 = 500_000
+    private static let nanoseconds: UInt64 = 30_000
 
     private let time: any TimeSource
     private let throttle: CompactionThrottle?

@@ -214,7 +214,7 @@ extension ShardStore {
     /// Ends the shard: what is in memory goes to files as far as the disk lets it, and background work ends.
     func close() async {
         markClosed()
-        for timer in [lookTimer, quietTimer, paceTimer, tickTimer] { timer?.cancel() }
+        for timer in [lookTimer, quietTimer, paceTimer] { timer?.cancel() }
         for id in tableIDs {
             for merge in table(id)?.merges ?? [] { merge.cancel() }
         }

@@ -6,7 +6,7 @@ import Primitives
 /// only grows. Small ones share an edit of the manifest, which has an entry for every file of the shard.
 extension ShardStore {
     /// How many rows are written before other work of the loop gets its turn.
-    private static var rowsPerTurn: Int { 256 }
+    private static var rowsPerTurn: Int { 64 }
     /// How long a flush that failed waits for its next attempt.
     private static var retryDelay: Duration { .seconds(1) }
     /// How many bytes of memory, and how many memtables, go into files between two edits of the manifest.
@@ -79,12 +79,15 @@ extension ShardStore {
                 continue
             }
             var failure: StorageError?
+            let start: UInt64 = host.time.monotonicNanoseconds
+            let byteCount: Int = batch.reduce(0) { $0 + ($1.memtable.file == nil ? $1.memtable.byteCount : 0) }
             do throws(StorageError) {
                 for (table, memtable) in batch where memtable.file == nil {
                     last = table
                     memtable.file = try await writeFile(memtable, of: table)
                 }
                 try await enter(batch)
+                memory.memtableWritten(byteCount: byteCount, nanoseconds: host.time.monotonicNanoseconds &- start)
             } catch {
                 failure = error
             }
@@ -189,7 +192,6 @@ extension ShardStore {
             try await copy(frozen, of: table, to: writer)
             description = try await writer.finish()
         } catch {
-            note(frozen, writtenByteCount: 0)
             await writer.abort()
             await removeUnlisted(options.generation)
             throw error
@@ -214,7 +216,6 @@ extension ShardStore {
     ) async throws(StorageError) {
         let source: any SourceCursor = frozen.memtable.makeCursor(ReadCommand(partitions: .all))
         let cursor = ReadCursor(sources: [source], isReversed: false)
-        let byteCountPerRow: Int = frozen.byteCount / max(1, frozen.memtable.statistics.rowCount)
         var isInPartition = false
         var turnRowCount = 0
         while true {
@@ -238,8 +239,6 @@ extension ShardStore {
             turnRowCount += 1
             if turnRowCount == ShardStore.rowsPerTurn {
                 turnRowCount = 0
-                let written: Int = frozen.writtenByteCount + ShardStore.rowsPerTurn * byteCountPerRow
-                note(frozen, writtenByteCount: min(written, frozen.byteCount))
                 await Task.yield()
             }
         }

@@ -40,6 +40,9 @@ public final class ShardStore: @unchecked Sendable {
     let shardCount: Int
 
     private(set) var tables: [UUID: TableStore] = [:]
+    /// The one that was asked for last: hashing an id takes a twentieth of a replica's write.
+    private var lastTableID: UUID?
+    private var lastTable: TableStore?
     /// Ids of all tables, ascending.
     private(set) var tableIDs: [UUID] = []
     /// What is on the disk, as the last edit left it.
@@ -54,26 +57,21 @@ public final class ShardStore: @unchecked Sendable {
     /// Memory of memtables that take writes, and of those on their way to the disk.
     private(set) var activeByteCount = 0
     private(set) var frozenByteCount = 0
-    /// Where the largest memtable is flushed, and where writes are refused until one is through.
-    private let flushByteCount: Int
-    private let limitByteCount: Int
-    /// Up to where writes are taken while nothing is flushed. What is left of the limit is let in as a memtable is written, so
-    /// that writes which are faster than the disk become as slow as it is, and never wait for a whole memtable.
-    private let calmByteCount: Int
-    /// Of frozen memtables, how much is in files already.
-    private var writtenByteCount = 0
-    /// While merges lag, how many bytes of mutations are let in until more are; below 0 after a large one.
-    private var allowance: Int?
-    /// Up to where writes are taken without a further look.
-    private var openByteCount: Int
+    var takenByteCount: Int { activeByteCount &+ frozenByteCount }
+    /// How fast writes are taken while memory is short.
+    var memory: MemoryPace
+    private var flushByteCount: Int { memory.flushByteCount }
+    /// Writes that were not taken at once; each is told whether it has its turn.
+    var line = WriteLine<(Bool) -> Void>()
+    var isLineWatched = false
+    /// Whether the write at hand has stood in the line.
+    var hasTurn = false
     /// Bytes of all mutations since the start.
     private(set) var mutationByteCount = 0
     /// How fast writes are taken while merges lag.
     var pace = WritePace()
     var paceTimer: (any LoopTimer)?
-    var tickTimer: (any LoopTimer)?
     var lastPaceByteCount = 0
-    var lastTickNanoseconds: UInt64 = 0
 
     /// Held while a memtable is written, and by whoever needs that none is.
     let flushGate = SerialGate()
@@ -109,8 +107,6 @@ public final class ShardStore: @unchecked Sendable {
     var indexer: (any BackgroundWork)?
     /// Searches for rows that are dead, by table.
     var deadRowSearches: [UUID: any BackgroundWork] = [:]
-    /// Writes that found no room.
-    private var roomSeekers: [UnsafeContinuation<Void, Never>] = []
     /// Work that runs in the background and that `close` waits for.
     var flusher: (any BackgroundWork)?
     private(set) var isClosed = false
@@ -156,11 +152,9 @@ public final class ShardStore: @unchecked Sendable {
         self.shardCount = shardCount
         self.tokens = ShardSlices(count: shardCount).tokens(of: index)
         self.cache = BlockCache(byteLimit: options.blockCacheByteCount / shardCount)
-        self.limitByteCount = max(1 << 20, options.memtableByteCount / shardCount)
-        self.flushByteCount = Int(Double(limitByteCount) * min(max(options.flushThreshold, 0.01), 1))
-        self.calmByteCount = max(
-            limitByteCount - flushByteCount, flushByteCount + (limitByteCount - flushByteCount) / 3)
-        self.openByteCount = calmByteCount
+        self.memory = MemoryPace(
+            limitByteCount: max(1 << 20, options.memtableByteCount / shardCount), flushThreshold: options.flushThreshold
+        )
     }
 
     /// The shard's part of the commit log.
@@ -185,9 +179,12 @@ public final class ShardStore: @unchecked Sendable {
     /// Whether what the last single-row read has found may be shown: it is as durable as what is acknowledged.
     ///
     /// Hot: once per such read.
-    public var isLastReadDurable: Bool {
+    public var isLastReadDurable: Bool { isDurable(lastReadPosition) }
+
+    /// Whether what is at a place of the log may be acknowledged, and shown.
+    public func isDurable(_ position: LogPosition) -> Bool {
         guard let attachedLog else { return true }
-        return lastReadPosition <= attachedLog.acknowledgeable
+        return position <= attachedLog.acknowledgeable
     }
 
     /// Whether it never will be, as far as the log goes: that has failed before it had it.
@@ -212,7 +209,8 @@ public final class ShardStore: @unchecked Sendable {
     /// The store of a table; nil when the engine does not have it.
     public func table(_ id: UUID) -> TableStore? {
         mustBeOnLoop()
-        return tables[id]
+        if lastTableID != id { (lastTableID, lastTable) = (id, tables[id]) }
+        return lastTable
     }
 
     // MARK: Writes
@@ -222,11 +220,11 @@ public final class ShardStore: @unchecked Sendable {
     ///
     /// Hot: once per write.
     ///
-    /// - Throws: `.overloaded` while memory for unflushed writes is used up, or why it cannot be freed; `.tooLarge`,
+    /// - Throws: `.overloaded` when it has to wait for its turn, or why memory cannot be freed; `.tooLarge`,
     ///   `.decoding`, or what the log throws; the mutation was then not applied.
     public func apply(_ mutation: RawSpan, to table: TableStore) throws(StorageError) -> LogPosition {
         mustBeOnLoop()
-        if activeByteCount &+ frozenByteCount >= openByteCount { try relieve(for: mutation.byteCount) }
+        if takenByteCount >= memory.calmByteCount || pace.bytesPerSecond != nil { try admit(mutation.byteCount) }
         if isClosed { throw .closed }
         let weight: UInt64 = TableMeters.weight(of: table.writeCount &+ 1)
         if weight != 0 || sampler != nil { return try measure(mutation, to: table, weight) }
@@ -260,22 +258,6 @@ public final class ShardStore: @unchecked Sendable {
         return position
     }
 
-    /// Frees memory for a write that finds none. While the disk takes nothing that is why the write is refused.
-    private func relieve(for byteCount: Int) throws(StorageError) {
-        let taken: Int = activeByteCount + frozenByteCount
-        if let allowance, taken < roomByteCount {
-            // There is memory, but merges lag: more small files would not help.
-            if allowance <= 0 { throw .overloaded }
-            self.allowance = allowance - byteCount
-            return
-        }
-        // The rest of a memtable that is being written will make room: more small files would not help.
-        if flushQueue.isEmpty || taken >= limitByteCount { flushLargest() }
-        guard let flushFailure else { throw .overloaded }
-        health.refuse(.shard(index), flushFailure)
-        throw flushFailure
-    }
-
     /// Takes note of how an attempt to write a memtable has ended.
     func flushEnded(_ table: TableStore, _ failure: StorageError?) {
         flushFailure = failure
@@ -284,26 +266,6 @@ public final class ShardStore: @unchecked Sendable {
         } else {
             health.refuse(.shard(index), nil)
         }
-    }
-
-    /// Returns when it is worth trying again what was refused with `.overloaded`.
-    ///
-    /// All that wait are called together, in the order in which they came. They look for themselves, because room
-    /// appears in many places: a flush that ended, a log that caught up, a disk that was full.
-    public func pauseForRoom() async {
-        await withUnsafeContinuation { (seeker: UnsafeContinuation<Void, Never>) in
-            roomSeekers.append(seeker)
-            guard roomSeekers.count == 1 else { return }
-            _ = loop.schedule(after: .milliseconds(2)) { self.callRoomSeekers() }
-        }
-    }
-
-    var roomSeekerCount: Int { roomSeekers.count }
-
-    private func callRoomSeekers() {
-        let called: [UnsafeContinuation<Void, Never>] = roomSeekers
-        roomSeekers = []
-        for seeker in called { seeker.resume() }
     }
 
     private func memoryGrew(by byteCount: Int) {
@@ -318,27 +280,6 @@ public final class ShardStore: @unchecked Sendable {
 
     func memtableVanished(_ memtable: FrozenMemtable) {
         frozenByteCount -= memtable.byteCount
-        note(memtable, writtenByteCount: 0)
-    }
-
-    /// Takes note of how much of a frozen memtable is in its file.
-    func note(_ memtable: FrozenMemtable, writtenByteCount byteCount: Int) {
-        writtenByteCount += byteCount - memtable.writtenByteCount
-        memtable.writtenByteCount = byteCount
-        findOpenByteCount()
-    }
-
-    /// Up to where there is memory for writes.
-    private var roomByteCount: Int { min(limitByteCount, calmByteCount + writtenByteCount) }
-
-    private func findOpenByteCount() {
-        openByteCount = allowance == nil ? roomByteCount : 0
-    }
-
-    /// Takes no more than some bytes of mutations until the next call; nil for as many as there is room for.
-    func letIn(_ byteCount: Int?) {
-        allowance = byteCount.map { min(0, allowance ?? 0) + $0 }
-        findOpenByteCount()
     }
 
     /// Counts a memtable that was filled without `apply`: at the start, from the log.
@@ -373,11 +314,13 @@ public final class ShardStore: @unchecked Sendable {
 
     /// Takes in a table; the engine has checked that it is not there.
     func addTable(_ table: TableStore) {
+        lastTableID = nil
         if tables.updateValue(table, forKey: table.id) != nil { return }
         tableIDs.insert(table.id, at: place(of: table.id))
     }
 
     func removeTable(_ id: UUID) {
+        (lastTableID, lastTable) = (nil, nil)
         if tables.removeValue(forKey: id) != nil { tableIDs.remove(at: place(of: id)) }
     }
 

@@ -289,7 +289,7 @@ extension StorageEngine {
                 isFlushing: shard.isFlushing, flushQueueCount: shard.flushQueue.count,
                 compactionCount: shard.compactions.count, compactionQueueCount: shard.compactionQueue.count,
                 compactionBacklog: shard.backlog,
-                waitingWrites: shard.roomSeekerCount, areWritesSlowed: shard.pace.bytesPerSecond != nil,
+                waitingWrites: shard.line.count, areWritesSlowed: shard.pace.bytesPerSecond != nil,
                 activeByteCount: shard.activeByteCount,
                 frozenByteCount: shard.frozenByteCount, cacheByteLimit: shard.cache.byteLimit,
                 cacheByteCount: shard.cache.byteCount, cacheEntryCount: shard.cache.count,

@@ -89,8 +89,15 @@ extension TableStore {
         if let memtable { try found.add(memtable, wanted, &scratch) }
         if let older = frozen.first { try found.add(older.memtable, wanted, &shard.rows.frozen) }
         var fileCount = 0
-        for sstable in sstables where sstable.table.mightContain(wanted.token, shard.cache) {
+        var isNews: Bool = found.isAnything
+        for place in 0..<sstables.count {
+            // What was just found is at hand, and a filter is not: it may spare the look at all of them.
+            if isNews, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) { break }
+            isNews = false
+            let sstable: LiveSSTable = sstables[place]
+            guard sstable.table.mightContain(wanted.token, shard.cache) else { continue }
             if found.isAnything, try found.decides(wanted, against: sstable.maximumTimestamp, in: self) { break }
+            isNews = true
             if fileCount == RowScratch.fileLimit || found.isFull { return needsCursor() }
             guard try look(into: sstable.table, wanted, shard, fileCount, &found) else { return needsCursor() }
             fileCount += 1
@@ -216,6 +223,12 @@ extension TableStore {
         _ row: UnsafeRawBufferPointer, _ columns: [UInt16]?, than timestamp: Int64
     ) throws(DecodingError) -> Bool {
         let wanted: [UInt16] = columns ?? simpleColumns
+        if var uniform = UniformRow(row) {
+            guard uniform.hasMarker, uniform.timestamp > timestamp else { return false }
+            var place = 0
+            while place < wanted.count, uniform.next() { place &+= uniform.column == Int(wanted[place]) ? 1 : 0 }
+            if place == wanted.count { return true }
+        }
         var reader = try RowReader(unsafe RawSpan(_unsafeBytes: row))
         if reader.deletion.timestamp > timestamp { return true }
         guard reader.flags.contains(.marker), reader.baseTimestamp > timestamp else { return false }

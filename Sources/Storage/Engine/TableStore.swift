@@ -315,8 +315,6 @@ final class FrozenMemtable {
     let flushed: LogPosition
     /// Bytes it had when it was frozen, as the shard's budget counts them.
     let byteCount: Int
-    /// Of these, how many are in a file, about.
-    var writtenByteCount = 0
     /// What it was written to, while only the manifest does not say so yet.
     var file: LiveSSTable?
     /// Told the outcome of the next attempt.

@@ -11,6 +11,7 @@ struct Arena: ~Copyable {
     static let largestChunkByteCount: Int = 1 << 20
     /// A block of this size gets a chunk of its own, so that the rest of the current one is not lost.
     static let ownChunkByteCount: Int = 128 << 10
+    private static let nodeChunkByteCount: Int = 64 << 10
 
     /// The chunks' bytes, which is what the process pays for.
     private(set) var chunkByteCount: Int = 0
@@ -22,6 +23,8 @@ struct Arena: ~Copyable {
     private var chunks: [UnsafeMutableRawPointer] = []
     /// The first released block of each size class; nil until a block is released.
     private var released: UnsafeMutablePointer<UnsafeMutableRawPointer?>?
+    /// What is left of the block that nodes of trees are taken from.
+    private var nodes = UnsafeMutableRawBufferPointer(start: nil, count: 0)
 
     init() {}
 
@@ -38,6 +41,19 @@ struct Arena: ~Copyable {
         next = unsafe block + rounded
         remaining &-= rounded
         usedByteCount &+= rounded
+        return block
+    }
+
+    /// A block for a node of a tree. In a large arena nodes lie together: between the rows each would be on a page of its
+    /// own, and a search would wait for the tables of pages at every level.
+    mutating func allocateNode(_ byteCount: Int) -> UnsafeMutableRawPointer {
+        if nodes.count < byteCount, chunkByteCount > Arena.largestChunkByteCount {
+            nodes = UnsafeMutableRawBufferPointer(
+                start: addChunk(Arena.nodeChunkByteCount), count: Arena.nodeChunkByteCount)
+        }
+        guard nodes.count >= byteCount, let block = nodes.baseAddress else { return allocate(byteCount) }
+        nodes = UnsafeMutableRawBufferPointer(rebasing: nodes[byteCount...])
+        usedByteCount &+= byteCount
         return block
     }
 

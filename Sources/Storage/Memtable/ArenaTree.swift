@@ -5,20 +5,9 @@ struct TreePosition {
     var leaf: UnsafeMutableRawPointer
     /// May be the leaf's count: then the next entry is the first of the next leaf.
     var index: Int
-}
 
-/// The way from the root of a tree to where a key is or belongs.
-struct TreePath {
-    /// A tree of more levels cannot be: below a full root every level multiplies by at least 31.
-    static let maximumDepth: Int = 12
-
-    var nodes: InlineArray<12, UnsafeMutableRawPointer?> = InlineArray(repeating: nil)
-    var indices: InlineArray<12, Int> = InlineArray(repeating: 0)
-    /// How many inner nodes are above the leaf.
-    var depth: Int = 0
-    var leaf: UnsafeMutableRawPointer
-    var index: Int = 0
-    var isFound = false
+    /// The item there; there must be one.
+    @inline(__always) var item: UnsafeMutableRawPointer { unsafe TreeNode(leaf).items[index] }
 }
 
 /// A B+tree in an arena, ordered by `TreeKey`. Items are only ever added.
@@ -26,7 +15,7 @@ struct TreePath {
 /// The tree itself is only the address of its root and the offset of the key in its items; a memtable has one over its
 /// partitions and one over the rows of each partition. The root of a small tree is a leaf of less than full capacity.
 ///
-/// Hot: every write and every point read goes through `locate` or `find`.
+/// Hot: every write and every point read goes through `lowerBound` or `find`.
 struct ArenaTree {
     static let fanOut: Int = 32
     static let smallestCapacity: Int = 4
@@ -61,10 +50,35 @@ struct ArenaTree {
         return (TreePosition(leaf: node.address, index: found.index), found.isEqual)
     }
 
-    /// The place of `key`, with the way to it, for an insertion.
-    @inline(__always)
-    func locate(_ key: TreeKey) -> TreePath {
-        var path = TreePath(leaf: root)
+    /// Puts an item with a key at a place that `lowerBound` found empty.
+    mutating func insert(_ item: UnsafeMutableRawPointer, _ key: TreeKey, at position: TreePosition, arena: inout Arena)
+    {
+        let leaf = TreeNode(position.leaf)
+        if leaf.count < leaf.capacity {
+            leaf.insert(prefix: key.prefix, item: item, at: position.index)
+        } else if leaf.capacity < ArenaTree.fanOut {
+            growRoot(leaf, &arena).insert(prefix: key.prefix, item: item, at: position.index)
+        } else {
+            splitLeaf(leaf, inserting: item, prefix: key.prefix, at: path(to: key, index: position.index), &arena)
+        }
+    }
+
+    /// The way from the root to where a key belongs: only a split needs it.
+    private struct TreePath {
+        /// A tree of more levels cannot be: below a full root every level multiplies by at least 31.
+        static let maximumDepth: Int = 12
+
+        var nodes: InlineArray<12, UnsafeMutableRawPointer?> = InlineArray(repeating: nil)
+        var indices: InlineArray<12, Int> = InlineArray(repeating: 0)
+        /// How many inner nodes are above the leaf.
+        var depth: Int = 0
+        /// In the leaf.
+        let index: Int
+    }
+
+    @inline(never)
+    private func path(to key: TreeKey, index: Int) -> TreePath {
+        var path = TreePath(index: index)
         var node = TreeNode(root)
         while node.level > 0 {
             let index: Int = node.childIndex(key, keyOffset: keyOffset)
@@ -73,24 +87,7 @@ struct ArenaTree {
             path.depth &+= 1
             node = TreeNode(unsafe node.children[index])
         }
-        let found: (index: Int, isEqual: Bool) = node.lowerBound(key, from: 0, keyOffset: keyOffset)
-        path.leaf = node.address
-        path.index = found.index
-        path.isFound = found.isEqual
         return path
-    }
-
-    /// Puts an item at a place that `locate` found empty.
-    @inline(__always)
-    mutating func insert(_ item: UnsafeMutableRawPointer, prefix: UInt64, at path: TreePath, arena: inout Arena) {
-        let leaf = TreeNode(path.leaf)
-        if leaf.count < leaf.capacity {
-            leaf.insert(prefix: prefix, item: item, at: path.index)
-        } else if leaf.capacity < ArenaTree.fanOut {
-            growRoot(leaf, &arena).insert(prefix: prefix, item: item, at: path.index)
-        } else {
-            splitLeaf(leaf, inserting: item, prefix: prefix, at: path, &arena)
-        }
     }
 
     /// Replaces a root that is a small leaf with one of twice the capacity.

@@ -66,10 +66,7 @@ public final class Memtable: @unchecked Sendable {
     public func apply(_ mutation: RawSpan, at position: LogPosition = .start) throws(StorageError) {
         require(!isFrozen, "a frozen memtable takes no writes")
         do throws(DecodingError) {
-            let isApplied: Bool = try mutation.withUnsafeBytes { bytes throws(DecodingError) in
-                try applySingleRow(bytes, position)
-            }
-            if !isApplied {
+            if try !applySingleRow(mutation.unsafeBytes, position) {
                 var counted: MemtableStatistics = statistics
                 try counted.count(mutation)
                 statistics = counted
@@ -94,7 +91,13 @@ public final class Memtable: @unchecked Sendable {
         note(position)
         let partition: MemtablePartition = partitionForWriting(mutation.token, mutation.key)
         partition.note(position)
-        if !Memtable.saysNothing(mutation.body) { try write(mutation.clustering, mutation.body, to: partition) }
+        if mutation.clustering.isEmpty, partition.rowCount == 1, let only = partition.rows,
+            MemtableRow(only).key.isEmpty
+        {
+            try add(mutation.body, to: MemtableRow(only).slot)
+        } else if !Memtable.saysNothing(mutation.body) {
+            try write(mutation.clustering, mutation.body, to: partition)
+        }
         if !indexes.isEmpty {
             try indexes.add(mutation, bytes, &indexScratch)
             indexByteCount = indexes.byteCount
@@ -150,10 +153,10 @@ public final class Memtable: @unchecked Sendable {
         let root: UnsafeMutableRawPointer =
             self.root ?? TreeNode.make(level: 0, capacity: ArenaTree.smallestCapacity, arena: &arena).address
         var tree = ArenaTree(root: root, keyOffset: MemtablePartition.keyOffset)
-        let path: TreePath = tree.locate(key)
-        if path.isFound { return MemtablePartition(unsafe TreeNode(path.leaf).items[path.index]) }
+        let found: (position: TreePosition, isEqual: Bool) = tree.lowerBound(key)
+        if found.isEqual { return MemtablePartition(found.position.item) }
         let partition = MemtablePartition.make(key: bytes, arena: &arena)
-        tree.insert(partition.address, prefix: key.prefix, at: path, arena: &arena)
+        tree.insert(partition.address, key, at: found.position, arena: &arena)
         self.root = tree.root
         treeChangeCount &+= 1
         statistics.partitionCount &+= 1
@@ -182,7 +185,6 @@ public final class Memtable: @unchecked Sendable {
     private func write(
         _ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer, to partition: MemtablePartition
     ) throws(DecodingError) {
-        let key = TreeKey(clustering)
         if partition.rowCount < 2 {
             guard let only = partition.rows else {
                 partition.rows = MemtableRow.make(key: clustering, body: body, arena: &arena).address
@@ -196,13 +198,14 @@ public final class Memtable: @unchecked Sendable {
             partition.rows = leaf.address
         }
         guard let root = partition.rows else { return }
+        let key = TreeKey(clustering)
         var tree = ArenaTree(root: root, keyOffset: MemtableRow.keyOffset)
-        let path: TreePath = tree.locate(key)
-        if path.isFound {
-            return try add(body, to: MemtableRow(unsafe TreeNode(path.leaf).items[path.index]).slot)
+        let found: (position: TreePosition, isEqual: Bool) = tree.lowerBound(key)
+        if found.isEqual {
+            return try add(body, to: MemtableRow(found.position.item).slot)
         }
         let row = MemtableRow.make(key: clustering, body: body, arena: &arena)
-        tree.insert(row.address, prefix: key.prefix, at: path, arena: &arena)
+        tree.insert(row.address, key, at: found.position, arena: &arena)
         partition.rows = tree.root
         rowAdded(to: partition)
     }

@@ -1,3 +1,4 @@
+import CPrefetch
 package import DataModel
 import Primitives
 
@@ -19,6 +20,7 @@ package final class MemtableCursor: SourceCursor {
     private let memtable: Memtable
     private let command: ReadCommand
     private let isReversed: Bool
+    private let wholeTokens: (after: Token, before: Token)?
     /// The partition that the cursor stands on; nil before the first and after the last.
     private var partition: MemtablePartition?
     private var partitionPosition: TreePosition?
@@ -33,13 +35,14 @@ package final class MemtableCursor: SourceCursor {
     /// The state of the trees for which the two positions hold.
     private var partitionChangeCount: UInt64 = 0
     private var rowChangeCount: UInt64 = 0
-    private var rowScratch = ByteWriter(capacity: 16)
-    private var staticScratch = ByteWriter(capacity: 16)
+    private var rowScratch = ByteWriter.unallocated()
+    private var staticScratch = ByteWriter.unallocated()
 
     package init(_ memtable: Memtable, _ command: ReadCommand) {
         self.memtable = memtable
         self.command = command
         self.isReversed = command.isReversed
+        self.wholeTokens = command.wholeTokens
         memtable.openCursorCount += 1
     }
 
@@ -62,7 +65,7 @@ package final class MemtableCursor: SourceCursor {
                 try memtable.staticRow(of: next, scratch: &staticScratch)
                 ?? UnsafeRawBufferPointer(start: nil, count: 0)
             slices = command.slices(of: token, key)
-            rangeDeletions = wantedRanges(of: next)
+            if next.rest != nil || !rangeDeletions.isEmpty { rangeDeletions = wantedRanges(of: next) }
             sliceIndex = 0
             currentRow = nil
             rowPosition = nil
@@ -76,7 +79,7 @@ package final class MemtableCursor: SourceCursor {
     /// Moves to the next partition of the range and sets `token`.
     private func advance() -> MemtablePartition? {
         guard !isAtEnd, let root = memtable.root else { return nil }
-        if case .one(let wanted, let wantedKey) = command.partitions {
+        if wholeTokens == nil, case .one(let wanted, let wantedKey) = command.partitions {
             isAtEnd = true
             token = wanted
             return wantedKey.withUnsafeBytes { memtable.find(wanted, $0) }
@@ -89,7 +92,27 @@ package final class MemtableCursor: SourceCursor {
         token = Token(ordinal: unsafe TreeNode(position.leaf).prefixes[position.index])
         // Kept even if it says nothing, so that the next call goes on from here.
         partition = next
+        // Partitions lie in memory in the order in which they were written.
+        let leaf = TreeNode(position.leaf)
+        if position.index &+ 1 < leaf.count { unsafe martlet_prefetch(leaf.items[position.index &+ 1]) }
+        if let wholeTokens, token < wholeTokens.before { return next }
         return command.partitions.end.isBefore(token, next.key) ? nil : next
+    }
+
+    package var lane: PartitionLane {
+        guard let wholeTokens, token > wholeTokens.after, let partitionPosition,
+            partitionChangeCount == memtable.treeChangeCount
+        else { return PartitionLane(closedAt: token) }
+        return PartitionLane(partitionPosition, before: wholeTokens.before)
+    }
+
+    package func follow(_ lane: PartitionLane) {
+        guard let leaf = lane.leaf else { return }
+        var position = TreePosition(leaf: leaf, index: lane.index)
+        partition = ArenaTree.itemBefore(&position).map { MemtablePartition($0) }
+        partitionPosition = position
+        token = Token(ordinal: unsafe TreeNode(position.leaf).prefixes[position.index])
+        lastPosition = max(lastPosition, lane.lastPosition)
     }
 
     /// The place after the current partition, or that of the first one wanted; nil when there can be none.
@@ -135,7 +158,7 @@ package final class MemtableCursor: SourceCursor {
     // MARK: Rows
 
     package func nextRow() throws(StorageError) -> SourceStep {
-        guard let partition else { return .end }
+        guard let partition, partition.rowCount > 1 || currentRow == nil else { return .end }
         while sliceIndex < slices.count {
             let slice: ClusteringSlice = slices[isReversed ? slices.count - 1 - sliceIndex : sliceIndex]
             if let next = step(partition, slice) {
@@ -151,6 +174,32 @@ package final class MemtableCursor: SourceCursor {
             rowPosition = nil
         }
         return .end
+    }
+
+    package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
+        guard batch.add(clustering: clustering, body: row, before: bound) else { return true }
+        guard let partition, var position = rowPosition, rowChangeCount == memtable.treeChangeCount else {
+            return false
+        }
+        lastPosition = max(lastPosition, partition.lastPosition)
+        let slice: ClusteringSlice = slices[isReversed ? slices.count - 1 - sliceIndex : sliceIndex]
+        let isOpen: Bool = isReversed ? slice.start.isEmpty : slice.isOpenEnded
+        var taken: TreePosition = position
+        (isReversed ? slice.start : slice.end).withUnsafeBytes { edge in
+            while true {
+                if !isReversed { position.index &+= 1 }
+                guard let item = isReversed ? ArenaTree.itemBefore(&position) : ArenaTree.item(at: &position) else {
+                    return
+                }
+                let next = MemtableRow(item)
+                guard isOpen || (ByteOrder.compare(next.key, edge) < 0) != isReversed, next.newest.older == nil,
+                    batch.add(clustering: next.key, body: next.newest.body, before: bound)
+                else { return }
+                taken = position
+            }
+        }
+        (rowPosition, currentRow) = (taken, MemtableRow(taken.item))
+        return false
     }
 
     package var maximumTimestamp: Int64 { memtable.statistics.maximumTimestamp }

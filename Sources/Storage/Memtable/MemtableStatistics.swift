@@ -38,33 +38,16 @@ public struct MemtableStatistics: Equatable, Sendable {
     /// Counts a mutation whose only content is a row; false, and nothing is counted, when the row is not a plain one.
     @inline(__always)
     mutating func countPlainRow(_ body: UnsafeRawBufferPointer) -> Bool {
-        guard var row = PlainRow(body) else { return false }
-        var least: Int64 = .max
-        var greatest: Int64 = .min
-        var cells: Int = 0
-        while row.next() {
-            cells &+= 1
-            least = min(least, row.timestamp)
-            greatest = max(greatest, row.timestamp)
-            if row.cellFlags.rawValue & 0x03 != 0 { return countMortalRow(body) }
-        }
-        guard row.isPlain else { return false }
-        if row.flags.contains(.marker) {
-            count(timestamp: row.baseTimestamp)
-            if row.flags.contains(.markerExpires) { count(deletionSeconds: row.markerExpires) }
-        }
-        if cells > 0 {
-            count(timestamp: least)
-            count(timestamp: greatest)
-        }
+        guard var row = UniformRow(body), let cells = row.countCells() else { return countMixedRow(body) }
+        count(timestamp: row.timestamp)
         cellCount &+= cells
         mutationCount &+= 1
         return true
     }
 
-    /// As `countPlainRow`, for a row with tombstones or cells that expire.
+    /// As `countPlainRow`, for a row with tombstones, cells that expire or several timestamps.
     @inline(never)
-    private mutating func countMortalRow(_ body: UnsafeRawBufferPointer) -> Bool {
+    private mutating func countMixedRow(_ body: UnsafeRawBufferPointer) -> Bool {
         guard var row = PlainRow(body) else { return false }
         var counted: MemtableStatistics = self
         if row.flags.contains(.marker) { counted.count(timestamp: row.baseTimestamp) }

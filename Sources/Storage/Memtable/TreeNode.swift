@@ -1,3 +1,4 @@
+import CPrefetch
 import DataModel
 
 /// A key as the trees of a memtable compare it: the first eight bytes as a number, then all bytes.
@@ -50,7 +51,8 @@ struct TreeNode {
     }
 
     static func make(level: Int, capacity: Int, arena: inout Arena) -> TreeNode {
-        let node = TreeNode(arena.allocate(TreeNode.byteCount(level: level, capacity: capacity)))
+        let byteCount: Int = TreeNode.byteCount(level: level, capacity: capacity)
+        let node = TreeNode(capacity == ArenaTree.fanOut ? arena.allocateNode(byteCount) : arena.allocate(byteCount))
         unsafe node.address.storeBytes(of: 0, as: UInt64.self)
         unsafe node.address.storeBytes(of: UInt8(truncatingIfNeeded: level), toByteOffset: 2, as: UInt8.self)
         unsafe node.address.storeBytes(of: UInt32(truncatingIfNeeded: capacity), toByteOffset: 4, as: UInt32.self)
@@ -107,6 +109,7 @@ struct TreeNode {
         let wanted: UInt64 = key.prefix
         var low: Int = first
         if capacity == ArenaTree.fanOut {
+            if first == 0 { unsafe martlet_prefetch(prefixes + ArenaTree.fanOut) }
             low = max(first, TreeNode.countBelow(wanted, prefixes))
             // The least key below the first child may be less than entry 0 says, and entry 1 then too: entry 0 counts as
             // less than everything.
@@ -115,17 +118,27 @@ struct TreeNode {
             }
             if unsafe low >= count || prefixes[low] != wanted { return (low, false) }
         }
-        var high: Int = count
+        return search(key, from: low, keyOffset: keyOffset)
+    }
+
+    /// The same by whole keys.
+    @inline(never)
+    private func search(_ key: TreeKey, from first: Int, keyOffset: Int) -> (index: Int, isEqual: Bool) {
+        let wanted: UInt64 = key.prefix
+        var (low, high): (Int, Int) = (first, count)
+        // Tokens are hardly ever equal, so the first entry with the prefix is nearly always it.
+        var middle: Int = low
         while low < high {
-            let middle: Int = (low &+ high) >> 1
             let prefix: UInt64 = unsafe prefixes[middle]
-            if prefix != wanted {
-                if prefix < wanted { low = middle &+ 1 } else { high = middle }
-                continue
+            var order: Int = prefix < wanted ? -1 : 1
+            if prefix == wanted {
+                // The first row of a partition lies behind its key.
+                unsafe martlet_prefetch(items[middle] + 64)
+                order = ByteOrder.compare(itemKey(middle, keyOffset), key.bytes)
             }
-            let order: Int = ByteOrder.compare(itemKey(middle, keyOffset), key.bytes)
             if order == 0 { return (middle, true) }
             if order < 0 { low = middle &+ 1 } else { high = middle }
+            middle = (low &+ high) >> 1
         }
         return (low, false)
     }
@@ -154,6 +167,11 @@ struct TreeNode {
     /// The entry of an inner node below which `key` belongs.
     @inline(__always)
     func childIndex(_ key: TreeKey, keyOffset: Int) -> Int {
+        // Inner nodes are all full-sized. Prefixes decide alone unless one is equal, or entry 0 is out of order.
+        let below: Int = TreeNode.countBelow(key.prefix, prefixes)
+        if unsafe prefixes[0] < key.prefix, unsafe prefixes[min(below, ArenaTree.fanOut &- 1)] != key.prefix {
+            return below &- 1
+        }
         let found: (index: Int, isEqual: Bool) = lowerBound(key, from: 1, keyOffset: keyOffset)
         return found.isEqual ? found.index : max(0, found.index &- 1)
     }

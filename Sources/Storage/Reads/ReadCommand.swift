@@ -20,6 +20,9 @@ public struct ClusteringSlice: Sendable, Hashable {
         ClusteringSlice(start: clustering, end: clustering + [0])
     }
 
+    /// Whether no row is behind it.
+    @inline(__always) var isOpenEnded: Bool { end.count == 1 && end[0] == 0xFF }
+
     /// Whether at most one row can be inside.
     public var isSingleRow: Bool {
         end.count == start.count + 1 && end.last == 0 && end.starts(with: start)
@@ -54,6 +57,14 @@ public struct ReadCommand: Sendable, Hashable {
     public func slices(of token: Token, _ key: UnsafeRawBufferPointer) -> [ClusteringSlice] {
         guard let first = firstPartitionSlices, isFirst(token, key) else { return slices }
         return first
+    }
+
+    /// The tokens strictly between which all rows of all partitions are wanted; nil when there are none.
+    var wholeTokens: (after: Token, before: Token)? {
+        guard case .range(let start, let end) = partitions, slices.count == 1, slices[0].start.isEmpty,
+            slices[0].isOpenEnded
+        else { return nil }
+        return (start.token, end.token)
     }
 
     /// Whether the read is of one row of one partition.

@@ -20,27 +20,36 @@ public final class ReadCursor {
         case blocked
     }
 
-    private struct Source {
-        let cursor: any SourceCursor
+    /// Where a source stands. It has no reference, so that a look at it retains nothing.
+    struct Source {
         var partition: Place = .wanted
         var row: Place = .wanted
         var token: Token = .minimum
         /// Whether it had any partition.
         var isPresent = false
+        /// Of the row that it has reached.
+        var clustering = UnsafeRawBufferPointer(start: nil, count: 0)
+        var body = UnsafeRawBufferPointer(start: nil, count: 0)
+
+        @inline(__always)
+        mutating func reach(_ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer) {
+            (self.row, self.clustering, self.body) = (.reached, clustering, body)
+        }
     }
 
     /// Where a source stands among its partitions, or among the rows of its partition.
-    private enum Place {
+    enum Place {
         /// It has to be moved before it can be compared.
         case wanted
         case reached
         case ended
     }
 
-    private let isReversed: Bool
-    private var sources: [Source]
+    let isReversed: Bool
+    private(set) var cursors: [any SourceCursor]
+    var sources: [Source]
     /// Sources of a single-row read that are opened only when the newer ones leave something undecided.
-    private var later: StagedSources?
+    private(set) var later: StagedSources?
     /// Nil where nobody wants to know how long it takes.
     private let meter: ReadMeter?
     /// Files that had nothing of what is wanted.
@@ -48,8 +57,8 @@ public final class ReadCursor {
     /// The source whose block is missing.
     private var blocked: (any SourceCursor)?
     /// Indices of the sources that have the current partition; empty between partitions.
-    private var active: [Int] = []
-    private var isInPartition = false
+    private(set) var active = SourceIndices()
+    private(set) var isInPartition = false
     private var isRowCurrent = false
     private var deadRowCount = 0
     /// What is known of the rows that are dead; nil where the sources are not all that a table has.
@@ -59,7 +68,7 @@ public final class ReadCursor {
     /// Rows that somebody has called dead in this partition.
     private var calledDeadCount = 0
     /// Whether the search for dead rows is to go ahead before the next step.
-    private var letsSearchAhead = false
+    private(set) var letsSearchAhead = false
     /// The last place in the log of what makes rows dead that were passed over.
     private var passedPosition: LogPosition = .start
 
@@ -68,7 +77,7 @@ public final class ReadCursor {
     public private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The deletion of the whole current partition; `.none` without one.
     public private(set) var partitionDeletion: Deletion = .none
-    private var ranges = RangeDeletions()
+    private(set) var ranges = RangeDeletions()
     /// Merged, with what the partition's deletion covers left out; empty when there is none. Valid like `key`.
     public private(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The current row's clustering key; valid until the next step.
@@ -78,6 +87,8 @@ public final class ReadCursor {
 
     private var staticMerge = RowFold()
     private var rowMerge = RowFold()
+    /// Kept between batches.
+    var lanes: [PartitionLane] = []
 
     /// Merges sources of one table, in any order. `later` holds those that a single-row read may not need.
     package convenience init(sources: [any SourceCursor], isReversed: Bool) {
@@ -90,7 +101,8 @@ public final class ReadCursor {
     ) {
         self.meter = meter
         self.dead = dead
-        self.sources = sources.map { Source(cursor: $0) }
+        self.cursors = sources
+        self.sources = Array(repeating: Source(), count: sources.count)
         self.isReversed = isReversed
         self.later = later
     }
@@ -136,7 +148,7 @@ public final class ReadCursor {
     /// clients and other nodes once the log is durable up to there.
     public var lastPosition: LogPosition {
         var last: LogPosition = passedPosition
-        for source in sources { last = max(last, source.cursor.lastPosition) }
+        for cursor in cursors { last = max(last, cursor.lastPosition) }
         return last
     }
 
@@ -145,13 +157,16 @@ public final class ReadCursor {
         meter?.end(sources: sources.count, absent: absentFileCount, rows: rows, tombstones: tombstones)
     }
 
+    /// Says that the read is given up and made again by another cursor, which counts it.
+    package func abandon() { meter?.abandon() }
+
     /// How many sources the cursor has opened.
     package var sourceCount: Int { sources.count }
 
     // MARK: Partitions
 
     /// Moves every source that stands on no partition; false when one is blocked.
-    private func movePartitions() throws(StorageError) -> Bool {
+    func movePartitions() throws(StorageError) -> Bool {
         for index in sources.indices where sources[index].partition == .wanted {
             guard try movePartition(index) else { return false }
         }
@@ -159,7 +174,7 @@ public final class ReadCursor {
     }
 
     private func movePartition(_ index: Int) throws(StorageError) -> Bool {
-        let cursor: any SourceCursor = sources[index].cursor
+        let cursor: any SourceCursor = cursors[index]
         switch try cursor.nextPartition() {
         case .ready:
             sources[index].partition = .reached
@@ -178,22 +193,22 @@ public final class ReadCursor {
 
     /// Finds the first partition and the sources that have it; false when there is none.
     private func enterNextPartition() -> Bool {
-        active.removeAll(keepingCapacity: true)
+        active.removeAll()
         for index in sources.indices where sources[index].partition == .reached {
             guard let first = active.first else {
                 active.append(index)
                 continue
             }
             let order: Int = comparePartitions(index, first)
-            if order < 0 { active.removeAll(keepingCapacity: true) }
+            if order < 0 { active.removeAll() }
             if order <= 0 { active.append(index) }
         }
         guard let first = active.first else { return false }
         token = sources[first].token
-        key = sources[first].cursor.key
+        key = cursors[first].key
         isInPartition = true
         isRowCurrent = false
-        deadPartition = nil
+        if calledDeadCount > 0 { deadPartition = nil }
         calledDeadCount = 0
         return true
     }
@@ -202,15 +217,17 @@ public final class ReadCursor {
         let a: Token = sources[left].token
         let b: Token = sources[right].token
         if a != b { return a < b ? -1 : 1 }
-        return ByteOrder.compare(sources[left].cursor.key, sources[right].cursor.key)
+        return ByteOrder.compare(cursors[left].key, cursors[right].key)
     }
 
     /// Merges the head of a partition: its deletions and its static row.
     private func mergePartition() throws(StorageError) {
         partitionDeletion = .none
         if !ranges.isEmpty { ranges = RangeDeletions() }
-        for index in active {
-            let cursor: any SourceCursor = sources[index].cursor
+        staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
+        if active.all.allSatisfy({ cursors[$0].hasOnlyRows }) { return }
+        for index in active.all {
+            let cursor: any SourceCursor = cursors[index]
             partitionDeletion = partitionDeletion.merged(with: cursor.partitionDeletion)
             let more: [RangeDeletion] = cursor.rangeDeletions
             if more.isEmpty { continue }
@@ -221,13 +238,13 @@ public final class ReadCursor {
             }
         }
         staticMerge.begin(shadow: partitionDeletion)
-        for index in active { try staticMerge.add(sources[index].cursor.staticRow) }
+        for index in active.all { try staticMerge.add(cursors[index].staticRow) }
         staticRow = try staticMerge.finish()
     }
 
-    private func leavePartition() {
-        for index in active { sources[index].partition = .wanted }
-        active.removeAll(keepingCapacity: true)
+    func leavePartition() {
+        for index in active.all { sources[index].partition = .wanted }
+        active.removeAll()
         isInPartition = false
         isRowCurrent = false
     }
@@ -235,25 +252,25 @@ public final class ReadCursor {
     // MARK: Rows
 
     /// Moves every source of the partition that stands on no row; false when one is blocked.
-    private func moveRows() throws(StorageError) -> Bool {
+    func moveRows() throws(StorageError) -> Bool {
         if isRowCurrent {
             passRow()
             isRowCurrent = false
         }
-        for index in active where sources[index].row == .wanted {
+        for index in active.all where sources[index].row == .wanted {
             guard try moveRow(index) else { return false }
         }
-        passedBound = nil
+        if passedBound != nil { passedBound = nil }
         return true
     }
 
     private func moveRow(_ index: Int) throws(StorageError) -> Bool {
-        let cursor: any SourceCursor = sources[index].cursor
+        let cursor: any SourceCursor = cursors[index]
         while true {
             switch try cursor.nextRow() {
             case .ready:
                 if passedBound != nil, isPassed(cursor) { continue }
-                sources[index].row = .reached
+                sources[index].reach(cursor.clustering, cursor.row)
             case .end: sources[index].row = .ended
             case .blocked:
                 blocked = cursor
@@ -265,11 +282,11 @@ public final class ReadCursor {
 
     /// Sources that stand on the current row have to move. They are those that `mergeNextRow` found.
     private func passRow() {
-        for index in onRow { sources[index].row = .wanted }
+        for index in onRow.all { sources[index].row = .wanted }
     }
 
     /// Indices of the sources that have the current row.
-    private var onRow: [Int] = []
+    private(set) var onRow = SourceIndices()
 
     /// Merges the first row of all sources; false when nothing is left of it, or when the partition is over.
     private func mergeNextRow() throws(StorageError) -> Bool {
@@ -278,16 +295,16 @@ public final class ReadCursor {
             leavePartition()
             return false
         }
-        clustering = sources[first].cursor.clustering
+        clustering = sources[first].clustering
         isRowCurrent = true
         var shadow: Deletion = partitionDeletion
         if !ranges.isEmpty { shadow = shadow.merged(with: ranges.covering(clustering)) }
         if onRow.count == 1, shadow.isNone {
-            row = sources[first].cursor.row
+            row = sources[first].body
             return true
         }
         rowMerge.begin(shadow: shadow)
-        for index in onRow { try rowMerge.add(sources[index].cursor.row) }
+        for index in onRow.all { try rowMerge.add(sources[index].body) }
         row = try rowMerge.finish()
         if !row.isEmpty {
             deadRowCount = 0
@@ -306,8 +323,8 @@ public final class ReadCursor {
     private func passDeadRows() {
         deadRowCount = 0
         let range: RangeDeletion? = ranges.range(covering: clustering)
-        for index in onRow {
-            let cursor: any SourceCursor = sources[index].cursor
+        for index in onRow.all {
+            let cursor: any SourceCursor = cursors[index]
             let newest: Int64 = cursor.maximumTimestamp
             if !partitionDeletion.isNone, partitionDeletion.timestamp >= newest {
                 if isReversed {
@@ -344,8 +361,8 @@ public final class ReadCursor {
         }
         passedPosition = max(passedPosition, passage.position)
         passedBound = passage.bound
-        for index in active where sources[index].row == .reached && isPassed(sources[index].cursor) {
-            let cursor: any SourceCursor = sources[index].cursor
+        for index in active.all where sources[index].row == .reached && isPassed(cursors[index]) {
+            let cursor: any SourceCursor = cursors[index]
             if isReversed { cursor.passRows(from: passage.bound) } else { cursor.passRows(before: passage.bound) }
             sources[index].row = .wanted
         }
@@ -367,18 +384,18 @@ public final class ReadCursor {
         return isReversed ? order >= 0 : order < 0
     }
 
-    private func findFirstRow() {
-        onRow.removeAll(keepingCapacity: true)
-        for index in active where sources[index].row == .reached {
+    func findFirstRow() {
+        onRow.removeAll()
+        for index in active.all where sources[index].row == .reached {
             guard let first = onRow.first else {
                 onRow.append(index)
                 continue
             }
-            let order: Int = ByteOrder.compare(sources[index].cursor.clustering, sources[first].cursor.clustering)
+            let order: Int = ByteOrder.compare(sources[index].clustering, sources[first].clustering)
             if order == 0 {
                 onRow.append(index)
             } else if (order < 0) != isReversed {
-                onRow.removeAll(keepingCapacity: true)
+                onRow.removeAll()
                 onRow.append(index)
             }
         }
@@ -401,7 +418,7 @@ public final class ReadCursor {
                 }
                 let source: Source = sources[index]
                 if source.partition == .reached {
-                    try staged.observe(source.cursor, hasRow: source.row == .reached)
+                    try staged.observe(cursors[index], hasRow: source.row == .reached)
                 }
                 staged.observedCount += 1
             }
@@ -409,7 +426,8 @@ public final class ReadCursor {
                 staged.isDone = true
                 return true
             }
-            sources.append(Source(cursor: next))
+            cursors.append(next)
+            sources.append(Source())
         }
     }
 }

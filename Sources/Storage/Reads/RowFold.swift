@@ -6,8 +6,8 @@ import Primitives
 /// Hot: used for every row that is in more than one source, or under a deletion. Two buffers take turns, so that a warm
 /// fold allocates nothing. A single version that nothing covers is handed through without a copy.
 struct RowFold: ~Copyable {
-    private var first = ByteWriter(capacity: 16)
-    private var second = ByteWriter(capacity: 16)
+    private var first = ByteWriter.unallocated()
+    private var second = ByteWriter.unallocated()
     private var isFirstNext = true
     private var shadow: Deletion = .none
     private var isShadowed = false

@@ -27,6 +27,17 @@ package protocol SourceCursor: AnyObject {
     var staticRow: UnsafeRawBufferPointer { get }
     /// Those of this partition that intersect the wanted slices: ascending, not overlapping.
     var rangeDeletions: [RangeDeletion] { get }
+    /// Whether the partition has none of these three.
+    var hasOnlyRows: Bool { get }
+
+    /// What follows from the partition on that the cursor has just come to.
+    var lane: PartitionLane { get }
+    /// Passes over what was taken from its lane: `nextPartition` goes on behind that.
+    func follow(_ lane: PartitionLane)
+    /// Adds the current row and those behind it to a batch, as far as they are at hand and the batch takes them.
+    ///
+    /// - Returns: whether the cursor stands on a row that was not added; if not, `nextRow` goes on behind the last that was.
+    func addRows(to batch: RowBatch, before bound: RowBound) -> Bool
 
     /// Moves to the next row of the partition inside the wanted slices, in the wanted direction.
     func nextRow() throws(StorageError) -> SourceStep
@@ -57,6 +68,10 @@ extension SourceCursor {
     // Files are durable.
     package var lastPosition: LogPosition { .start }
     package var maximumTimestamp: Int64 { .max }
+    package var hasOnlyRows: Bool { partitionDeletion.isNone && staticRow.isEmpty && rangeDeletions.isEmpty }
+    package var lane: PartitionLane { PartitionLane(closedAt: token) }
+    package func follow(_ lane: PartitionLane) {}
+    package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool { true }
     package func passRows(before bound: [UInt8]) {}
     package func passRows(from bound: [UInt8]) {}
 }

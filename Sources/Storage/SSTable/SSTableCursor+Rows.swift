@@ -62,6 +62,17 @@ extension SSTableCursor {
         }
     }
 
+    package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {
+        let isOpen: Bool = !command.isReversed && slices[sliceIndex].isOpenEnded && bound.clustering == nil
+        while let clustering = batch.keep(rows.clustering),
+            batch.add(clustering: clustering, body: rows.body, before: bound)
+        {
+            if isOpen { rows.addFollowing(to: batch) }
+            guard command.isReversed ? stepBackwards() : stepForwards() else { return false }
+        }
+        return true
+    }
+
     package var maximumTimestamp: Int64 { table.statistics.maxTimestamp }
 
     package func passRows(before bound: [UInt8]) {

@@ -50,6 +50,7 @@ package final class SSTableCursor: SourceCursor {
     var hasLeftBlock = false
     private var isPastStart = false
     private let isOnePartition: Bool
+    private let wholeTokens: (after: Token, before: Token)?
     /// What is passed over, with whatever is damaged of it.
     private let avoided: TokenRanges?
     /// Where damage begins that was passed over, and what it is, until it is known where it ends.
@@ -80,6 +81,7 @@ package final class SSTableCursor: SourceCursor {
         self.avoided = avoided
         self.table = table
         self.command = command
+        self.wholeTokens = command.wholeTokens
         self.walk = TreeWalk(table.rows)
         if case .one(let token, _) = command.partitions {
             self.isOnePartition = true
@@ -118,6 +120,19 @@ package final class SSTableCursor: SourceCursor {
                 try passOver(error)
             }
         }
+    }
+
+    package var lane: PartitionLane {
+        guard let wholeTokens, token > wholeTokens.after, avoided == nil, let block else {
+            return PartitionLane(closedAt: token)
+        }
+        return PartitionLane(block, from: segmentIndex, before: min(wholeTokens.before, table.clip.upperBound))
+    }
+
+    package func follow(_ lane: PartitionLane) {
+        segmentIndex = lane.index
+        rowStage = .done
+        stage = .scan
     }
 
     /// Leaves out the block that could not be read.
@@ -292,7 +307,8 @@ package final class SSTableCursor: SourceCursor {
         while segmentIndex < block.segmentCount {
             let segment: BlockSegment = block.segment(segmentIndex)
             let token = Token(ordinal: block.ordinal(segmentIndex))
-            if token > table.clip.upperBound || command.partitions.end.isBefore(token, segment.key) {
+            let isWithin: Bool = token < wholeTokens?.before ?? .minimum
+            if token > table.clip.upperBound || !isWithin && command.partitions.end.isBefore(token, segment.key) {
                 stage = .ended
                 return
             }
@@ -317,11 +333,11 @@ package final class SSTableCursor: SourceCursor {
     private func found(_ block: Block, _ segment: BlockSegment, _ token: Token) {
         self.token = token
         key = segment.key
-        keyBlock = block
+        if keyBlock !== block { keyBlock = block }
         staticRow = segment.staticRow
         staticBlock = nil
         partitionDeletion = .none
-        rangeDeletions = []
+        if !rangeDeletions.isEmpty { rangeDeletions = [] }
         slices = command.slices(of: token, key)
         beginRows()
         let isStaticElsewhere: Bool = segment.flags.contains(.hasStaticRow) && !segment.flags.contains(.staticRow)

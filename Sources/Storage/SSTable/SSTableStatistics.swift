@@ -100,6 +100,12 @@ package struct SSTableStatistics: Sendable, Equatable {
 
     /// Counts a row. Hot: once per row written.
     mutating func addRow(_ row: RawSpan) throws(DecodingError) {
+        if var uniform = UniformRow(row.unsafeBytes), let count = uniform.countCells() {
+            addTimestamp(uniform.timestamp)
+            cellCount &+= count
+            isAllMortal = false
+            return
+        }
         var reader: RowReader = try RowReader(row)
         if let marker = reader.marker {
             addTimestamp(marker.timestamp)

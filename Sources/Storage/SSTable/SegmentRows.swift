@@ -45,16 +45,55 @@ struct SegmentRows: ~Copyable {
     }
 
     /// Moves to the next row; false at the end.
+    @inline(__always)
     mutating func next() -> Bool {
         guard let segment, nextIndex < segment.rowCount, let pointer = nextPointer else { return false }
         let row = BlockRow(at: pointer)
         bytes.truncate(to: min(row.shared, bytes.count))
-        bytes.write(row.suffix)
+        // Neighbours mostly differ in their last byte.
+        if row.suffix.count == 1 { bytes.write(row.suffix[0]) } else { bytes.write(row.suffix) }
         currentEnd = bytes.count
         body = row.body
         nextPointer = row.next
         nextIndex &+= 1
         return true
+    }
+
+    /// Moves on as long as a batch takes the rows, whose last one is the current one. For short clustering keys alone: those
+    /// are copied without a look at their lengths.
+    mutating func addFollowing(to batch: RowBatch) {
+        typealias Key = SIMD32<UInt8>
+        guard let rowCount = segment?.rowCount, var pointer = nextPointer, let last = batch.rows.last?.clustering,
+            var key = last.baseAddress, last.count <= Key.scalarCount
+        else { return }
+        let room: UnsafeMutableRawBufferPointer = batch.roomForKeys
+        guard let start = room.baseAddress else { return }
+        let (first, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (unsafe batch.storage + batch.count, batch.now)
+        let most: Int = min(rowCount &- nextIndex, batch.limit &- batch.count, room.count / Key.scalarCount)
+        var (count, place): (Int, UnsafeMutableRawPointer) = (0, start)
+        while count < most {
+            let row = BlockRow(at: pointer)
+            let byteCount: Int = row.shared &+ row.suffix.count
+            guard byteCount <= Key.scalarCount, RowBatch.admits(row.body, at: now) else { break }
+            unsafe place.storeBytes(of: key.loadUnaligned(as: Key.self), as: Key.self)
+            if row.suffix.count == 1 {
+                unsafe place.storeBytes(of: row.suffix[0], toByteOffset: row.shared, as: UInt8.self)
+            } else {
+                unsafe (place + row.shared).copyMemory(
+                    from: row.suffix.baseAddress.unsafelyUnwrapped, byteCount: row.suffix.count)
+            }
+            unsafe first[count] = RowBatch.Row(
+                clustering: UnsafeRawBufferPointer(start: place, count: byteCount), body: row.body)
+            (key, pointer, count) = (UnsafeRawPointer(place), row.next, count &+ 1)
+            unsafe place += Key.scalarCount
+        }
+        batch.count &+= count
+        batch.keyByteCount &+= count &* Key.scalarCount
+        bytes.removeAll()
+        bytes.write(unsafe first[count &- 1].clustering)
+        (currentEnd, body, nextPointer, nextIndex) = (
+            bytes.count, unsafe first[count &- 1].body, pointer, nextIndex &+ count
+        )
     }
 
     /// Moves to the first row that is not before `target`; false when all are.

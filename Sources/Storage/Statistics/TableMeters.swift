@@ -60,6 +60,10 @@ final class ReadMeter {
         if table.dead.suspect(place) { table.searchDeadRows() }
     }
 
+    func abandon() {
+        if isRange { table.rangeCount &-= 1 } else { table.readCount &-= 1 }
+    }
+
     /// The read has ended, or is not to go on.
     ///
     /// - Parameter absent: files that had nothing of the one partition that was read.

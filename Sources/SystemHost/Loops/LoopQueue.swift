@@ -4,7 +4,7 @@ import Synchronization
 
 /// What is to run on a loop: in the order in which it came, and with looks at the sockets in between.
 ///
-///     jobs ─▶ a turn: jobs for a millisecond ─▶ LoopBell ─▶ sockets, timers ─▶ the next turn
+///     jobs ─▶ a turn: jobs for a while ─▶ LoopBell ─▶ sockets, timers ─▶ the next turn
 ///
 /// An event loop runs all jobs that it has before it looks at its sockets, and long work that yields is a job again at once:
 /// without turns, one long read or merge would keep all clients of a shard waiting to its end.
@@ -24,7 +24,9 @@ final class LoopQueue: @unchecked Sendable {
     }
 
     /// How long jobs run before the sockets are looked at; a job that takes longer is not interrupted.
-    private static let turnNanoseconds: UInt64 = 1_000_000
+    private static let turnNanoseconds: ClosedRange<UInt64> = 25_000...1_000_000
+    /// For how long after the last bytes of a connection more are expected.
+    private static let alertNanoseconds: UInt64 = 100_000_000
 
     private let eventLoop: any EventLoop
     private let bell: LoopBell
@@ -32,6 +34,8 @@ final class LoopQueue: @unchecked Sendable {
     private let arrived = Mutex(Arrived())
     private var taken: [Job] = []
     private var next = 0
+    /// When a connection brought bytes last, by the coarse clock.
+    var lastReadNanoseconds: UInt64 = 0
 
     init(eventLoop: any EventLoop, watch: StallWatch) {
         self.eventLoop = eventLoop
@@ -48,12 +52,21 @@ final class LoopQueue: @unchecked Sendable {
         if isIdle { eventLoop.execute { self.runTurn() } }
     }
 
-    private func runTurn() {
+    /// While clients are there a turn is as long as the sockets took before it: short beside few requests, which then hardly
+    /// wait, and half of all time beside many.
+    ///
+    /// - Parameter paused: when the turn before ended with jobs left.
+    private func runTurn(after paused: UInt64? = nil) {
         let time = SystemTime()
         var began: UInt64 = time.monotonicNanoseconds
-        let end: UInt64 = began &+ LoopQueue.turnNanoseconds
+        let bounds: ClosedRange<UInt64> = LoopQueue.turnNanoseconds
+        let isAlert: Bool = began &- lastReadNanoseconds < LoopQueue.alertNanoseconds
+        let share: UInt64 = isAlert ? began &- (paused ?? began) : .max
+        let end: UInt64 = began &+ min(max(share, bounds.lowerBound), bounds.upperBound)
+        let latest: UInt64 = began &+ bounds.upperBound
         while hasMore() {
-            if began >= end { return bell.ring { self.runTurn() } }
+            // Jobs that came together, as those of the requests of one read, run together unless that takes long.
+            if began >= (next == 0 ? end : latest) { return bell.ring { [began] in self.runTurn(after: began) } }
             var job = Job.done
             swap(&job, &taken[next])
             next += 1

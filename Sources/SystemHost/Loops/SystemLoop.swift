@@ -7,7 +7,7 @@ final class SystemLoop: Loop {
     let index: Int
     let eventLoop: any EventLoop
     let watch = StallWatch()
-    private let queue: LoopQueue
+    let queue: LoopQueue
     private let executor: LoopExecutor
     /// One for each name of work, kept as long as the loop: tasks hold them without owning them.
     private let executors = Mutex<[UInt: LoopExecutor]>([:])

@@ -149,6 +149,7 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let began: UInt64 = SystemTime.coarseNanoseconds
+        systemLoop.queue.lastReadNanoseconds = began
         read(unwrapInboundIn(data))
         systemLoop.watch.look("requests", SystemTime.coarseNanoseconds &- began)
     }

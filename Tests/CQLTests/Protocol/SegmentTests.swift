@@ -62,6 +62,16 @@ import Testing
         #expect(header.isSelfContained == (bodyByteCount <= 131_062))
     }
 
+    @Test(arguments: [131_000, 131_063, 262_133, 262_134])
+    func aLargeEnvelopeBehindASmallOneHasSegmentsOfItsOwn(bodyByteCount: Int) {
+        let framing = Framing(version: .v5, compression: .none)
+        var generator = SeededGenerator(seed: 1)
+        let messages = [100, bodyByteCount, 100].map {
+            Message(.query, stream: 1, body: generator.bytes($0), version: .v5)
+        }
+        #expect(framing.bytes(of: messages, flushEvery: 3) == framing.bytes(of: messages, flushEvery: 1))
+    }
+
     @Test func noiseTravelsUncompressedInsideACompressedSegment() throws {
         var generator = SeededGenerator(seed: 11)
         let framing = Framing(version: .v5, compression: .lz4)

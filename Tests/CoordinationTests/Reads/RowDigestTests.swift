@@ -70,6 +70,18 @@ import Testing
         #expect(try Self.digest(Self.row(Self.whole)) == usual)
     }
 
+    /// A cell that nobody wants, of another time, makes it a row that is not uniform.
+    @Test(arguments: [[UInt16(1), 2], [0, 2], []], [5 as Int64, 10]) func aUniformRowHasTheDigestOfAnyOther(
+        columns: [UInt16], deleted: Int64
+    ) throws {
+        let cells = columns.map {
+            CellText(column: $0, value: String(repeating: "a", count: Int($0) * 100), timestamp: 10)
+        }
+        let shadow = Deletion(timestamp: deleted, localSeconds: Self.now)
+        let mixed = Self.row(cells + [CellText(column: 9, value: "z", timestamp: 12)])
+        #expect(try Self.digest(Self.row(cells), shadow: shadow) == Self.digest(mixed, shadow: shadow))
+    }
+
     @Test func columnsThatNobodyWantsDoNotCount() throws {
         let more = Self.whole + [CellText(column: 3, value: "z", timestamp: 50)]
         #expect(try Self.digest(Self.row(more)) == Self.digest(Self.row(Self.whole)))

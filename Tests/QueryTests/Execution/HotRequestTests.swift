@@ -14,6 +14,30 @@ import Testing
         func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {}
     }
 
+    @Test(arguments: [
+        "SELECT v FROM t WHERE k = 1 AND c = 'a'", "SELECT * FROM t WHERE k = 1 AND c > 'a' ORDER BY c DESC LIMIT 10",
+    ])
+    func aTextThatComesAgainIsAnsweredAtOnce(text: String) throws {
+        let node = try NodeUnderTest(shards: 1, "CREATE TABLE t (k int, c text, v text, PRIMARY KEY (k, c))")
+        let group: ShardGroup = node.group
+        let answered: [Bool] = try node.world.run {
+            try await group.run(on: 0) { executor in
+                try [text, text.replacing("1", with: "2")].map { text in
+                    try Array(text.utf8).withUnsafeBytes { body in
+                        var request = FastRequest(QueryParameters(consistency: .one), body: body, version: .v5)
+                        var output = ByteWriter()
+                        guard let statement = executor.fastStatement(text: body, keyspace: "ks", &request),
+                            case .replied = try executor.readFast(
+                                statement, request, observer: Observer(), into: &output)
+                        else { return false }
+                        return true
+                    }
+                }
+            }
+        }
+        #expect(answered == [false, true])
+    }
+
     /// Some drivers send the keyspace with everything.
     @Test func aKeyspaceInTheRequestDoesNotKeepItFromTheHotPath() throws {
         let node = try NodeUnderTest("CREATE TABLE t (k int PRIMARY KEY, v text)")
@@ -29,8 +53,11 @@ import Testing
                     version: .v5)
                 let body: [UInt8] = writer.array()
                 let request = try ExecuteRequest(decoding: body.span.bytes, version: .v5)
-                let outcome = try executor.writeFast(
-                    insert, request.parameters, body.span.bytes, version: .v5, observer: Observer(), tag: 0)
+                let statement = try #require(executor.fastStatement(insert))
+                let outcome = try body.withUnsafeBytes {
+                    try executor.writeFast(
+                        statement, FastRequest(request.parameters, body: $0, version: .v5), observer: Observer())
+                }
                 if case .notFast = outcome { Issue.record("a write with a keyspace takes the general way") }
             }
         }

@@ -92,10 +92,12 @@ extension ShardExecutor {
         let body: [UInt8] = writer.array()
         var reader = ByteReader(body.span.bytes)
         let parameters = try QueryParameters(reading: &reader, version: .v5)
-        let outcome: FastOutcome = try writeFast(
-            statement, parameters, body.span.bytes, version: .v5, observer: NobodyWaits(), tag: 0)
+        guard let fast = fastStatement(statement) else { return [] }
+        let outcome: FastOutcome = try body.withUnsafeBytes {
+            try writeFast(fast, FastRequest(parameters, body: $0, version: .v5), observer: NobodyWaits())
+        }
         guard case .written = outcome else { return [] }
-        return fast.buffers.mutation.array()
+        return buffers.mutation.array()
     }
 
     fileprivate func generalMutation(_ statement: PreparedStatement, _ values: [BoundValue]) throws -> [UInt8] {

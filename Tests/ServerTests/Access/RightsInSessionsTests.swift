@@ -48,6 +48,24 @@ import Testing
         }
     }
 
+    @Test func aTextThatOthersHaveRepeatedTakesItsRights() throws {
+        try AccessFixture.started(AccessFixture.person("ann")).run { cluster in
+            let ann = try await cluster.logIn("ann")
+            for key in 0..<4 {
+                let root = try await cluster.logIn("cassandra")
+                for (text, right) in [
+                    ("SELECT v FROM k.r WHERE p = \(key)", "SELECT"),
+                    ("INSERT INTO k.r (p, c) VALUES (\(key), 1)", "MODIFY"),
+                ] {
+                    _ = try await root.query(text)
+                    #expect(
+                        try await AccessFixture.refusal { try await ann.query(text) }
+                            == Self.missing(right, "<table k.r>"))
+                }
+            }
+        }
+    }
+
     @Test func eachStatementOfABatchTakesItsRights() throws {
         let cluster = try AccessFixture.started(AccessFixture.person("ann"), Self.write)
         try cluster.run { cluster in

@@ -69,6 +69,22 @@ import Testing
         }
     }
 
+    @Test func writesThatAreFasterThanTheDiskWaitAndAreAllTaken() throws {
+        let settings = ["commitlog_sync": "periodic", "memtable_heap_space": "4MiB"]
+        try NodeFixture.started(settings: settings).run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            let insert = try await client.prepare(NodeFixture.insert)
+            cluster.node.machine.disk.faults.latency = SimulatedLatency(
+                minimum: .milliseconds(5), maximum: .milliseconds(10))
+            let value = NodeFixture.text(String(repeating: "v", count: 10_000))
+            for round in 0..<25 {
+                client.send(client.executions(insert, (0..<40).map { [NodeFixture.int(round * 40 + $0), value] }))
+                for answer in try await client.next(40) { #expect(answer.error == nil) }
+            }
+            #expect(try await client.query("SELECT id FROM k.t").rows().count == 1_000)
+        }
+    }
+
     /// What a conditional write answers has other columns from time to time: a client must not keep them.
     @Test func aConditionalWriteTellsItsColumnsAndNoChangeOfThem() throws {
         let cluster = try NodeFixture.started()

@@ -75,6 +75,12 @@ extension RunTests {
                 [0, 1, 2].map { event(400 + round * 500 + $0 * 50, 0, .compact(node: $0)) }
             }, rules: [.scansAreComplete]),
         Planted(
+            plant: .batchOverlooksVersions, work: [.rows],
+            faults: (0..<10).flatMap { round in
+                [0, 1, 2].map { event(400 + round * 500 + $0 * 50, 0, .compact(node: $0)) }
+            },
+            rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns], layout: .single),
+        Planted(
             plant: .takeForeignTime, work: [.times],
             faults: [event(1_000, 5_000, .clockJump(node: 0, milliseconds: 30_000))], rules: [.laterWriteWins]),
         Planted(

@@ -157,40 +157,6 @@ import Testing
         #expect(result.recovered)
     }
 
-    @Test func writesGoOnAsFastAsAMemtableIsWritten() throws {
-        let world = SimulatedWorld(seed: 6)
-        let host: Host = world.makeHost(name: "a").host
-        try world.run(on: host.loops[0]) {
-            var options: StorageOptions = EngineTests.options()
-            options.memtableByteCount = 8 << 20
-            options.segmentByteCount = 16 << 20
-            options.sync = .periodic(milliseconds: 100)
-            let test = try await EngineUnderTest.open(options, host: host)
-            let shard: ShardStore = test.engine.shards[0]
-            let table: TableStore = try #require(shard.table(EngineChange.table))
-            var (takenBeside, refusals, timestamp) = (0, 0, 10 as Int64)
-            await shard.flushGate.enter()
-            while refusals == 0 || !table.frozen.isEmpty {
-                timestamp += 1
-                let change: EngineChange = EngineTests.insert(
-                    UInt8(timestamp % 200), UInt8(timestamp / 200 % 200), 250, at: timestamp)
-                do {
-                    _ = try shard.apply(change.encoded().span.bytes, to: table)
-                    if refusals > 0 { takenBeside += 1 }
-                } catch StorageError.overloaded {
-                    if refusals == 0 { shard.flushGate.leave() }
-                    refusals += 1
-                    // Here the disk takes time, and turns of the loop take none.
-                    if refusals % 50 == 0 { await shard.pauseForRoom() } else { await Task.yield() }
-                }
-                if takenBeside > 2_000 { break }
-            }
-            // A memtable is written in many turns, and each makes room for some writes.
-            #expect(takenBeside > 500)
-            #expect(refusals > 1)
-        }
-    }
-
     @Test func aTruncatedTableStaysEmptyAfterACrash() throws {
         let world = SimulatedWorld(seed: 6)
         let machine = world.makeHost(name: "a", loopCount: 2)

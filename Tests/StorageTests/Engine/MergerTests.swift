@@ -320,8 +320,8 @@ import Testing
             #expect(refusals > 0)
             #expect(deepest < WritePace.slowDepth * 2, "\(deepest) files")
             // Not more than is allowed, however much memory there is.
-            while shard.pace.bytesPerSecond == nil {
-                _ = try? shard.apply(MergerTests.insert(1).encoded().span.bytes, to: table)
+            for round in 0..<20_000 where shard.pace.bytesPerSecond == nil {
+                _ = try? shard.apply(MergerTests.insert(round % 1_000).encoded().span.bytes, to: table)
                 try await host.time.sleep(for: .milliseconds(1))
             }
             let (allowed, before) = (try #require(shard.pace.bytesPerSecond), shard.mutationByteCount)

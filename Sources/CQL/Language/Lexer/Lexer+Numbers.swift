@@ -31,15 +31,18 @@ extension Lexer {
     /// Where a UUID that starts at `start` ends; nil when there is none.
     func uuidEnd(at start: Int) -> Int? {
         // The first dash alone rules out nearly every other word and number.
-        guard start + 36 <= bytes.count, bytes[start + 8] == UInt8(ascii: "-") else { return nil }
-        for index in 0..<36 {
-            let byte = bytes[start + index]
+        guard byte(at: start + 8) == UInt8(ascii: "-") else { return nil }
+        return bytes.withUnsafeBytes { Lexer.isUUID($0, at: start) } ? start + 36 : nil
+    }
+
+    static func isUUID(_ bytes: UnsafeRawBufferPointer, at start: Int) -> Bool {
+        guard start + 36 <= bytes.count else { return false }
+        return (0..<36).allSatisfy { index in
             switch index {
-            case 8, 13, 18, 23: guard byte == UInt8(ascii: "-") else { return nil }
-            default: guard Lexer.isHexadecimal(byte) else { return nil }
+            case 8, 13, 18, 23: bytes[start + index] == UInt8(ascii: "-")
+            default: Lexer.isHexadecimal(bytes[start + index])
             }
         }
-        return start + 36
     }
 
     /// Where an ISO 8601 duration whose `P` is at `start` ends; nil when there is none or a longer word.

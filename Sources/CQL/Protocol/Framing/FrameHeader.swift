@@ -44,13 +44,16 @@ public struct FrameHeader: Equatable, Sendable {
 
     /// Appends the header; the direction follows from the opcode.
     @inlinable
+    @inline(__always)
     public func write(into writer: inout ByteWriter) {
         // The first eight bytes as one integer: one check for room instead of five.
         let first = UInt64(version.rawValue | (opcode.isRequest ? 0 : FrameHeader.responseBit)) << 56
         let middle = UInt64(flags.rawValue) << 48 | UInt64(UInt16(bitPattern: stream)) << 32
         let length = UInt64(UInt32(truncatingIfNeeded: bodyByteCount))
-        writer.write(first | middle | UInt64(opcode.rawValue) << 24 | length >> 8)
-        writer.write(UInt8(truncatingIfNeeded: length))
+        var room: ReservedRoom = writer.room(for: FrameHeader.byteCount)
+        room.put(first | middle | UInt64(opcode.rawValue) << 24 | length >> 8)
+        room.put(UInt8(truncatingIfNeeded: length))
+        writer.take(room)
     }
 }
 

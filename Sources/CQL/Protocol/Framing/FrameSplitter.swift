@@ -65,6 +65,55 @@ public struct FrameSplitter: ~Copyable {
         return isSegmented ? nextInSegments(buffer) : nextBare(buffer)
     }
 
+    /// As `next`, for the usual case alone: a whole, sound envelope without compression. Where it is nil `next` says what there is.
+    ///
+    /// - Parameter consumed: where to begin in the buffer; moved behind the envelope.
+    public mutating func nextUsual(_ buffer: UnsafeRawBufferPointer, _ consumed: inout Int) -> Envelope? {
+        guard compression == .none, skipped == 0, let base = buffer.baseAddress else { return nil }
+        var start: Int = consumed
+        var left: Int = buffer.count &- start
+        if isSegmented {
+            if segmentLeft < 0 {
+                guard assembly.isEmpty, assemblySkipped == 0,
+                    let byteCount = FrameSplitter.usualSegment(base + start, left)
+                else { return nil }
+                start &+= Segment.plainHeaderByteCount
+                left = byteCount
+            } else {
+                guard left >= segmentLeft &+ Segment.trailerByteCount else { return nil }
+                left = segmentLeft
+            }
+        }
+        guard let header = usualHeader(base + start, left), !header.flags.contains(.compressed) else { return nil }
+        let byteCount: Int = FrameHeader.byteCount &+ header.bodyByteCount
+        guard byteCount <= left else { return nil }
+        consumed = start &+ byteCount
+        if isSegmented {
+            segmentLeft = byteCount < left ? left &- byteCount : -1
+            if byteCount == left { consumed &+= Segment.trailerByteCount }
+        }
+        let body = UnsafeRawBufferPointer(start: base + start + FrameHeader.byteCount, count: header.bodyByteCount)
+        return Envelope(header: header, body: body)
+    }
+
+    /// Whether `next` has nothing to give, and nothing to clear away, unless there are new bytes.
+    public var isAtRest: Bool { !scratchHoldsSegment && !scratchIsHandedOut && !assemblyIsHandedOut }
+
+    /// The size of the payload of a self-contained segment that is all there and matches its checksums.
+    @inline(__always)
+    private static func usualSegment(_ base: UnsafeRawPointer, _ available: Int) -> Int? {
+        let framing: Int = Segment.plainHeaderByteCount &+ Segment.trailerByteCount
+        guard available >= framing else { return nil }
+        let stored = UInt64(littleEndian: base.loadUnaligned(as: UInt64.self)) & 0xFFFF_FFFF_FFFF
+        let byteCount = Int(stored & 0x1FFFF)
+        guard available >= byteCount &+ framing, stored == Segment.plainHeader(payloadByteCount: byteCount) else {
+            return nil
+        }
+        let payload: UnsafeRawPointer = base + Segment.plainHeaderByteCount
+        let checksum = UInt32(littleEndian: payload.loadUnaligned(fromByteOffset: byteCount, as: UInt32.self))
+        return checksum == Segment.crc32(UnsafeRawBufferPointer(start: payload, count: byteCount)) ? byteCount : nil
+    }
+
     private mutating func takeBack() {
         if scratchIsHandedOut {
             scratch.removeAll(keepingAtMost: limits.keptScratchByteCount)
@@ -196,7 +245,7 @@ public struct FrameSplitter: ~Copyable {
         }
     }
 
-    private func takeContained(_ payload: UnsafeRawBufferPointer) -> Taken {
+    private mutating func takeContained(_ payload: UnsafeRawBufferPointer) -> Taken {
         guard let base = payload.baseAddress else { return Taken(isFatal: true) }
         if let header = usualHeader(base, payload.count) {
             let end = FrameHeader.byteCount + header.bodyByteCount
@@ -331,7 +380,10 @@ public struct FrameSplitter: ~Copyable {
     }
 
     /// The header at `base` when there is nothing unusual about it, which `judge` would find out at more cost.
-    private func usualHeader(_ base: UnsafeRawPointer, _ available: Int) -> FrameHeader? {
+    ///
+    /// It changes nothing: a method that is not mutating gets a copy of all of the splitter.
+    @inline(__always)
+    private mutating func usualHeader(_ base: UnsafeRawPointer, _ available: Int) -> FrameHeader? {
         guard available >= FrameHeader.byteCount, let version else { return nil }
         let raw = RawFrameHeader(loadingFrom: base)
         let isServer = side == .server

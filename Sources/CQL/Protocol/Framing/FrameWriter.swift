@@ -9,7 +9,7 @@ public import Primitives
 ///
 /// In v5, everything since the last `finish` goes into as few segments as possible. Without compression a small message
 /// is written in its final place and only lengths and checksums are filled in; with it, or for a message larger than a
-/// segment, the bytes are moved once through scratch memory.
+/// segment, the bytes are moved once.
 ///
 /// Hot: one `begin` and `end` for every request. Nothing is allocated but scratch memory, kept up to a bound.
 public struct FrameWriter: ~Copyable {
@@ -129,39 +129,47 @@ public struct FrameWriter: ~Copyable {
     // MARK: v5
 
     private func closePlainSegment(in output: inout ByteWriter) {
-        let payloadStart = segmentStart + Segment.plainHeaderByteCount
-        let byteCount = output.count - payloadStart
-        let header = Segment.Header(
-            payloadByteCount: byteCount, uncompressedByteCount: 0, isSelfContained: true)
-        header.overwrite(at: segmentStart, in: &output, isCompressed: false)
-        let checksum: UInt32 = output.withUnsafeBytes { bytes in
-            Segment.crc32(UnsafeRawBufferPointer(rebasing: bytes[payloadStart...]))
-        }
-        output.write(checksum.byteSwapped)
+        let payloadStart: Int = segmentStart &+ Segment.plainHeaderByteCount
+        let header: UInt64 = Segment.plainHeader(payloadByteCount: output.count &- payloadStart)
+        output.overwrite(UInt32(truncatingIfNeeded: header).byteSwapped, at: segmentStart)
+        output.overwrite(UInt32(truncatingIfNeeded: header >> 16).byteSwapped, at: segmentStart &+ 2)
+        output.write(Segment.crc32(UnsafeRawBufferPointer(rebasing: output.unsafeBytes[payloadStart...])).byteSwapped)
     }
 
-    /// Moves the last envelope, with which the open segment would be too long, into a segment or segments of its own.
+    /// Moves the last envelope, with which the open segment would be too long, into a segment or segments of its own: where it
+    /// is, from its end to its front.
+    @inline(never)
     private mutating func overflow(in output: inout ByteWriter) {
-        scratch.removeAll()
-        output.withUnsafeBytes { bytes in
-            scratch.write(UnsafeRawBufferPointer(rebasing: bytes[envelopeStart...]))
-        }
-        output.truncate(to: envelopeStart)
-        if envelopeStart > segmentStart + Segment.plainHeaderByteCount {
-            closePlainSegment(in: &output)
+        let (head, most): (Int, Int) = (Segment.plainHeaderByteCount, Segment.maximumPayload)
+        let framing: Int = head + Segment.trailerByteCount
+        let (start, end): (Int, Int) = (envelopeStart, output.count)
+        let earlier: Range<Int> = (segmentStart + head)..<start
+        let shift: Int = earlier.isEmpty ? 0 : framing
+        if end - start <= most {
+            output.writeZeros(shift)
+            output.copy(start..<end, to: start + shift)
+            envelopeStart = start + shift
+            segmentStart = envelopeStart - head
         } else {
-            output.truncate(to: segmentStart)
-        }
-        if scratch.count <= Segment.maximumPayload {
-            segmentStart = output.count
-            output.writeZeros(Segment.plainHeaderByteCount)
-            envelopeStart = output.count
-            scratch.withUnsafeBytes { output.write($0) }
-        } else {
+            let partCount: Int = (end - start + most - 1) / most
+            output.writeZeros(shift + partCount * framing - head)
+            for index in (0..<partCount).reversed() {
+                let part: Range<Int> = (start + index * most)..<min(end, start + (index + 1) * most)
+                let target: Int = part.lowerBound + shift + index * framing
+                output.copy(part, to: target)
+                FrameWriter.frame(target..<(target + part.count), isSelfContained: false, in: &output)
+            }
             segmentStart = -1
-            scratch.withUnsafeBytes { FrameWriter.writeParts(of: $0, isCompressed: false, into: &output) }
         }
-        releaseScratch()
+        if !earlier.isEmpty { FrameWriter.frame(earlier, isSelfContained: true, in: &output) }
+    }
+
+    /// Fills in the header before a payload and the checksum behind it.
+    private static func frame(_ payload: Range<Int>, isSelfContained: Bool, in output: inout ByteWriter) {
+        Segment.Header(payloadByteCount: payload.count, uncompressedByteCount: 0, isSelfContained: isSelfContained)
+            .overwrite(at: payload.lowerBound - Segment.plainHeaderByteCount, in: &output, isCompressed: false)
+        let checksum: UInt32 = Segment.crc32(UnsafeRawBufferPointer(rebasing: output.unsafeBytes[payload]))
+        output.overwrite(checksum.byteSwapped, at: payload.upperBound)
     }
 
     /// Packs the raw envelopes since `segmentStart` into compressed segments.
@@ -177,9 +185,9 @@ public struct FrameWriter: ~Copyable {
                 let end = FrameWriter.endOfGroup(from: start, in: envelopes)
                 let group = UnsafeRawBufferPointer(rebasing: envelopes[start..<end])
                 if group.count <= Segment.maximumPayload {
-                    FrameWriter.writeSegment(group, isSelfContained: true, isCompressed: true, into: &output)
+                    FrameWriter.writeSegment(group, isSelfContained: true, into: &output)
                 } else {
-                    FrameWriter.writeParts(of: group, isCompressed: true, into: &output)
+                    FrameWriter.writeParts(of: group, into: &output)
                 }
                 start = end
             }
@@ -199,39 +207,34 @@ public struct FrameWriter: ~Copyable {
         return end > start ? end : envelopes.count
     }
 
-    /// Writes one envelope as several segments.
+    /// Writes one envelope as several compressed segments.
     private static func writeParts(
-        of envelope: UnsafeRawBufferPointer, isCompressed: Bool, into output: inout ByteWriter
+        of envelope: UnsafeRawBufferPointer, into output: inout ByteWriter
     ) {
         for start in stride(from: 0, to: envelope.count, by: Segment.maximumPayload) {
             let end = min(start + Segment.maximumPayload, envelope.count)
             let part = UnsafeRawBufferPointer(rebasing: envelope[start..<end])
-            writeSegment(part, isSelfContained: false, isCompressed: isCompressed, into: &output)
+            writeSegment(part, isSelfContained: false, into: &output)
         }
     }
 
     private static func writeSegment(
-        _ payload: UnsafeRawBufferPointer, isSelfContained: Bool, isCompressed: Bool, into output: inout ByteWriter
+        _ payload: UnsafeRawBufferPointer, isSelfContained: Bool, into output: inout ByteWriter
     ) {
         let start = output.count
         var header = Segment.Header(
             payloadByteCount: payload.count, uncompressedByteCount: 0, isSelfContained: isSelfContained)
-        let headerByteCount = isCompressed ? Segment.compressedHeaderByteCount : Segment.plainHeaderByteCount
-        output.writeZeros(headerByteCount)
-        let payloadStart = start + headerByteCount
-        if isCompressed {
-            BodyCompression.compressBlock(payload, into: &output)
-            if output.count - payloadStart < payload.count {
-                header.payloadByteCount = output.count - payloadStart
-                header.uncompressedByteCount = payload.count
-            } else {
-                output.truncate(to: payloadStart)
-                output.write(payload)
-            }
+        output.writeZeros(Segment.compressedHeaderByteCount)
+        let payloadStart = start + Segment.compressedHeaderByteCount
+        BodyCompression.compressBlock(payload, into: &output)
+        if output.count - payloadStart < payload.count {
+            header.payloadByteCount = output.count - payloadStart
+            header.uncompressedByteCount = payload.count
         } else {
+            output.truncate(to: payloadStart)
             output.write(payload)
         }
-        header.overwrite(at: start, in: &output, isCompressed: isCompressed)
+        header.overwrite(at: start, in: &output, isCompressed: true)
         let checksum: UInt32 = output.withUnsafeBytes { bytes in
             Segment.crc32(UnsafeRawBufferPointer(rebasing: bytes[payloadStart...]))
         }

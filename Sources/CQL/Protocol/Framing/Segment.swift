@@ -16,19 +16,34 @@ enum Segment {
     static let payloadSeed: UInt32 = 0x4477_7ed3
 
     /// The checksum of a header's first `byteCount` bytes, given as a little-endian integer.
+    @inline(__always)
     static func crc24(_ bytes: UInt64, byteCount: Int) -> UInt32 {
         var crc: UInt32 = 0x87_5060
         var rest = bytes
+        let steps: UnsafePointer<UInt32> = crc24Steps
         for _ in 0..<byteCount {
-            crc ^= UInt32(truncatingIfNeeded: rest & 0xFF) << 16
+            crc = unsafe (crc & 0xFFFF) << 8 ^ steps[Int((crc >> 16 ^ UInt32(truncatingIfNeeded: rest)) & 0xFF)]
             rest >>= 8
-            for _ in 0..<8 {
-                crc <<= 1
-                // All ones when the bit that was shifted out is set, so that no branch depends on data.
-                crc ^= 0x197_4F0B & (0 &- (crc >> 24 & 1))
-            }
         }
         return crc
+    }
+
+    /// What each value of the highest byte adds to the checksum while it is shifted out. Never written again.
+    private nonisolated(unsafe) static let crc24Steps: UnsafePointer<UInt32> = {
+        let steps = UnsafeMutablePointer<UInt32>.allocate(capacity: 256)
+        for byte in 0..<256 {
+            var crc = UInt32(byte) << 16
+            for _ in 0..<8 { crc = crc << 1 ^ (crc & 0x80_0000 == 0 ? 0 : 0x197_4F0B) }
+            unsafe steps[byte] = crc
+        }
+        return UnsafePointer(steps)
+    }()
+
+    /// The header of a self-contained segment without compression, as a little-endian integer.
+    @inline(__always)
+    static func plainHeader(payloadByteCount: Int) -> UInt64 {
+        let fields = UInt64(truncatingIfNeeded: payloadByteCount) | 1 << 17
+        return fields | UInt64(crc24(fields, byteCount: 3)) << 24
     }
 
     static func crc32(_ payload: UnsafeRawBufferPointer) -> UInt32 {

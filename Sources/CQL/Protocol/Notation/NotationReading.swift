@@ -28,6 +28,7 @@ extension ByteReader {
 
     /// Reads a [long].
     @inlinable
+    @inline(__always)
     public mutating func readLong(_ what: StaticString) throws(ProtocolError) -> Int64 {
         do { return try readInt64() } catch { throw .truncated(what) }
     }
@@ -58,6 +59,7 @@ extension ByteReader {
 
     /// Locates [short bytes].
     @inlinable
+    @inline(__always)
     public mutating func locateShortBytes() throws(ProtocolError) -> WireValue {
         let count = Int(try readShort("a byte array preceded by its 2 bytes length"))
         return try readRun(count, "a byte array preceded by its 2 bytes length")
@@ -83,6 +85,7 @@ extension ByteReader {
 
     /// Reads a [consistency].
     @inlinable
+    @inline(__always)
     public mutating func readConsistency() throws(ProtocolError) -> Consistency {
         try Consistency(code: readShort("a consistency level"))
     }

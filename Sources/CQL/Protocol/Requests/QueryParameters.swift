@@ -75,6 +75,7 @@ public struct QueryParameters: Equatable, Sendable {
 
     /// Reads the parameters at the reader's place and checks that every value lies in the body.
     @inlinable
+    @inline(__always)
     public init(reading reader: inout ByteReader, version: ProtocolVersion) throws(ProtocolError) {
         let consistency = try reader.readConsistency()
         let flags = try QueryParameters.readFlags(&reader, version)
@@ -99,15 +100,23 @@ public struct QueryParameters: Equatable, Sendable {
         _ body: RawSpan, count: Int, hasNames: Bool, version: ProtocolVersion
     ) throws(ProtocolError) -> Int {
         let end: Int = body.byteCount
-        var offset = 0
-        for _ in 0..<count {
+        var (offset, left): (Int, Int) = (0, count)
+        // Values that have bytes and no names, up to the first that is different or is not all there.
+        let last: Int = hasNames ? -1 : end &- 4
+        while left > 0, offset <= last {
+            let stored = unsafe body.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt32.self)
+            let next: Int = offset &+ 4 &+ Int(UInt32(bigEndian: stored))
+            guard next <= end else { break }
+            (offset, left) = (next, left &- 1)
+        }
+        for _ in 0..<left {
             if hasNames {
                 guard end &- offset >= 2 else { throw .truncated("the name of a value") }
-                let stored = unsafe body.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt16.self)
+                let stored = unsafe body.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt16.self)
                 offset = offset &+ 2 &+ Int(UInt16(bigEndian: stored))
             }
             guard end &- offset >= 4 else { throw .truncated("a value preceded by its 4 bytes length") }
-            let stored = unsafe body.unsafeLoadUnaligned(fromByteOffset: offset, as: Int32.self)
+            let stored = unsafe body.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: Int32.self)
             let length = Int(Int32(bigEndian: stored))
             offset = offset &+ 4
             if length >= 0 {
@@ -121,6 +130,7 @@ public struct QueryParameters: Equatable, Sendable {
     }
 
     @inlinable
+    @inline(__always)
     static func readFlags(_ reader: inout ByteReader, _ version: ProtocolVersion) throws(ProtocolError) -> QueryFlags {
         let stored: UInt32 =
             version.hasWideQueryFlags

@@ -36,35 +36,49 @@ public struct ResultFlags: OptionSet, Hashable, Sendable {
 ///
 /// Made when a statement is planned. Writing it into a response copies bytes and allocates nothing.
 public struct ResultMetadata: Sendable, Equatable {
-    public let columns: [ColumnSpecification]
+    /// Behind one reference: every result passes it on.
+    private final class Encoded: Sendable {
+        let columns: [ColumnSpecification]
+        let id: [UInt8]
+        let isOneTable: Bool
+        let v3: [UInt8]
+        let v4: [UInt8]
+        let v5: [UInt8]
+
+        init(_ columns: [ColumnSpecification]) {
+            self.columns = columns
+            self.id = ResultMetadata.identifier(of: columns)
+            self.isOneTable = ResultMetadata.isOneTable(columns)
+            self.v3 = ResultMetadata.encode(columns, version: .v3)
+            // Most columns look the same in every version; then the versions share one array.
+            let v4 = ResultMetadata.encode(columns, version: .v4)
+            self.v4 = v4 == v3 ? v3 : v4
+            let v5 = ResultMetadata.encode(columns, version: .v5)
+            self.v5 = v5 == v4 ? self.v4 : v5
+        }
+    }
+
+    private let encoded: Encoded
+
+    public var columns: [ColumnSpecification] { encoded.columns }
     /// The identifier that v5 clients keep: MD5 over names and types, 16 bytes.
-    public let id: [UInt8]
-    private let isOneTable: Bool
-    private let encodedV3: [UInt8]
-    private let encodedV4: [UInt8]
-    private let encodedV5: [UInt8]
+    public var id: [UInt8] { encoded.id }
 
     /// The metadata of statements that return no rows.
     public static let empty = ResultMetadata(columns: [])
 
     public init(columns: [ColumnSpecification]) {
-        self.columns = columns
-        self.id = ResultMetadata.identifier(of: columns)
-        self.isOneTable = ResultMetadata.isOneTable(columns)
-        self.encodedV3 = ResultMetadata.encode(columns, version: .v3)
-        // Most columns look the same in every version; then the versions share one array.
-        let v4 = ResultMetadata.encode(columns, version: .v4)
-        self.encodedV4 = v4 == encodedV3 ? encodedV3 : v4
-        let v5 = ResultMetadata.encode(columns, version: .v5)
-        self.encodedV5 = v5 == encodedV4 ? encodedV4 : v5
+        self.encoded = Encoded(columns)
     }
+
+    public static func == (left: ResultMetadata, right: ResultMetadata) -> Bool { left.columns == right.columns }
 
     /// The column specifications as they stand behind flags, count and paging state, table name included.
     public func encodedColumns(_ version: ProtocolVersion) -> [UInt8] {
         switch version {
-        case .v3: encodedV3
-        case .v4: encodedV4
-        case .v5, .v6: encodedV5
+        case .v3: encoded.v3
+        case .v4: encoded.v4
+        case .v5, .v6: encoded.v5
         }
     }
 
@@ -79,7 +93,7 @@ public struct ResultMetadata: Sendable, Equatable {
         into writer: inout ByteWriter, version: ProtocolVersion, pagingState: [UInt8]? = nil, isSkipped: Bool = false,
         isChanged: Bool = false
     ) {
-        var flags: ResultFlags = isOneTable ? .globalTable : []
+        var flags: ResultFlags = encoded.isOneTable ? .globalTable : []
         if pagingState != nil { flags.insert(.hasMorePages) }
         let tellsChange = isChanged && version.hasResultMetadataID
         if tellsChange { flags.insert(.metadataChanged) } else if isSkipped { flags.insert(.noMetadata) }

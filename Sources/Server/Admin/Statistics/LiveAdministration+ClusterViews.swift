@@ -81,12 +81,19 @@ extension LiveAdministration {
             try await parts.group.run(on: shard) { executor in
                 executor.coordination.rowReads.waiting.map { read in
                     let id: StatementID? = LiveAdministration.statement(of: read.request)
-                    let text: String = id.flatMap { executor.prepared($0)?.text } ?? ""
+                    let text: String =
+                        id.flatMap { executor.prepared($0)?.text } ?? LiveAdministration.text(of: read.request)
                     let elapsed: UInt64 = now > read.startedNanoseconds ? now &- read.startedNanoseconds : 0
                     return (Int(clamping: elapsed / 1_000), text)
                 }
             }
         }
+    }
+
+    /// A QUERY begins with its statement.
+    private static func text(of request: [UInt8]) -> String {
+        var reader = ByteReader(request.span.bytes)
+        return (try? reader.readLongString()) ?? ""
     }
 
     /// An EXECUTE begins with the statement's id, in every version of the protocol.

@@ -1,0 +1,92 @@
+# What requests cost inside the process. A part of Benchmarks/run.
+
+exceeded=0
+
+# figure KIND UNITS: a sum of the last counts, for each request or row; KIND is total, portable or calls.
+figure() { awk -v kind="$1" -v units="$2" '$1 == kind { sum += $2 } END { printf "%.2f", sum / units }' "$folder/counts.last"; }
+
+# profile UNITS: the functions that cost most by themselves.
+profile() {
+    awk -v units="$1" '$1 == "cost" { printf "%10.1f  %s\n", $2 / units, $3 }' "$folder/counts.last" |
+        sort -rn | sed -n 1,15p | swift demangle --simplified
+}
+
+# compare NAME INSTRUCTIONS: says what was counted last, and notes when there are over 5 % more now.
+compare() {
+    local known
+    known=$(awk -F '\t' -v name="$1" '$1 == name { print $2 }' "$root/Benchmarks/counts")
+    printf ' %10s' "${known:-none}"
+    if [ -n "$known" ] && [ "$2" -gt $((known + known / 20)) ]; then
+        printf '  over 5 %% more'
+        exceeded=$((exceeded + 1))
+    fi
+}
+
+# counted SYNC WHO STEP…: runs martlet-measure under callgrind, and prints a line for each step.
+counted() {
+    local sync=$1 who=$2 step number=0 place="" kind burst units budget name instructions mallocs portable
+    shift 2
+    rm -rf "$folder/data" "$folder"/callgrind*
+    # Callgrind would count the one instruction that copies a long run once for each byte.
+    GLIBC_TUNABLES=glibc.cpu.x86_rep_movsb_threshold=0x7fffffff:glibc.cpu.x86_rep_stosb_threshold=0x7fffffff \
+        valgrind --tool=callgrind --callgrind-out-file="$folder/callgrind" --zero-before=getppid --dump-before=getpgrp -q \
+        "$folder/martlet-measure" "$sync" "$folder/data" "$who" "$@" >"$folder/said" 2>&1 || {
+        cat "$folder/said" >&2
+        die "martlet-measure $sync $who $* failed."
+    }
+    [ "$who" = anybody ] || place=", $who"
+    for step in "$@"; do
+        [ "$step" != flush ] || { place=", from files"; continue; }
+        number=$((number + 1))
+        awk -f "$root/Benchmarks/callgrind.awk" "$folder/callgrind.$number" >"$folder/counts.last"
+        IFS=: read -r kind burst units <<<"$step"
+        name="$kind, a row$place"
+        case "$kind" in
+            page) units=$((units * 100)) budget=500 ;;
+            scan) units=$((units * 5000)) budget=250 ;;
+            count) units=$((units * 8192)) budget=250 ;;
+            text-*) name="$kind, $burst at once" budget=20000 ;;
+            *) name="$kind, $sync, $burst at once$place" budget=5000 ;;
+        esac
+        instructions=$(figure total "$units") mallocs=$(figure calls "$units")
+        portable=$(printf '%.0f' "$(figure portable "$units")")
+        printf '%-40s %12.0f %8s %8.2f %10s' "$name" "$instructions" "$budget" "$mallocs" "$portable"
+        compare "$name" "$portable"
+        echo
+        note "{\"figure\":\"in_process\",\"name\":\"$name\",\"instructions\":$instructions,\"budget\":$budget,\"mallocs\":$mallocs}"
+        if [ -n "$shows_profile" ]; then profile "$units"; fi
+    done
+}
+
+measure_in_process() {
+    command -v valgrind >/dev/null || need_packages valgrind
+    # Callgrind cannot read the debugging information of newer compilers.
+    strip -g -o "$folder/martlet-measure" "$binaries/martlet-measure"
+    printf '\n%-40s %12s %8s %8s %10s %10s\n' "inside the process" "instructions" "budget" "mallocs" "portable" "known"
+    # Each is 100 million instructions and more: what the node does by its clocks meanwhile hardly counts.
+    local rows=(page:1:2560 scan:1:80 count:1:160)
+    counted periodic anybody read:32:40960 write:32:32768 read:1:32768 write:1:32768 text-read:32:16384 text-write:32:8192 \
+        "${rows[@]}" flush read:32:32768 "${rows[@]}"
+    counted periodic role read:32:40960 write:32:32768
+    # What a write costs that has a sync of its own depends on how threads meet: it is shown, and not held against a count.
+    if [ -n "$checks" ]; then counted batch anybody write:32:32768; else counted batch anybody write:32:32768 write:1:4096; fi
+}
+
+# measure_shards: requests a second of one shard and of two, each with a client of its own that sends it only its own rows.
+measure_shards() {
+    printf '\n%-16s %14s %12s %8s %8s\n' "shards" "one, a second" "two" "ratio" "budget"
+    local kind count times ratio
+    for kind in read:32:4000000 write:32:1000000; do
+        times=()
+        for count in 1 2; do
+            # The best of three: others on the machine can only make it slower.
+            times+=("$(for _ in 1 2 3; do
+                rm -rf "$folder/data"
+                "$binaries/martlet-measure" periodic "$folder/data" "shards=$count" "$kind" | awk '{ print $(NF - 2) }'
+            done | sort -n | sed -n 1p)")
+        done
+        ratio=$(awk -v one="${times[0]}" -v two="${times[1]}" 'BEGIN { printf "%.2f", 2 * one / two }')
+        printf '%-16s %14d %12d %8s %8s\n' "${kind%%:*}" $((1000000000 / times[0])) $((2000000000 / times[1])) "$ratio" 1.8
+        note "{\"figure\":\"shards\",\"kind\":\"${kind%%:*}\",\"ratio\":$ratio}"
+    done
+}

@@ -1,0 +1,256 @@
+import DataModel
+import Primitives
+import Storage
+
+/// Writes columns of uniform rows into a result, straight from their bytes. Other rows are left to `RowSlots`.
+///
+/// Hot: once per row that is returned. It retains nothing and allocates nothing.
+final class RowProjection {
+    private struct Output {
+        enum Source { case cell, wholeKey, loneClustering, partOfKey }
+
+        let source: Source
+        let column: UInt16
+        let kind: ValueKind
+        let isDescending: Bool
+    }
+
+    /// Where the value of a column is, if `stamp` is that of the row at hand.
+    private struct Value {
+        var start: UnsafeRawPointer
+        var byteCount = 0
+        var stamp = 0
+    }
+
+    private let columns: [CompiledColumn]
+    private let position: CurrentPosition
+    private let outputs: UnsafeMutableBufferPointer<Output>
+    /// By the id of their column.
+    private let values: UnsafeMutableBufferPointer<Value>
+    /// How the cells of the wanted columns begin, as little-endian numbers, and then `endOfHeads`, which no cell matches.
+    private let heads: UnsafeMutablePointer<UInt64>
+    private static var endOfHeads: UInt64 { .max }
+    private var stamp = 0
+    /// Where keys come first and then all regular columns in the order of rows: how many keys these are.
+    private let leadingKeyCount: Int?
+
+    /// Nil unless the columns are different ones, and keys or values that are shown as they are stored.
+    ///
+    /// - Parameter position: takes composite keys apart; it stands nowhere afterwards.
+    init?(_ columns: [CompiledColumn], _ position: CurrentPosition) {
+        let table: CompiledTable = position.table
+        let ids: [UInt16] = columns.filter { !$0.isPrimaryKey }.map(\.definition.id)
+        guard !table.keepsWrittenKeys, !table.isCounter, table.regulars.allSatisfy({ $0.droppedAt == .min }),
+            columns.allSatisfy({ $0.isPrimaryKey || $0.kind == .regular && !$0.isMultiCell && !$0.mayBeUnordered }),
+            Set(columns.map(ObjectIdentifier.init)).count == columns.count
+        else { return nil }
+        self.columns = columns
+        self.position = position
+        self.outputs = .allocate(capacity: columns.count)
+        self.values = .allocate(capacity: Int(ids.max() ?? 0) + 1)
+        values.initialize(repeating: Value(start: ("nowhere" as StaticString).utf8Start))
+        self.heads = .allocate(capacity: ids.count + 1)
+        unsafe heads.initialize(
+            from: ids.map { UInt64($0.byteSwapped) } + [RowProjection.endOfHeads], count: ids.count + 1)
+        let keyCount: Int = columns.prefix(while: \.isPrimaryKey).count
+        let isWhole: Bool = keyCount + ids.count == columns.count && ids.count == table.regulars.count
+        self.leadingKeyCount = isWhole && !ids.isEmpty && ids == ids.sorted() ? keyCount : nil
+        for (index, column) in columns.enumerated() {
+            let source: Output.Source =
+                switch column.kind {
+                case .partitionKey: table.partitionKey.count == 1 ? .wholeKey : .partOfKey
+                case .clustering: table.clustering.count == 1 ? .loneClustering : .partOfKey
+                case .regular, .static: .cell
+                }
+            outputs[index] = Output(
+                source: source, column: column.definition.id, kind: column.form.kind,
+                isDescending: column.definition.isDescending)
+        }
+    }
+
+    deinit {
+        outputs.deallocate()
+        values.deallocate()
+        heads.deallocate()
+    }
+
+    /// Appends rows from the front on, and says how many it could.
+    ///
+    /// - Parameter key: of all of them; nil where each has its own.
+    func write(
+        _ rows: UnsafeBufferPointer<RowBatch.Row>, key: UnsafeRawBufferPointer?, to writer: inout ByteWriter,
+        byteLimit: Int
+    ) throws(DecodingError) -> Int {
+        var index = 0
+        while index < rows.count, writer.count < byteLimit {
+            if let leadingKeyCount, leadingKeyCount <= 1 {
+                index &+= copyRows(UnsafeBufferPointer(rebasing: rows[index...]), key, &writer)
+                if index == rows.count { break }
+            }
+            guard
+                try write(
+                    key: key ?? rows[index].key, clustering: rows[index].clustering, rows[index].body, to: &writer)
+            else { break }
+            index &+= 1
+        }
+        return index
+    }
+
+    /// Appends whole rows with at most one key before them, as many as fit into the memory that the writer has.
+    @inline(never)
+    private func copyRows(
+        _ rows: UnsafeBufferPointer<RowBatch.Row>, _ key: UnsafeRawBufferPointer?, _ writer: inout ByteWriter
+    ) -> Int {
+        let first: Output = outputs[0]
+        switch first.source {
+        case .cell: return copyRows(rows, &writer) { _, room in room }
+        case .wholeKey where key == nil:
+            return copyRows(rows, &writer) { row, room in
+                var room: ReservedRoom = room
+                room.put(Int32(truncatingIfNeeded: row.keyByteCount))
+                room.put(row.keyStart, count: row.keyByteCount)
+                return room
+            }
+        case .loneClustering where first.kind == .timestamp || first.kind == .bigint:
+            let mask: UInt64 = first.isDescending ? .max : 0
+            return copyRows(rows, &writer) { row, room in
+                ComparableDecoder.decodeLoneInteger(
+                    row.clusteringStart, row.clusteringByteCount, mask: mask, into: room)
+            }
+        case .loneClustering:
+            return copyRows(rows, &writer) { row, room in
+                ComparableDecoder.decodeLone(
+                    row.clustering, kind: first.kind, descending: first.isDescending, into: room)
+            }
+        case .wholeKey, .partOfKey: return 0
+        }
+    }
+
+    @inline(__always)
+    private func copyRows(
+        _ rows: UnsafeBufferPointer<RowBatch.Row>, _ writer: inout ByteWriter,
+        putKey: (RowBatch.Row, ReservedRoom) -> ReservedRoom?
+    ) -> Int {
+        var room: ReservedRoom = writer.room(for: 20)
+        let end: UnsafeMutableRawPointer = unsafe room.place + (writer.capacityByteCount &- writer.count &- 20)
+        let heads = UnsafePointer<UInt64>(self.heads)
+        guard let first = rows.baseAddress else { return 0 }
+        var row: UnsafePointer<RowBatch.Row> = first
+        while unsafe row < first + rows.count,
+            unsafe room.place + row.pointee.keyByteCount + row.pointee.bodyByteCount <= end,
+            let keyed = unsafe putKey(row.pointee, room),
+            let filled = unsafe RowProjection.copyCells(row.pointee.bodyStart, row.pointee.bodyByteCount, heads, keyed)
+        {
+            room = filled
+            unsafe row += 1
+        }
+        writer.take(room)
+        return unsafe row - first
+    }
+
+    /// Appends a row; false, and nothing is written, when it is not uniform or may not be alive.
+    func write(
+        key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer,
+        to writer: inout ByteWriter
+    ) throws(DecodingError) -> Bool {
+        if let leadingKeyCount, let cells = body.baseAddress, RowProjection.mayBeCopied(cells, body.count) {
+            let start: Int = writer.count
+            for index in 0..<leadingKeyCount { try writeKey(index, key, clustering, &writer) }
+            if let filled = RowProjection.copyCells(cells, body.count, heads, writer.room(for: body.count)) {
+                writer.take(filled)
+                return true
+            }
+            writer.truncate(to: start)
+        }
+        return try pickCells(key, clustering, body, &writer)
+    }
+
+    /// By the first cell it is told whether the others may be short.
+    @inline(__always)
+    private static func mayBeCopied(_ body: UnsafeRawPointer, _ byteCount: Int) -> Bool {
+        guard byteCount >= 13, unsafe body.load(as: UInt8.self) <= RowFlags.marker.rawValue else { return false }
+        return unsafe body.load(fromByteOffset: 12, as: UInt8.self) < 0x80
+    }
+
+    /// Copies all cells at once: the head of a short one is four bytes, as the length is that the protocol has in its place.
+    ///
+    /// - Returns: where the room goes on; nil unless the row has just the cells that are expected, all short.
+    @inline(__always)
+    private static func copyCells(
+        _ body: UnsafeRawPointer, _ byteCount: Int, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
+    ) -> ReservedRoom? {
+        guard mayBeCopied(body, byteCount) else { return nil }
+        var (cell, room, expected) = (room.place, room, heads)
+        room.put(unsafe body + 9, count: byteCount &- 9)
+        let last: UnsafeMutableRawPointer = unsafe room.place - 4
+        repeat {
+            // Column, flags, length: without the column that is expected, only a short length may be left.
+            let rest: UInt64 =
+                unsafe UInt64(UInt32(littleEndian: cell.loadUnaligned(as: UInt32.self))) ^ expected.pointee
+            guard rest & ~0x7F00_0000 == 0 else { return nil }
+            unsafe cell.storeBytes(of: UInt32(truncatingIfNeeded: rest).littleEndian, as: UInt32.self)
+            unsafe cell += 4 &+ Int(rest >> 24)
+            unsafe expected += 1
+        } while unsafe cell <= last
+        guard unsafe cell == room.place, unsafe expected.pointee == endOfHeads else { return nil }
+        return room
+    }
+
+    @inline(never)
+    private func pickCells(
+        _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer,
+        _ writer: inout ByteWriter
+    ) throws(DecodingError) -> Bool {
+        guard var row = UniformRow(body) else { return false }
+        stamp &+= 1
+        let (values, stamp): (UnsafeMutableBufferPointer<Value>, Int) = (values, stamp)
+        while row.next() {
+            guard row.column < values.count else { continue }
+            values[row.column] = Value(start: row.value, byteCount: row.valueByteCount, stamp: stamp)
+        }
+        // Without a marker its cells may all be of columns that were dropped.
+        guard row.isAtEnd,
+            row.hasMarker || outputs.contains(where: { $0.source == .cell && values[Int($0.column)].stamp == stamp })
+        else { return false }
+        for index in outputs.indices {
+            guard outputs[index].source == .cell else {
+                try writeKey(index, key, clustering, &writer)
+                continue
+            }
+            let value: Value = values[Int(outputs[index].column)]
+            var room: ReservedRoom = writer.room(for: 4 &+ value.byteCount)
+            room.put(Int32(truncatingIfNeeded: value.stamp == stamp ? value.byteCount : -1))
+            if value.stamp == stamp { room.put(value.start, count: value.byteCount) }
+            writer.take(room)
+        }
+        return true
+    }
+
+    @inline(__always)
+    private func writeKey(
+        _ index: Int, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer, _ writer: inout ByteWriter
+    ) throws(DecodingError) {
+        var room: ReservedRoom = writer.room(for: 20 &+ key.count)
+        if outputs[index].source == .wholeKey {
+            room.put(Int32(truncatingIfNeeded: key.count))
+            room.put(key)
+            writer.take(room)
+        } else if outputs[index].source == .loneClustering,
+            let filled = ComparableDecoder.decodeLone(
+                clustering, kind: outputs[index].kind, descending: outputs[index].isDescending, into: room)
+        {
+            writer.take(filled)
+        } else {
+            try writePart(index, key, clustering, &writer)
+        }
+    }
+
+    @inline(never)
+    private func writePart(
+        _ index: Int, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer, _ writer: inout ByteWriter
+    ) throws(DecodingError) {
+        // The keys that follow each other are taken apart once.
+        if index == 0 || outputs[index &- 1].source != .partOfKey { position.enterKeys(key, clustering) }
+        try position.write(columns[index], to: &writer)
+    }
+}

@@ -1,0 +1,74 @@
+import CQL
+import DataModel
+import Primitives
+import Storage
+
+/// Rows that a cursor hands over by the batch. They come to what steps would come to, and where they are only to be shown
+/// or counted that is done for many at once.
+extension SelectRun {
+    /// Where rows have to be merged, asking for a batch costs more than it brings: it is done this seldom then.
+    private static let longestBatchPause = 64
+
+    /// Takes the next batch of a cursor; nil when the read goes on.
+    ///
+    /// - Parameter stepCount: grows by about as many steps as take the same time.
+    func takeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
+        let batch: RowBatch = self.batch
+        try cursor.fill(batch, limit: plan.showsEveryRow ? missingRowCount : .max, now: now)
+        var left: UnsafeBufferPointer<RowBatch.Row> = batch.rows
+        stepsUntilBatch = left.count > 1 ? 0 : batchPause
+        batchPause = left.count > 1 ? 1 : min(batchPause * 2, SelectRun.longestBatchPause)
+        while let first = left.first {
+            if batch.arePartitions {
+                try leavePartition()
+                if isFull { return .pageIsFull }
+                if isDone { return .finished }
+            } else if hasPassedPartition {
+                break
+            }
+            let start: Int = rows.count
+            let count: Int = try takeTogether(left, arePartitions: batch.arePartitions)
+            if count == 0, batch.arePartitions {
+                try enterPartition(key: first.key, staticRow: UnsafeRawBufferPointer(start: nil, count: 0))
+            }
+            let goesOn: Bool = count > 0 ? !isFull && !isDone : try takeRow(first.clustering, first.body, cursor)
+            guard goesOn else { return isDone ? .finished : .pageIsFull }
+            stepCount += 1 + count / 16 + (rows.count - start) >> 12
+            left = UnsafeBufferPointer(rebasing: left[max(1, count)...])
+        }
+        return nil
+    }
+
+    /// Takes the first rows, as many as need nothing done to each, and says how many.
+    private func takeTogether(_ batch: UnsafeBufferPointer<RowBatch.Row>, arePartitions: Bool) throws -> Int {
+        var count = 0
+        if let group {
+            guard plan.countsEveryRow, group.isOpen else { return 0 }
+            while count < batch.count, batch[count].body[0] == RowFlags.marker.rawValue { count &+= 1 }
+            group.count(rows: count)
+            countInnerPage(count)
+        } else if let projection {
+            let wanted: Int = min(missingRowCount, arePartitions ? .max : remainingInPartition)
+            reserve(rowCount: batch.count)
+            count = try projection.write(
+                UnsafeBufferPointer(rebasing: batch.prefix(max(0, wanted))), key: arePartitions ? nil : held.key,
+                to: &rows,
+                byteLimit: min(pageByteCount, SelectRun.maximumByteCount))
+            guard rows.count <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
+            rowCount += count
+            remaining -= count
+            if count > 0 { remainingInPartition = arePartitions ? perPartitionLimit - 1 : remainingInPartition - count }
+        }
+        guard count > 0 else { return 0 }
+        partitionHasRows = true
+        mark(arePartitions ? batch[count - 1].key : held.key, batch[count - 1].clustering)
+        return count
+    }
+
+    /// Makes room for the rest of a page that turns out to be a long one, so that it is not copied again and again.
+    private func reserve(rowCount count: Int) {
+        guard rowCount >= 64, case let each = rows.count / rowCount, rows.capacityByteCount - rows.count < count * each
+        else { return }
+        rows.reserve(min(min(missingRowCount, 1 << 20) * (each + each / 16 + 1), 2 << 20))
+    }
+}

@@ -1,0 +1,52 @@
+import CQL
+import DataModel
+import Primitives
+
+/// Runs for single partitions, or for the shards of an aggregate, that were read at the same time, and what becomes of them.
+extension SelectRun {
+    /// The most bytes of rows that are kept of one partition of several.
+    private static let partByteCount = 1 << 20
+
+    /// A run for one partition, which takes no more than this one could still use.
+    func makePart() -> SelectRun {
+        SelectRun(
+            plan: plan, bindings: bindings, nearest: nearest, limit: remaining, perPartitionLimit: perPartitionLimit,
+            pageSize: pageSize == .max ? -1 : max(1, pageSize - rowCount), resuming: nil, tombstones: tombstones,
+            pageByteCount: SelectRun.partByteCount)
+    }
+
+    /// Takes the rows of a partition that was read apart; false when they do not fit, and nothing was taken then.
+    func take(_ part: SelectRun, isCut: Bool) throws(CQLError) -> Bool {
+        guard !isCut, part.rowCount <= remaining, pageSize == .max || rowCount + part.rowCount <= pageSize,
+            rows.count + part.rows.count <= SelectRun.maximumByteCount
+        else { return false }
+        tombstoneCount += part.tombstoneCount
+        try tombstones.check(tombstoneCount)
+        guard part.rowCount > 0 else { return true }
+        part.rows.withUnsafeBytes { rows.write($0) }
+        rowCount += part.rowCount
+        remaining -= part.rowCount
+        remainingInPartition = part.remainingInPartition
+        mark(part.lastKey.unsafeBytes, part.lastMark.unsafeBytes)
+        return true
+    }
+
+    /// Adds what the aggregates of another run have seen, of rows behind those of this one.
+    func absorb(_ part: SelectRun) throws(CQLError) {
+        tombstoneCount += part.tombstoneCount
+        guard let later = part.group, later.isOpen else { return }
+        try group?.absorb(later)
+        mark(part.lastKey.unsafeBytes, part.lastMark.unsafeBytes)
+    }
+
+    /// What the client is told of the tombstones that were passed.
+    func tombstoneWarnings(_ text: String, limit: Int) -> [String] {
+        guard tombstones.isCounted, tombstoneCount > limit else { return [] }
+        let key: [UInt8] = lastPartitionKey
+        let token: String = key.isEmpty ? "unknown" : "\(Token(ofKey: key.span.bytes).value)"
+        return [
+            "Read \(rowCount) live rows and \(tombstoneCount) tombstone cells for query \(text.prefix(512)); token "
+                + "\(token) (see tombstone_warn_threshold)"
+        ]
+    }
+}

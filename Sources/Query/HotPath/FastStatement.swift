@@ -1,0 +1,159 @@
+import CQL
+import Coordination
+import DataModel
+import Primitives
+import Storage
+
+/// A simple statement on one shard, with all that its requests would have to look up. It holds as long as neither the schema
+/// nor the members change. Confined to the shard's loop.
+///
+/// Hot: a request retains this one object. What shards share it only reads, so that no line of memory goes back and forth
+/// between their processors.
+public final class FastStatement {
+    public let prepared: PreparedStatement
+    public let isRead: Bool
+    /// Where requests of its table are counted.
+    public let slot: Int
+    /// Tells it from the other statements of its table (`ShardExecutor.shape`).
+    public let number: Int
+    let table: CompiledTable
+    let store: TableStore
+    let ring: RingPlans
+    let partitionKey: [FastValue]
+    let clustering: [FastValue]
+    /// Set when the partition key is one marker.
+    let loneKey: FastCell?
+
+    // Of a write.
+    let cells: UnsafeMutableBufferPointer<FastCell>
+    let writesMarker: Bool
+    /// Whether it has neither times of its own nor values that may be out of order.
+    let isUsualWrite: Bool
+
+    // Of a read.
+    let isOneRow: Bool
+    /// The ids of the columns that have to be read, ascending; nil for all.
+    let wantedColumns: [UInt16]?
+    /// The same, never nil.
+    let comparedColumns: [UInt16]
+    let speculation: SpeculativeRetry
+    let run: SelectRun?
+    let projection: RowProjection?
+
+    /// Nil when the statement is not simple, or the general way has something to say about its table.
+    init?(_ prepared: PreparedStatement, on executor: ShardExecutor) {
+        let (read, write): (FastRead?, FastWrite?) = (prepared.fastRead, prepared.fastWrite)
+        let view: ClusterView = executor.coordination.view
+        guard let table = prepared.table, let key = read?.partitionKey ?? write?.partitionKey,
+            let store = executor.store.table(table.definition.id),
+            let placed = try? executor.placements.entry(of: table, view)
+        else { return nil }
+        self.prepared = prepared
+        self.isRead = read != nil
+        self.slot = executor.requests.slot(of: table.definition.id)
+        self.number = executor.number(of: prepared, slot: slot)
+        self.table = table
+        self.store = store
+        self.ring = view.plans(for: placed.placement, table.replicas)
+        self.partitionKey = key.map(\.self)
+        self.clustering = (read?.clustering ?? write?.clustering ?? []).map(\.self)
+        if key.count == 1, case .marker(let index) = key[0].source {
+            self.loneKey = FastCell(column: 0, kind: key[0].column.type.kind, source: Int32(truncatingIfNeeded: index))
+        } else {
+            self.loneKey = nil
+        }
+        self.cells = .allocate(capacity: write?.cells.count ?? 0)
+        _ = cells.initialize(fromContentsOf: write?.cells ?? [])
+        self.writesMarker = write?.writesMarker ?? false
+        self.isUsualWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false
+        var run: SelectRun?
+        if case .select(let plan) = prepared.plan {
+            run = SelectRun(
+                plan: plan, bindings: executor.bindings([], RequestContext()), limit: 0,
+                perPartitionLimit: Int(Int32.max),
+                pageSize: 0, resuming: nil, tombstones: TombstoneLimit(table, RequestContext(), executor.node))
+            run?.batch = executor.buffers.batch
+        }
+        self.run = run
+        self.projection = run?.projection
+        self.isOneRow = read?.isOneRow ?? false
+        self.wantedColumns = run?.plan.wantedColumns?.map(\.self)
+        self.comparedColumns = wantedColumns ?? table.regulars.map(\.definition.id).sorted()
+        self.speculation = SpeculativeRetry(table.definition.options.speculativeRetry)
+    }
+
+    deinit {
+        cells.deallocate()
+    }
+}
+
+/// The simple statements that a shard has carried out, by the identities of what was prepared.
+struct FastStatements {
+    /// Of the view of the cluster that they were made by.
+    fileprivate var version: UInt64 = 0
+    fileprivate var all: [ObjectIdentifier: FastStatement] = [:]
+    fileprivate var byteCount = 0
+    /// Those that were used last, by bits of their identities.
+    fileprivate var recent: [FastStatement?] = Array(repeating: nil, count: 64)
+
+    mutating func forget() { self = FastStatements() }
+
+    @inline(__always)
+    fileprivate static func slot(of identity: ObjectIdentifier) -> Int {
+        Int(truncatingIfNeeded: (UInt64(UInt(bitPattern: identity)) &* 0x9E37_79B9_7F4A_7C15) >> 58)
+    }
+}
+
+extension ShardExecutor {
+    /// The prepared statement with an identifier, if there is one and it is simple. Hot: once per EXECUTE.
+    public func fastStatement(_ id: StatementID) -> FastStatement? {
+        guard let identity = statements.identity(of: id) else { return nil }
+        return recentStatement(identity) ?? statements.find(id).flatMap(findStatement)
+    }
+
+    /// A statement as the hot path of this shard has it; nil when it is not simple.
+    public func fastStatement(_ prepared: PreparedStatement) -> FastStatement? {
+        recentStatement(ObjectIdentifier(prepared)) ?? findStatement(prepared)
+    }
+
+    @inline(__always)
+    private func recentStatement(_ identity: ObjectIdentifier) -> FastStatement? {
+        guard fastStatements.version == coordination.view.version,
+            let found = fastStatements.recent[FastStatements.slot(of: identity)],
+            ObjectIdentifier(found.prepared) == identity
+        else { return nil }
+        return found
+    }
+
+    @inline(never)
+    private func findStatement(_ prepared: PreparedStatement) -> FastStatement? {
+        guard prepared.fastRead != nil || prepared.fastWrite != nil else { return nil }
+        // They keep statements alive that the cache has let go.
+        let isCrowded: Bool = fastStatements.byteCount > 2 * statements.byteLimit
+        if isCrowded || fastStatements.version != coordination.view.version { fastStatements.forget() }
+        fastStatements.version = coordination.view.version
+        let identity = ObjectIdentifier(prepared)
+        guard let found = fastStatements.all[identity] ?? FastStatement(prepared, on: self) else { return nil }
+        if fastStatements.all.updateValue(found, forKey: identity) == nil {
+            fastStatements.byteCount += StatementCache.byteCount(of: prepared)
+        }
+        fastStatements.recent[FastStatements.slot(of: identity)] = found
+        return found
+    }
+}
+
+/// A request that waits carries two small numbers instead of its statement, and a slow one is told by them.
+extension ShardExecutor {
+    /// The statements of a table that are told apart; further ones all have this number.
+    private static let shapeLimit = 31
+
+    fileprivate func number(of statement: PreparedStatement, slot: Int) -> Int {
+        let (shape, known): (String, [String]) = (StatementShape.of(statement.text), shapes[slot] ?? [])
+        if let number = known.firstIndex(of: shape) { return number }
+        if known.count < ShardExecutor.shapeLimit { shapes[slot] = known + [shape] }
+        return known.count
+    }
+
+    /// A statement without its values; nil for one of too many.
+    package func shape(slot: Int, number: Int) -> String? { shapes[slot]?.dropFirst(number).first }
+}

@@ -1,0 +1,142 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+public import Primitives
+import Storage
+
+/// Reads of one row, straight from memory into the response.
+///
+/// Hot: `Benchmarks/InProcess` counts their instructions and allocations.
+extension ShardExecutor {
+    /// Carries out a read when it is simple enough.
+    ///
+    /// - Parameter observer: told of the end when the outcome is `.pending`, after this has returned.
+    public func readFast(
+        _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver, into output: inout ByteWriter
+    ) throws -> FastOutcome {
+        guard request.isUnderstood, statement.isRead else { return .notFast }
+        guard statement.isOneRow else { return readSlice(statement, request, observer, into: &output) }
+        let level: Consistency = request.parameters.consistency
+        try buffers.locate(request, expecting: statement.prepared.markerNames.count)
+        try ConsistencyCheck.validateRead(level)
+        guard try buffers.encodeKeys(of: statement) else { return .notFast }
+        let token = buffers.token
+        let shard: Int = slices.shard(of: token)
+        if shard != index { return .elsewhere(shard) }
+        let plan: ReplicaPlan = statement.ring.plan(of: token)
+        guard plan.isReadHere(at: level) else { return try readWithOthers(statement, request, plan, token, observer) }
+        let answer: RowAnswer = try readRow(statement, token)
+        if case .needsCursor = answer { return .notFast }
+        guard store.isLastReadDurable else {
+            return try replyWhenDurable(store.lastReadPosition, request, plan, observer) {
+                try respond(answer, statement, request, now: nil, into: &$0)
+            }
+        }
+        try respond(answer, statement, request, now: nil, into: &output)
+        return .replied
+    }
+
+    @inline(__always)
+    private func readRow(_ statement: FastStatement, _ token: Token) throws(StorageError) -> RowAnswer {
+        let buffers: FastBuffers = self.buffers
+        return try statement.store.readRow(
+            token: token, key: buffers.key.span, clustering: buffers.clustering.span, columns: statement.wantedColumns,
+            scratch: &buffers.row)
+    }
+
+    /// Keeps the reply with what this node has read back until that is durable: shown and then lost with the power it
+    /// would be a row that was there and was not.
+    @inline(never)
+    func replyWhenDurable(
+        _ position: LogPosition, _ request: FastRequest, _ plan: ReplicaPlan, _ observer: any FastObserver,
+        _ reply: (inout ByteWriter) throws -> Void
+    ) rethrows -> FastOutcome {
+        guard store.log.failure == nil, let pending = coordination.rowReads.take() else { return .notFast }
+        do {
+            try reply(&pending.reply)
+        } catch {
+            coordination.rowReads.giveBack(pending)
+            throw error
+        }
+        pending.request.write(request.body)
+        coordination.rowReads.wait(
+            pending, for: position, plan, plan.readRule(request.parameters.consistency), observer: observer,
+            tag: request.tag)
+        return .pending
+    }
+
+    /// Reads this node's version of the row and asks others whether they have the same.
+    @inline(never)
+    private func readWithOthers(
+        _ statement: FastStatement, _ request: FastRequest, _ plan: ReplicaPlan, _ token: Token,
+        _ observer: any FastObserver
+    ) throws -> FastOutcome {
+        let level: Consistency = request.parameters.consistency
+        let rule: AnswerRule = plan.readRule(level)
+        guard !level.isSerial, plan.localBit != 0, rule.others.isEmpty else { return .notFast }
+        let alive: UInt64 = plan.alive(coordination.view.liveness)
+        if let shortage = rule.shortage(alive: alive) {
+            throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
+        }
+        let answer: RowAnswer = try readRow(statement, token)
+        if case .needsCursor = answer { return .notFast }
+        guard !store.isLastReadDoubtful, let pending = coordination.rowReads.take() else { return .notFast }
+        let buffers: FastBuffers = self.buffers
+        let now: Int64 = time.wallMicroseconds / 1_000_000
+        let frame = RowDigest.Frame(
+            columns: statement.comparedColumns, nowSeconds: now,
+            graceStart: now - Int64(statement.table.definition.options.gcGraceSeconds))
+        let question = RowReads.Question(
+            table: statement.table.definition.id, token: token, plan: plan, rule: rule,
+            speculation: statement.speculation,
+            timeoutMilliseconds: readTimeoutMilliseconds)
+        do {
+            try respond(answer, statement, request, now: now, into: &pending.reply)
+            pending.request.write(request.body)
+            var found: UnsafeRawBufferPointer?
+            if case .row(let row) = answer { found = row }
+            try coordination.rowReads.begin(
+                pending, question, row: found, shadow: store.lastShadow, position: store.lastReadPosition,
+                key: buffers.key.span, clustering: buffers.clustering.span, frame, alive: alive, observer: observer,
+                tag: request.tag)
+        } catch {
+            coordination.rowReads.giveBack(pending)
+            throw error
+        }
+        return .pending
+    }
+
+    /// Appends the body of the response.
+    ///
+    /// - Parameter now: seconds since 1970; nil to look at the clock if the row needs it.
+    @inline(never)
+    private func respond(
+        _ answer: RowAnswer, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
+        into output: inout ByteWriter
+    ) throws {
+        let count = output.beginRows(
+            statement.prepared.result, version: request.version, isSkipped: request.parameters.skipsMetadata,
+            isChanged: request.hasOwnMetadata)
+        guard case .row(let row) = answer else { return output.endRows(count, rowCount: 0) }
+        let isLive: Bool =
+            try statement.projection?.write(
+                key: buffers.key.unsafeBytes, clustering: buffers.clustering.unsafeBytes, row, to: &output) ?? false
+            || writeMixed(row, statement, now: now ?? time.wallSeconds, &output)
+        output.endRows(count, rowCount: isLive ? 1 : 0)
+    }
+
+    /// Appends a row that is not uniform; false when it is not alive.
+    @inline(never)
+    private func writeMixed(
+        _ row: UnsafeRawBufferPointer, _ statement: FastStatement, now: Int64, _ output: inout ByteWriter
+    ) throws -> Bool {
+        guard let run = statement.run else { return false }
+        run.position.enterKeys(buffers.key.unsafeBytes, buffers.clustering.unsafeBytes)
+        try run.position.regulars.fill(row, now: now)
+        guard run.position.regulars.isLive else { return false }
+        try run.writeColumns(to: &output)
+        return true
+    }
+}

@@ -1,0 +1,173 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Writes of one row, straight from the bytes of the request to the memtable.
+///
+/// Hot: `Benchmarks/InProcess` counts their instructions and allocations.
+extension ShardExecutor {
+    /// Carries out a write when it is simple enough.
+    ///
+    /// - Parameter observer: told of the end when the outcome is `.pending`, perhaps before this returns.
+    public func writeFast(
+        _ statement: FastStatement, _ request: FastRequest, observer: any FastObserver
+    ) throws -> FastOutcome {
+        guard request.isUnderstood, !statement.isRead else { return .notFast }
+        let level: Consistency = request.parameters.consistency
+        let buffers: FastBuffers = self.buffers
+        try buffers.locate(request, expecting: statement.prepared.markerNames.count)
+        try ConsistencyCheck.validateWrite(level, statement.table)
+        guard try buffers.encodeKeys(of: statement) else { return .notFast }
+        let token = buffers.token
+        let shard: Int = slices.shard(of: token)
+        if shard != index { return .elsewhere(shard) }
+        let plan: ReplicaPlan = statement.ring.plan(of: token)
+        guard let times = try times(statement, request.parameters.timestamp),
+            try buffers.encodeMutation(statement, token, times)
+        else { return .notFast }
+        guard plan.isWrittenHere(at: level) else {
+            return try writeWithOthers(statement, plan, level, observer, request.tag)
+        }
+        do throws(StorageError) {
+            return .written(try store.apply(buffers.mutation.span, to: statement.store))
+        } catch .overloaded {
+            return .noRoom
+        }
+    }
+
+    @inline(never)
+    private func writeWithOthers(
+        _ statement: FastStatement, _ plan: ReplicaPlan, _ level: Consistency, _ observer: any FastObserver,
+        _ tag: UInt64
+    ) throws -> FastOutcome {
+        let buffers: FastBuffers = self.buffers
+        do {
+            try coordination.writes.write(
+                buffers.mutation.span, to: statement.store, plan, level, .simple,
+                timeoutMilliseconds: writeTimeoutMilliseconds, observer: observer, tag: tag)
+        } catch let failure as CoordinationFailure { throw cqlError(failure) }
+        return .pending
+    }
+
+    /// Nil when the write needs the general way.
+    ///
+    /// - Parameter given: the timestamp of the request.
+    @inline(never)
+    private func times(_ statement: FastStatement, _ given: Int64) throws(CQLError) -> WriteTimes? {
+        var timestamp: Int64 = given
+        var timeToLive = UInt32(clamping: statement.table.definition.options.defaultTimeToLive)
+        if !statement.isUsualWrite, try !buffers.readUnusualParts(statement, &timestamp, &timeToLive) { return nil }
+        let now: Int64 = time.wallMicroseconds
+        if timestamp == QueryParameters.noTimestamp {
+            timestamp = dataClock.next(atWall: now)
+        } else {
+            try timestampLimit.check(timestamp, now: now, statement.table)
+        }
+        // The clock knows it now, if it was put back.
+        if given == QueryParameters.noTimestamp, dataClock.needsCare { return nil }
+        return WriteTimes(timestamp: timestamp, timeToLive: timeToLive, nowSeconds: now / 1_000_000)
+    }
+}
+
+extension FastBuffers {
+    /// Reads the times that a statement has of its own. False when one of its values has to be put in order first.
+    @inline(never)
+    fileprivate func readUnusualParts(
+        _ statement: FastStatement, _ timestamp: inout Int64, _ timeToLive: inout UInt32
+    ) throws(CQLError) -> Bool {
+        guard let write = statement.prepared.fastWrite else { return false }
+        for value in write.unordered {
+            guard try isNormal(value) else { return false }
+        }
+        if let source = write.timestamp {
+            if isNull(source) { throw .invalid(message: "Invalid null value of timestamp") }
+            timestamp =
+                try withBytes(of: source) { bytes throws(CQLError) in try WriteTimes.timestamp(bytes) } ?? timestamp
+        }
+        if let source = write.timeToLive {
+            if isNull(source) { timeToLive = 0 }
+            timeToLive =
+                try withBytes(of: source) { bytes throws(CQLError) in try WriteTimes.timeToLive(bytes) } ?? timeToLive
+        }
+        return true
+    }
+
+    /// Writes the mutation into its buffer; false when it sets nothing.
+    @inline(never)
+    fileprivate func encodeMutation(_ statement: FastStatement, _ token: Token, _ times: WriteTimes) throws(CQLError)
+        -> Bool
+    {
+        mutation.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        let start: Int = MutationWriter.beginSingleRow(
+            table: statement.table.definition.id, token: token, key: key.unsafeBytes,
+            clustering: clustering.unsafeBytes,
+            to: &mutation)
+        var row = RowWriter(
+            marker: statement.writesMarker ? times.marker : nil, baseTimestamp: times.timestamp, deletion: .none,
+            to: &mutation)
+        let head: Int = mutation.count
+        var index = 0
+        while index < statement.cells.count {
+            if times.timeToLive == 0 { index = encodePlainCells(statement.cells, from: index) }
+            if index < statement.cells.count { try encodeCell(index, statement, times, &row) }
+            index &+= 1
+        }
+        guard statement.writesMarker || mutation.count > head else { return false }
+        row.finish(&mutation)
+        MutationWriter.endSingleRow(start, &mutation)
+        return true
+    }
+
+    /// Writes cells as long as their values are bound, short and plainly right; returns the place of the first that is not.
+    @inline(never)
+    private func encodePlainCells(_ cells: UnsafeMutableBufferPointer<FastCell>, from first: Int) -> Int {
+        guard let start = body.baseAddress, let base = cells.baseAddress else { return first }
+        // Each value is in the request once, with four bytes before it.
+        var room: ReservedRoom = mutation.room(for: body.count &+ cells.count)
+        var cell: UnsafeMutablePointer<FastCell> = unsafe base + first
+        while unsafe cell < base + cells.count, unsafe cell.pointee.source >= 0 {
+            let wire: WireValue = unsafe value(Int(cell.pointee.source))
+            guard UInt(bitPattern: wire.byteCount) < 0x4000 else { break }
+            let value: UnsafeRawPointer = unsafe start + wire.offset
+            guard unsafe cell.pointee.kind == .blob || FastBuffers.isPlain(value, wire.byteCount, cell.pointee.kind)
+            else { break }
+            unsafe RowWriter.putUniform(
+                column: cell.pointee.column, value: value, byteCount: wire.byteCount, into: &room)
+            unsafe cell += 1
+        }
+        mutation.take(room)
+        return unsafe cell - base
+    }
+
+    @inline(never)
+    private static func isPlain(_ value: UnsafeRawPointer, _ byteCount: Int, _ kind: ValueKind) -> Bool {
+        ValueValidator.isPlain(unsafe RawSpan(_unsafeStart: value, byteCount: byteCount), kind)
+    }
+
+    @inline(never)
+    private func encodeCell(
+        _ index: Int, _ statement: FastStatement, _ times: WriteTimes, _ row: inout RowWriter
+    ) throws(CQLError) {
+        let cell: FastCell = statement.cells[index]
+        let source: FastSource =
+            cell.source >= 0
+            ? .marker(Int(cell.source))
+            : .constant(statement.prepared.fastWrite?.constants[-1 - Int(cell.source)] ?? [])
+        if isNull(source) {
+            return row.tombstone(
+                column: cell.column, timestamp: times.timestamp, deletedSeconds: times.nowSeconds, to: &mutation)
+        }
+        try withBytes(of: source) { bytes throws(CQLError) in
+            if cell.source >= 0, !ValueValidator.isPlain(bytes, cell.kind), let write = statement.prepared.fastWrite {
+                try FastBuffers.check(bytes, write.columns[index])
+            }
+            row.live(
+                column: cell.column, timestamp: times.timestamp, ttl: times.timeToLive, expiresSeconds: times.expires,
+                value: bytes, to: &mutation)
+        }
+    }
+}

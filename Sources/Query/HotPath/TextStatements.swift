@@ -1,0 +1,110 @@
+import CQL
+import Cluster
+import DataModel
+import Primitives
+
+/// Simple statements that clients send as text again and again, prepared without their constants.
+///
+///     text ─▶ outline ─▶ known, and simple? ─▶ constants as bound values ─▶ hot path
+///
+/// It never refuses a statement: what it cannot make the same of as the parser would is left to the general way. Confined to
+/// its shard's loop.
+final class TextStatements {
+    private struct Entry {
+        let outline: [UInt8]
+        let keyspace: String?
+        /// An outline is prepared when it comes for the second time.
+        var isPrepared = false
+        /// Nil for one that is not simple.
+        var statement: PreparedStatement?
+    }
+
+    static let countLimit = 1_024
+    /// The largest request that is looked at.
+    static let byteLimit = 128 << 10
+
+    private var outline = StatementOutline()
+    /// By the hash of outline and keyspace.
+    private var entries: [UInt64: Entry] = [:]
+    /// The last request, and behind it its values.
+    private var body = ByteWriter(capacity: 1_024)
+
+    func forget() { entries = [:] }
+
+    /// The statement of a text; nil while it is not known to be a simple one.
+    fileprivate func statement(_ text: UnsafeRawBufferPointer, keyspace: String?, _ catalog: Catalog)
+        -> PreparedStatement?
+    {
+        guard outline.take(text) else { return nil }
+        let bytes: UnsafeRawBufferPointer = outline.text.unsafeBytes
+        var name: String = keyspace ?? ""
+        let key: UInt64 =
+            Murmur3.hash(bytes.bytes).low ^ name.withUTF8 { Murmur3.hash(UnsafeRawBufferPointer($0).bytes).high }
+        guard var entry = entries[key], entry.keyspace == keyspace,
+            entry.outline.withUnsafeBytes({ ByteOrder.compare($0, bytes) == 0 })
+        else {
+            if entries.count >= TextStatements.countLimit { forget() }
+            entries[key] = Entry(outline: [UInt8](bytes), keyspace: keyspace)
+            return nil
+        }
+        if entry.isPrepared { return entry.statement }
+        entry.isPrepared = true
+        if let text = String(validating: entry.outline, as: UTF8.self),
+            let prepared = try? StatementPreparer(catalog, keyspace: keyspace).prepare(text),
+            prepared.fastRead != nil || prepared.fastWrite != nil, prepared.markerNames.count == outline.gaps.count
+        {
+            entry.statement = prepared
+        }
+        entries[key] = entry
+        return entry.statement
+    }
+
+    /// Gives a request the values for the gaps of the last outline; false when one of them does not suit its marker.
+    fileprivate func bind(_ request: inout FastRequest, _ text: UnsafeRawBufferPointer, _ statement: PreparedStatement)
+        -> Bool
+    {
+        let sent: UnsafeRawBufferPointer = request.body
+        var given: ValueCursor = request.parameters.values
+        body.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        body.write(sent)
+        for (index, gap) in outline.gaps.enumerated() {
+            let start: Int = body.count
+            body.write(Int32(-1))
+            switch gap {
+            case .null: continue
+            case .marker:
+                guard let value = given.next(in: sent.bytes) else { return false }
+                body.overwrite(Int32(truncatingIfNeeded: value.byteCount), at: start)
+                body.write(sent.bytes.bytes(of: value))
+            case .constant(let kind, let range):
+                let constant = UnsafeRawBufferPointer(rebasing: text[range])
+                guard LiteralBinding.append(constant, kind, as: statement.markers.columns[index].type, to: &body) else {
+                    return false
+                }
+                body.overwrite(Int32(truncatingIfNeeded: body.count - start - 4), at: start)
+            }
+        }
+        guard given.next(in: sent.bytes) == nil else { return false }
+        request.parameters.valuesOffset = sent.count
+        request.parameters.valueCount = outline.gaps.count
+        request.body = body.unsafeBytes
+        return true
+    }
+}
+
+extension ShardExecutor {
+    /// Makes a QUERY a request of the hot path, if its statement is simple and has been seen before. Its body is then valid until
+    /// the next call, and still begins with what the client has sent.
+    public func fastStatement(text: UnsafeRawBufferPointer, keyspace: String?, _ request: inout FastRequest)
+        -> FastStatement?
+    {
+        guard request.isUnderstood, request.body.count <= TextStatements.byteLimit,
+            let prepared = texts.statement(text, keyspace: keyspace, catalog), let statement = fastStatement(prepared),
+            texts.bind(&request, text, prepared)
+        else { return nil }
+        guard !statement.isRead, request.parameters.timestamp == QueryParameters.noTimestamp else { return statement }
+        // Statements of a script get their times in its order, whichever shards they go to.
+        request.parameters.timestamp = nextTimestamp()
+        return dataClock.needsCare ? nil : statement
+    }
+}

@@ -1,0 +1,211 @@
+import CQL
+package import Coordination
+import DataModel
+import Environment
+import Primitives
+import Query
+import Storage
+
+/// Simple statements, which run between the read buffer and the output.
+///
+/// Hot: most requests are these.
+extension Session: DurabilityWaiter, FastObserver {
+    /// Runs an EXECUTE or a QUERY: at once if it is simple, else as a task.
+    @inline(__always)
+    func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {
+        let isDrawn: Bool = executor.traceThreshold != 0 && executor.drawsTrace()
+        if header.flags.isEmpty, !isDrawn, !sessions.auditsRequests,
+            header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
+        {
+            return
+        }
+        runCold(header, [UInt8](body), isDrawn: isDrawn)
+    }
+
+    /// False when it is for the general way.
+    @inline(never)
+    private func execute(_ stream: Int16, _ body: UnsafeRawBufferPointer) throws -> Bool {
+        let span = unsafe RawSpan(_unsafeBytes: body)
+        let decoded = try ExecuteRequest(decoding: span, version: version)
+        guard let id = StatementID(span.bytes(of: decoded.statementID)), let statement = executor.fastStatement(id)
+        else {
+            return false
+        }
+        let isChanged: Bool =
+            statement.isRead && version.hasResultMetadataID
+            && !statement.prepared.isResult(span.bytes(of: decoded.resultMetadataID))
+        let tag = WriteTag(
+            stream: stream, consistency: decoded.parameters.consistency, start: clockNanoseconds, slot: statement.slot,
+            statement: statement.number)
+        return run(
+            statement,
+            FastRequest(decoded.parameters, body: body, version: version, hasOwnMetadata: isChanged, tag: tag.bits))
+    }
+
+    /// False when it is for the general way, which also says what is wrong with it.
+    @inline(never)
+    private func query(_ stream: Int16, _ body: UnsafeRawBufferPointer) -> Bool {
+        let span = unsafe RawSpan(_unsafeBytes: body)
+        // Statements of a script begin in its order.
+        guard unbegunCount == 0, let decoded = try? QueryRequest(decoding: span, version: version) else { return false }
+        var keyspace: String? = self.keyspace
+        if decoded.parameters.keyspace.hasBytes {
+            guard let named = try? span.text(of: decoded.parameters.keyspace) else { return false }
+            keyspace = named
+        }
+        var request = FastRequest(decoded.parameters, body: body, version: version)
+        let text: UnsafeRawBufferPointer = span.bytes(of: decoded.query).unsafeBytes
+        guard let statement = executor.fastStatement(text: text, keyspace: keyspace, &request) else { return false }
+        let level: Consistency = decoded.parameters.consistency
+        request.tag =
+            WriteTag(
+                stream: stream, consistency: level, start: clockNanoseconds, slot: statement.slot,
+                statement: statement.number, isText: true
+            ).bits
+        return run(statement, request)
+    }
+
+    private func run(_ statement: FastStatement, _ request: FastRequest) -> Bool {
+        // The general way says what is missing, and that there is too much.
+        if let login, !login.permits(statement.prepared) { return false }
+        if throwsOnOverload, isFull { return false }
+        let tag = WriteTag(bits: request.tag)
+        // Until it is known to have been answered; a write that others take part in may end within the call.
+        inFlightCount &+= 1
+        let outcome: FastOutcome
+        do {
+            outcome =
+                statement.isRead
+                ? try read(statement, request) : try executor.writeFast(statement, request, observer: self)
+        } catch {
+            inFlightCount &-= 1
+            return refuse(tag, StorageFailure.cqlError(error), statement.isRead ? .read : .write)
+        }
+        switch outcome {
+        case .pending: return true
+        case .replied: noteAnswer(.read, tag)
+        case .written(let position):
+            if executor.replica.wait(for: position, self, tag: tag.bits) { return true }
+            replyVoid(tag.stream)
+            noteAnswer(.write, tag)
+        case .elsewhere(let shard): forward(statement, request, to: shard)
+        case .noRoom: forward(statement, request, to: executor.index)
+        case .notFast:
+            inFlightCount &-= 1
+            return false
+        }
+        inFlightCount &-= 1
+        return true
+    }
+
+    @inline(__always)
+    private func read(_ statement: FastStatement, _ request: FastRequest) throws -> FastOutcome {
+        var outcome: FastOutcome = .notFast
+        frames.begin(.result, stream: WriteTag(bits: request.tag).stream, into: &output)
+        defer {
+            if case .replied = outcome { frames.end(in: &output) } else { frames.abandon(in: &output) }
+        }
+        outcome = try executor.readFast(statement, request, observer: self, into: &output)
+        return outcome
+    }
+
+    /// Answers with an error. False for a text that is not valid: nothing was done then, and its words are those of the parser.
+    @inline(never)
+    func refuse(_ tag: WriteTag, _ failure: CQLError, _ kind: RequestKind) -> Bool {
+        if tag.isText, case .invalid = failure { return false }
+        answer(failure, tag.stream, kind)
+        return true
+    }
+
+    /// Gives a request to the general way that has begun on the hot path.
+    func runCold(_ tag: WriteTag, _ body: UnsafeRawBufferPointer) {
+        let opcode: Opcode = tag.isText ? .query : .execute
+        runCold(
+            FrameHeader(version: version, flags: [], stream: tag.stream, opcode: opcode, bodyByteCount: body.count),
+            [UInt8](body))
+    }
+
+    // MARK: Answers
+
+    private func replyVoid(_ stream: Int16) {
+        frames.begin(.result, stream: stream, into: &output)
+        output.writeVoidResult()
+        frames.end(in: &output)
+    }
+
+    /// A write of the hot path has become durable, or never will.
+    package func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+        executor.loop.mustBeCurrent()
+        inFlightCount &-= 1
+        guard !isClosed else { return }
+        let tag = WriteTag(bits: tag)
+        switch end {
+        case .durable:
+            replyVoid(tag.stream)
+            noteAnswer(.write, tag)
+        case .failed(let failure): answer(StorageFailure.cqlError(failure), tag.stream, .write)
+        case .timedOut: answer(tag.timeout, tag.stream, .write)
+        }
+        scheduleFlush()
+    }
+
+    /// A write of the hot path that other nodes take part in has been acknowledged at its level, or can not be.
+    package func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
+        executor.loop.mustBeCurrent()
+        inFlightCount &-= 1
+        guard !isClosed else { return }
+        let tag = WriteTag(bits: tag)
+        if let failure {
+            answer(executor.clientError(failure), tag.stream, .write)
+        } else {
+            replyVoid(tag.stream)
+            noteAnswer(.write, tag)
+        }
+        scheduleFlush()
+    }
+
+    /// The other replicas of a row of the hot path have said whether they have the same.
+    package func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {
+        executor.loop.mustBeCurrent()
+        inFlightCount &-= 1
+        guard !isClosed else { return }
+        let tag = WriteTag(bits: read.tag)
+        switch end {
+        case .agreed:
+            frames.begin(.result, stream: tag.stream, into: &output)
+            read.reply.withUnsafeBytes { output.write($0) }
+            frames.end(in: &output)
+            noteAnswer(.read, tag)
+        case .unsettled:
+            return runCold(tag, read.request.unsafeBytes)
+        case .timedOut(let received, let required):
+            answer(
+                .readTimeout(tag.consistency, received: received, required: required, isDataPresent: true), tag.stream,
+                .read)
+        }
+        scheduleFlush()
+    }
+
+    /// Answers a request of the hot path that has failed, and counts it.
+    func answer(_ failure: CQLError, _ stream: Int16, _ kind: RequestKind) {
+        noteMishap(failure, kind)
+        answer(failure, stream)
+    }
+
+    private func noteMishap(_ failure: CQLError, _ kind: RequestKind) {
+        if let mishap = RequestStatistics.Mishap(failure) { executor.requests.note(mishap, kind) }
+    }
+
+    /// Counts a request of the hot path that has been answered, and how long that took.
+    ///
+    /// Hot: one look at the clock for each request.
+    func noteAnswer(_ kind: RequestKind, _ tag: WriteTag) {
+        let now: UInt64 = time.monotonicNanoseconds
+        let duration: UInt64 = tag.elapsedNanoseconds(now)
+        executor.requests.noteStatement(isPrepared: !tag.isText)
+        executor.requests.note(
+            kind, level: tag.level, slot: tag.slot, nanoseconds: duration)
+        clockNanoseconds = now
+        if duration >= sessions.slowNanoseconds { noteSlow(kind, tag, duration) }
+    }
+}

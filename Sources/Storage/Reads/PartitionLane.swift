@@ -1,0 +1,103 @@
+import CPrefetch
+import DataModel
+
+/// The partitions of a source from the one that it stands on, as far as they are at hand: the rest of a block, or of a
+/// memtable. Going along it does not move the source, and it holds until that moves or is written to.
+///
+/// Hot: once per partition that is scanned. It is pointers and numbers, so nothing is retained.
+package struct PartitionLane {
+    /// Of the next partition's token; 0 at the end, so that no other lane goes on before the source has moved.
+    private(set) var ordinal: UInt64
+    /// The place of the next partition in its block or leaf.
+    private(set) var index: Int
+    private(set) var leaf: UnsafeMutableRawPointer?
+    private(set) var hasMoved = false
+    /// The last place in the log of what was taken.
+    private(set) var lastPosition: LogPosition = .start
+    private var block: Block.Directory?
+    /// Partitions from this ordinal on may not be wanted.
+    private var end: UInt64 = 0
+
+    /// A lane of which nothing can be taken: it only keeps the others from passing a token.
+    init(closedAt token: Token) {
+        self.ordinal = token.ordinal
+        self.index = 0
+    }
+
+    init(_ block: Block, from index: Int, before end: Token) {
+        self.ordinal = block.ordinal(index)
+        self.index = index
+        self.block = block.directory
+        self.end = end.ordinal
+    }
+
+    init(_ position: TreePosition, before end: Token) {
+        self.ordinal = unsafe TreeNode(position.leaf).prefixes[position.index]
+        self.index = position.index
+        self.leaf = position.leaf
+        self.end = end.ordinal
+    }
+
+    /// Takes partitions before an ordinal as long as they are one row each; false when there was none.
+    @inline(__always)
+    mutating func take(before bound: UInt64, into batch: RowBatch) -> Bool {
+        let before: Int = batch.count
+        if let block { take(from: block, min(bound, end), batch) }
+        if let leaf { take(from: TreeNode(leaf), min(bound, end), batch) }
+        guard batch.count > before else { return false }
+        hasMoved = true
+        return true
+    }
+
+    private mutating func take(from block: Block.Directory, _ bound: UInt64, _ batch: RowBatch) {
+        let (rows, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (batch.storage, batch.now)
+        var (index, count): (Int, Int) = (index, batch.count)
+        let last: Int = min(block.count, index &+ batch.limit &- count)
+        while index < last, block.ordinal(index) < bound,
+            let row = BlockSegment.onlyRow(at: block.start(index)), RowBatch.admits(row.body, at: now)
+        {
+            unsafe rows[count] = row
+            count &+= 1
+            index &+= 1
+        }
+        (self.index, batch.count) = (index, count)
+        ordinal = index < block.count ? block.ordinal(index) : 0
+    }
+
+    private mutating func take(from first: TreeNode, _ bound: UInt64, _ batch: RowBatch) {
+        let (rows, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (batch.storage, batch.now)
+        var (index, count, position): (Int, Int, LogPosition) = (index, batch.count, lastPosition)
+        let items: UnsafeMutablePointer<UnsafeMutableRawPointer> = first.items
+        let last: Int = min(first.count, index &+ batch.limit &- count)
+        while index < last, unsafe first.prefixes[index] < bound {
+            let partition = MemtablePartition(unsafe items[index])
+            unsafe martlet_prefetch(partition.address + 64)
+            guard partition.rowCount == 1, partition.rest == nil, let only = partition.rows else { break }
+            let version: RowVersion = MemtableRow(only).newest
+            guard version.older == nil, RowBatch.admits(version.body, at: now) else { break }
+            unsafe rows[count] = RowBatch.Row(key: partition.key, clustering: MemtableRow(only).key, body: version.body)
+            position = max(position, partition.lastPosition)
+            count &+= 1
+            index &+= 1
+        }
+        var next = TreePosition(leaf: first.address, index: index)
+        ordinal = ArenaTree.item(at: &next) == nil ? 0 : unsafe TreeNode(next.leaf).prefixes[next.index]
+        (leaf, self.index, batch.count, lastPosition) = (next.leaf, next.index, count, position)
+    }
+}
+
+extension [PartitionLane] {
+    /// Takes partitions from all lanes in the order of their tokens, until two have the same or one cannot go on.
+    mutating func merge(into batch: RowBatch) {
+        withUnsafeMutableBufferPointer { lanes in
+            while !lanes.isEmpty {
+                var (first, bound): (Int, UInt64) = (0, .max)
+                for index in 1..<lanes.count {
+                    bound = Swift.min(bound, Swift.max(lanes[index].ordinal, lanes[first].ordinal))
+                    if lanes[index].ordinal < lanes[first].ordinal { first = index }
+                }
+                guard lanes[first].take(before: bound, into: batch) else { return }
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+import DataModel
+import Primitives
+
+/// Rows that a cursor hands over at once, because nothing has to be merged or left out of them: each is in one source
+/// only, under no deletion, and not dead. They are valid until the cursor moves again.
+///
+/// Hot: a row costs a tenth of a step. Whoever reads keeps one, and has it filled again and again.
+public final class RowBatch {
+    /// Starts and counts, because a buffer pointer asks at each use whether it points anywhere.
+    public struct Row {
+        /// Of the partition; only where rows are partitions.
+        public let keyStart: UnsafeRawPointer
+        public let keyByteCount: Int
+        public let clusteringStart: UnsafeRawPointer
+        public let clusteringByteCount: Int
+        public let bodyStart: UnsafeRawPointer
+        public let bodyByteCount: Int
+
+        /// - Parameter body: not empty.
+        @inline(__always)
+        init(key: UnsafeRawBufferPointer? = nil, clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer) {
+            let start: UnsafeRawPointer = unsafe body.baseAddress.unsafelyUnwrapped
+            (bodyStart, bodyByteCount) = (start, body.count)
+            (keyStart, keyByteCount) = (key?.baseAddress ?? start, key?.count ?? 0)
+            (clusteringStart, clusteringByteCount) = (clustering.baseAddress ?? start, clustering.count)
+        }
+
+        @inlinable public var key: UnsafeRawBufferPointer { .init(start: keyStart, count: keyByteCount) }
+        @inlinable public var clustering: UnsafeRawBufferPointer {
+            .init(start: clusteringStart, count: clusteringByteCount)
+        }
+        @inlinable public var body: UnsafeRawBufferPointer { .init(start: bodyStart, count: bodyByteCount) }
+    }
+
+    public static var capacity: Int { 128 }
+    private static var keyCapacity: Int { 4_096 }
+
+    /// Whether each row is a whole partition, without static row or deletions. If not they are the next of the current one.
+    public internal(set) var arePartitions = false
+    var count = 0
+    private(set) var limit = 0
+    /// Seconds since 1970.
+    private(set) var now: Int64 = 0
+    let storage = UnsafeMutablePointer<Row>.allocate(capacity: RowBatch.capacity)
+    /// For clustering keys that their source has only one at a time.
+    private let keys = UnsafeMutableRawPointer.allocate(byteCount: RowBatch.keyCapacity, alignment: 1)
+    var keyByteCount = 0
+
+    public init() {}
+
+    deinit {
+        storage.deallocate()
+        keys.deallocate()
+    }
+
+    public var rows: UnsafeBufferPointer<Row> { UnsafeBufferPointer(start: storage, count: count) }
+
+    var roomForKeys: UnsafeMutableRawBufferPointer {
+        UnsafeMutableRawBufferPointer(start: unsafe keys + keyByteCount, count: RowBatch.keyCapacity &- keyByteCount)
+    }
+
+    func begin(limit: Int, now: Int64) {
+        self.limit = min(limit, RowBatch.capacity)
+        self.now = now
+        count = 0
+        keyByteCount = 0
+    }
+
+    /// Whether the head of a row says that it is neither deleted nor expired.
+    @inline(__always)
+    static func admits(_ body: UnsafeRawBufferPointer, at now: Int64) -> Bool {
+        guard body.count >= 9 else { return false }
+        let flags = RowFlags(rawValue: body[0])
+        if flags.isDisjoint(with: [.deletion, .mortal]) { return true }
+        guard flags.contains(.marker), !flags.contains(.deletion) else { return false }
+        guard flags.contains(.markerExpires) else { return true }
+        guard body.count >= 21 else { return false }
+        return Int64(bigEndian: body.loadUnaligned(fromByteOffset: 13, as: Int64.self)) > now
+    }
+
+    /// Adds a row of the current partition; false when it has to be stepped, or there is no room.
+    @inline(__always)
+    package func add(clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer, before bound: RowBound) -> Bool {
+        guard count < limit, RowBatch.admits(body, at: now), bound.isAfter(clustering) else { return false }
+        unsafe storage[count] = Row(clustering: clustering, body: body)
+        count &+= 1
+        return true
+    }
+
+    /// A copy of a clustering key that lasts as long as the rows; nil when there is no room.
+    @inline(__always)
+    func keep(_ clustering: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        guard clustering.count <= RowBatch.keyCapacity &- keyByteCount else { return nil }
+        let place: UnsafeMutableRawPointer = unsafe keys + keyByteCount
+        if let start = clustering.baseAddress { unsafe place.copyMemory(from: start, byteCount: clustering.count) }
+        keyByteCount &+= clustering.count
+        return UnsafeRawBufferPointer(start: place, count: clustering.count)
+    }
+}
+
+/// The next row that any other source has of a partition.
+package struct RowBound {
+    /// Nil when none has one.
+    var clustering: UnsafeRawBufferPointer?
+    let isReversed: Bool
+
+    /// Whether a row comes before it in the direction of the read.
+    @inline(__always)
+    func isAfter(_ other: UnsafeRawBufferPointer) -> Bool {
+        guard let clustering else { return true }
+        let order: Int = ByteOrder.compare(other, clustering)
+        return isReversed ? order > 0 : order < 0
+    }
+}

@@ -1,0 +1,180 @@
+import CQL
+import Primitives
+import Server
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+/// Slices, scans and aggregates against a map: over memtables and files, with long runs of plain rows and others in between.
+@Suite struct ManyRowsTests {
+    /// A table `k.m (p, c, a int, b text)`, and what it should hold by `c`.
+    private struct Model {
+        let client: WireClient
+        var generator: SeededGenerator
+        var rows: [Int: (a: Int, b: String?)] = [:]
+        /// What names the row with a number.
+        let key: String
+
+        mutating func change(_ numbers: [Int], oddity: Int) async throws {
+            var texts: [String] = []
+            for c in numbers {
+                let (a, b) = (
+                    generator.below(1_000),
+                    String(repeating: "x", count: generator.below(generator.oneIn(20) ? 300 : 40))
+                )
+                let insert = "INSERT INTO k.m (p, c, a, b) VALUES (1, \(c), \(a), "
+                let (text, row): (String, (Int, String?)?) =
+                    switch generator.below(oddity) {
+                    case 0: ("DELETE FROM k.m WHERE \(key) = \(c)", nil)
+                    case 1: (insert + "null)", (a, nil))
+                    case 2: (insert + "'\(b)') USING TTL 1", nil)
+                    case 3: (insert + "'\(b)') USING TTL 100000", (a, b))
+                    case 4: ("UPDATE k.m SET a = \(a) WHERE \(key) = \(c)", (a, rows[c]?.b))
+                    default: (insert + "'\(b)')", (a, b))
+                    }
+                texts.append(key == "c" ? text.replacing("(p, ", with: "(").replacing("(1, ", with: "(") : text)
+                rows[c] = row
+            }
+            client.send(client.queries(texts))
+            for answer in try await client.next(texts.count) { #expect(answer.error == nil) }
+        }
+
+        func expected(_ numbers: some Sequence<Int>, _ columns: String) -> [[[UInt8]?]] {
+            numbers.map { c in
+                columns.split(separator: ", ").map { name in
+                    name == "b" ? rows[c]?.b.map { Array($0.utf8) } : bytes(Int32(name == "c" ? c : rows[c]?.a ?? 0))
+                }
+            }
+        }
+
+        func pages(_ text: String, size: Int) async throws -> [[[UInt8]?]] {
+            let statement = try await client.prepare(text)
+            var (options, found) = (QueryOptions(), [[[UInt8]?]]())
+            options.pageSize = Int32(size)
+            repeat {
+                client.send(client.executions(statement, [[]], options: options))
+                let answer = try await client.next()
+                guard case .rows(let page) = try answer.decoded() else { throw try #require(answer.error) }
+                options.pagingState = page.metadata.pagingState
+                #expect(options.pagingState == nil ? page.rowCount <= size : page.rowCount == size, "\(text)")
+                found += try answer.rows()
+            } while options.pagingState != nil
+            return found
+        }
+    }
+
+    private static let selections = ["c, a, b", "b, c", "a, b"]
+
+    /// Fills the table in rounds, of which all but the last end in files, and looks at it before and after.
+    private func run(
+        seed: UInt64, table: String, key: String, _ check: @escaping @Sendable (inout Model) async throws -> Void
+    ) throws {
+        let cluster = try NodeFixture.started(seed: seed, shardCount: 3)
+        try cluster.run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            #expect(
+                try await client.query(
+                    "CREATE TABLE k.m \(table) compression = {'class': 'LZ4Compressor', 'chunk_length_in_kb': 4}"
+                ).error == nil)
+            var model = Model(client: client, generator: SeededGenerator(seed: seed), key: key)
+            let scattered: [Int] = (0..<900).filter { _ in model.generator.oneIn(12) }
+            for (numbers, oddity) in [(Array(0..<500), 200), (Array(480..<800), 100), (scattered, 8)] {
+                try await cluster.node.carryOut { try await $0.engine.flush() }
+                try await model.change(numbers, oddity: oddity)
+                try await cluster.clients.sleep(for: .seconds(3))
+                try await check(&model)
+            }
+        }
+    }
+
+    @Test(arguments: seeds(2)) func slicesOfAPartitionHaveTheirRows(seed: UInt64) throws {
+        let table =
+            "(p int, c int, a int, b text, PRIMARY KEY (p, c)) WITH CLUSTERING ORDER BY (c \(seed % 2 == 0 ? "DESC" : "ASC")) AND"
+        try run(seed: seed, table: table, key: "p = 1 AND c") { model in
+            for round in 0..<18 {
+                let (low, high) = (model.generator.below(500), 300 + model.generator.below(600))
+                let lower = [("", 0), (" AND c > \(low)", low + 1), (" AND c >= \(low)", low)][round % 3]
+                let upper = [("", Int.max), (" AND c < \(high)", high - 1), (" AND c <= \(high)", high)][round / 3 % 3]
+                let (columns, limit) = (
+                    ManyRowsTests.selections[model.generator.below(3)], 1 + model.generator.below(900)
+                )
+                let wanted = model.rows.keys.filter { $0 >= lower.1 && $0 <= upper.1 }.sorted {
+                    ($0 < $1) == (round < 9)
+                }
+                let text =
+                    "SELECT \(columns) FROM k.m WHERE p = 1\(lower.0)\(upper.0) ORDER BY c \(round < 9 ? "ASC" : "DESC") LIMIT \(limit)"
+                let found = try await model.pages(text, size: 20 + model.generator.below(400))
+                #expect(found == model.expected(wanted.prefix(limit), columns), "\(text)")
+            }
+            #expect(try await model.pages("SELECT c FROM k.m PER PARTITION LIMIT 150", size: 70).count == 150)
+            #expect(try await model.pages("SELECT count(*) FROM k.m", size: 70) == [[bytes(Int64(model.rows.count))]])
+        }
+    }
+
+    /// A function in the selection has every row taken apart by itself.
+    @Test func keysOfEveryKindAreShownAsTheyAreOneByOne() throws {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            let identifier = "5b6962#-3f90-1c93-8f61-eabfa4a803e2"
+            let keys = [
+                ("bigint", "-#"), ("timestamp", "#"), ("date", "#"), ("double", "#.5"), ("text", "'#'"),
+                ("timeuuid", identifier), ("uuid", identifier),
+            ]
+            for (type, pattern) in keys {
+                for order in ["ASC", "DESC"] {
+                    let table = "k.\(type)_\(order)"
+                    _ = try await client.query(
+                        "CREATE TABLE \(table) (p int, q text, c \(type), v int, PRIMARY KEY ((p, q), c)) "
+                            + "WITH CLUSTERING ORDER BY (c \(order))"
+                    )
+                    let values = (10..<20).map { pattern.replacing("#", with: "\($0)") }
+                    client.send(
+                        client.queries(values.map { "INSERT INTO \(table) (p, q, c, v) VALUES (1, 'a', \($0), 2)" }))
+                    _ = try await client.next(values.count)
+                    for columns in ["c, v", "p, q, c, v", "c, v, q"] {
+                        let single = try await client.query("SELECT \(columns), ttl(v) FROM \(table)").rows().map {
+                            Array($0.dropLast())
+                        }
+                        #expect(single.count == values.count)
+                        #expect(try await client.query("SELECT \(columns) FROM \(table)").rows() == single, "\(table)")
+                    }
+                }
+            }
+        }
+    }
+
+    @Test(arguments: seeds(1)) func scansAndAggregatesHaveEveryPartitionOnce(seed: UInt64) throws {
+        try run(seed: seed, table: "(c int PRIMARY KEY, a int, b text) WITH", key: "c") { model async throws in
+            let all: [Int] = model.rows.keys.map { (token($0), $0) }.sorted { $0 < $1 }.map(\.1)
+            for (columns, size) in zip(ManyRowsTests.selections, [5_000, 33, 200]) {
+                #expect(try await model.pages("SELECT \(columns) FROM k.m", size: size) == model.expected(all, columns))
+            }
+            #expect(
+                try await model.pages("SELECT c FROM k.m LIMIT 301", size: 100) == model.expected(all.prefix(301), "c"))
+            let range = "FROM k.m WHERE token(c) > \(token(all[40])) AND token(c) <= \(token(all[400]))"
+            #expect(try await model.pages("SELECT c \(range)", size: 1_000) == model.expected(all[41...400], "c"))
+            #expect(
+                try await model.pages("SELECT c, count(*) \(range)", size: 10) == [
+                    [bytes(Int32(all[41])), bytes(Int64(360))]
+                ])
+            let small = model.expected(all.filter { model.rows[$0]?.a ?? 0 < 300 }, "c")
+            #expect(try await model.pages("SELECT c FROM k.m WHERE a < 300 ALLOW FILTERING", size: 50) == small)
+            let numbers: [Int32] = model.rows.values.map { Int32($0.a) }.sorted()
+            let sum: Int32 = numbers.reduce(0, +)
+            let wanted: [[UInt8]?] = [numbers[0], numbers[numbers.count - 1], sum, sum / Int32(numbers.count)].map {
+                bytes($0)
+            }
+            #expect(try await model.pages("SELECT min(a), max(a), sum(a), avg(a) FROM k.m", size: 10) == [wanted])
+        }
+    }
+}
+
+private func bytes(_ number: some FixedWidthInteger) -> [UInt8] {
+    withUnsafeBytes(of: number.bigEndian) { [UInt8]($0) }
+}
+
+private func token(_ key: Int) -> Int64 {
+    let key: [UInt8] = bytes(Int32(key))
+    return Int64(bitPattern: Murmur3.hash(key.span.bytes).low)
+}
