@@ -18,6 +18,9 @@ struct BlockFetcher {
     /// The block that came last from the disk: kept by itself, so that the next call finds it even when the cache had
     /// no room for it.
     private var loaded: (offset: Int, block: Block)?
+    /// The index block that was used last at each depth below the root. A descent begins anew after each `load`, and comes to an
+    /// end only if it finds again what it has passed.
+    private var passed: [(offset: Int, block: Block)] = []
     /// A run of the file that was read beyond the wanted block.
     private var ahead: [UInt8] = []
     private var aheadOffset = 0
@@ -47,6 +50,15 @@ struct BlockFetcher {
         if let broken, broken.offset == location.offset { throw broken.error }
         missing = location
         return nil
+    }
+
+    /// As `block`, for one of an index; the children of the root have the depth 0.
+    mutating func indexBlock(_ location: BlockLocation, depth: Int) throws(StorageError) -> Block? {
+        if depth < passed.count, passed[depth].offset == location.offset { return passed[depth].block }
+        guard let block = try block(location) else { return nil }
+        while passed.count <= depth { passed.append((location.offset, block)) }
+        passed[depth] = (location.offset, block)
+        return block
     }
 
     /// Whether the file may have a partition; nil when `load` must read a part of its filter first.

@@ -355,8 +355,11 @@ package final class SSTableCursor: SourceCursor {
         if headerLocation == nil {
             var walk = TreeWalk(table.rows)
             let start = UnsafeRawBufferPointer(start: nil, count: 0)
-            guard case .moved(let found) = try walk.seek(ordinal, key, start, &fetcher) else { return false }
-            headerLocation = found
+            switch try walk.seek(ordinal, key, start, &fetcher) {
+            case .blocked: return false
+            case .end: throw lostPartition()
+            case .moved(let found): headerLocation = found
+            }
         }
         guard let headerLocation, let first = try fetcher.block(headerLocation) else { return false }
         guard let index = first.find(ordinal, key) else { throw lostPartition() }

@@ -92,7 +92,8 @@ struct TreeWalk {
             var block: Block = tree.root
             if let last = steps.last {
                 broken = steps
-                guard let next = try fetcher.block(BlockLocation(last.place.body)) else { return .blocked }
+                let location = BlockLocation(last.place.body)
+                guard let next = try fetcher.indexBlock(location, depth: steps.count - 1) else { return .blocked }
                 block = next
             }
             guard let place = choose(block) else { return .end }

@@ -41,6 +41,41 @@ import Testing
         }
     }
 
+    /// As in files of half a gigabyte and more: what is read ahead of one index block does not reach the one above it.
+    @Test func aHighIndexIsWalkedWithoutACache() throws {
+        let world = SimulatedWorld(seed: 1)
+        let disk: any Disk = world.makeHost(name: "a").host.disk
+        try world.run {
+            try await disk.createDirectory("/t")
+            let value = [UInt8](repeating: 7, count: 16_000)
+            var body = ByteWriter()
+            var row = RowWriter(marker: RowMarker(timestamp: 5), baseTimestamp: 5, deletion: .none, to: &body)
+            row.live(column: EngineChange.a, timestamp: 5, value: value.span.bytes, to: &body)
+            row.finish(&body)
+            let rows = [ModelRow(clustering: [], body: body.array())]
+            let model = TableModel(
+                (0...UInt8.max).map { number in
+                    let key = [number]
+                    return ModelPartition(token: Token(ofKey: key.span.bytes), key: key, rows: rows)
+                }.sorted(by: TableModel.precedes))
+            _ = try await write(model, disk: disk, options: writerOptions(compression: .none))
+            let table = try await SSTable.open(path: "/t/1.sst", disk: disk)
+            try #require(table.rows.height >= 3)
+            let cursor = table.makeCursor(ReadCommand(partitions: .all), cache: nil)
+            for partition in model.partitions {
+                var loadCount = 0
+                while try cursor.nextPartition() == .blocked {
+                    loadCount += 1
+                    try #require(loadCount <= table.rows.height)
+                    try await cursor.load()
+                }
+                #expect([UInt8](cursor.key) == partition.key)
+            }
+            try await table.verify()
+            #expect(try await table.survey().isEmpty)
+        }
+    }
+
     @Test(arguments: 0..<8)
     func rowsThatNobodyReadsArePassedOver(seed: UInt64) throws {
         let world = SimulatedWorld(seed: seed)
