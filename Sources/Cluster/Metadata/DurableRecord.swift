@@ -52,6 +52,24 @@ package struct DurableRecord: Sendable {
         return payload
     }
 
+    /// Has copies take the places of all damaged records of a folder, before their owners read them, and says what was wrong.
+    /// What cannot be mended is left to its owner, who knows what it means.
+    package static func mend(in directory: String, disk: any Disk) async -> [MetadataError] {
+        var mended: [MetadataError] = []
+        for copy in (try? await disk.list(directory)) ?? [] where copy.hasSuffix(".copy") {
+            guard let file = try? await disk.open("\(directory)/\(copy)", .read) else { continue }
+            let magic: UInt32 = ((try? await file.read(4, at: 0)) ?? []).reduce(0) { $0 << 8 | UInt32($1) }
+            await file.close()
+            let record = DurableRecord(disk: disk, directory: directory, name: String(copy.dropLast(5)), magic: magic)
+            do throws(MetadataError) {
+                _ = try await record.load(record.path)
+            } catch {
+                if case .damaged = error, (try? await record.load()) != nil { mended.append(error) }
+            }
+        }
+        return mended
+    }
+
     private func load(_ path: String) async throws(MetadataError) -> [UInt8]? {
         let bytes: [UInt8]
         do throws(DiskError) {

@@ -173,6 +173,11 @@ struct NodeStart {
     }
 
     private func identity(_ folder: String) async throws -> LocalNode {
+        for case .damaged(let path, let reason) in await DurableRecord.mend(in: folder + "/metadata", disk: host.disk) {
+            log.warning(
+                "A file was damaged, and is whole again from its copy",
+                metadata: ["path": "\(path)", "reason": "\(reason)"])
+        }
         let settings = LocalNode.Settings(
             clusterName: configuration.text("cluster_name"), dataCenter: configuration.text("data_center"),
             rack: configuration.text("rack"), tokenCount: configuration.integer("num_tokens"))

@@ -32,6 +32,7 @@ import Testing
             // Whoever asks this node gets every row, from others as long as it does not have it.
             for _ in 0..<2 {
                 let reader = try await cluster.clients.connect(to: broken)
+                #expect(try await reader.query("SELECT id FROM k.t").rows.count == 200)
                 for id in 0..<200 {
                     let found = try await reader.query("SELECT id FROM k.t WHERE id = \(id)")
                     #expect(found.rows.count == 1, "row \(id)")
@@ -42,6 +43,18 @@ import Testing
             let left: Int = try await broken.carryOut { $0.engine.health.setAside.count }
             #expect(left == 0)
             #expect(broken.logLines.contains { $0.contains("is here again, from other replicas") })
+        }
+    }
+
+    @Test func metadataThatIsMendedFromItsCopyIsNamedInTheLog() throws {
+        try NodeFixture.started().run { cluster in
+            await cluster.node.stop()
+            let disk: SimulatedDisk = cluster.node.machine.disk
+            disk.flipBit(3, ofByte: 20, in: "/data/metadata/cluster")
+            try await cluster.node.restart()
+            let lines = cluster.node.logLines.filter { $0.contains("whole again from its copy") }
+            #expect(lines.count == 1)
+            #expect(lines.first?.contains("metadata/cluster") == true)
         }
     }
 }
