@@ -49,6 +49,9 @@ int martlet_write_back(int descriptor, off_t offset, off_t count, int waits) {
 }
 
 void martlet_populate(void *memory, size_t count) {
+    // Each page that was written to the disk costs a fault at the next store: better one for 2 MiB than 512. Where the file
+    // system has no such pages nothing changes.
+    if (count >= 2 << 20) madvise(memory, count, MADV_HUGEPAGE);
 #ifdef MADV_POPULATE_WRITE
     // Piece by piece, since others who change mappings wait for each.
     for (size_t done = 0; done < count; done += 1 << 20) {

@@ -66,7 +66,7 @@ public enum DiskOpenMode: Sendable {
 public enum LogAccess: Sendable {
     /// `store` puts bytes where they survive the process; `sync` makes them durable.
     case stored
-    /// `writeDurably` puts whole pages on the disk and returns when they are durable.
+    /// `writeDurably` puts whole pages on the disk and tells when they are durable.
     case durable
 }
 
@@ -106,15 +106,21 @@ public protocol LogFile: AnyObject, Sendable {
     /// allowed for ranges that do not overlap. Only for `LogAccess.stored`.
     func store(_ bytes: UnsafeRawBufferPointer, at offset: Int)
 
+    /// Where copying is the same as `store`, as long as the file is kept; nil where there is no such memory. Shards that keep this
+    /// do not all count references to the file for every write.
+    var storedMemory: UnsafeMutableRawPointer? { get }
+
     /// Gets a part of the file ready for stores: the first one into a page may otherwise wait for the disk, with its loop.
     func makeReady(_ range: Range<Int>) async
 
     /// Makes durable what was stored.
     func sync() async throws(DiskError)
 
-    /// Writes bytes that start and end on a multiple of 4,096 and returns when they are durable. Only for
-    /// `LogAccess.durable`; one call at a time.
-    func writeDurably(_ bytes: [UInt8], at offset: Int) async throws(DiskError)
+    /// Begins to write bytes that start and end on a multiple of 4,096, and that stay as they are until the observer is told. Only
+    /// for `LogAccess.durable`; one write at a time.
+    ///
+    /// Hot: once per group of synced writes. It never waits, and allocates nothing.
+    func writeDurably(_ bytes: UnsafeRawBufferPointer, at offset: Int, for observer: any DurableWriteObserver)
 
     /// Reads `count` bytes from `offset`; fewer when the file ends there.
     func read(_ count: Int, at offset: Int) async throws(DiskError) -> [UInt8]
@@ -122,7 +128,15 @@ public protocol LogFile: AnyObject, Sendable {
     func close() async
 }
 
+/// Who waits for a write into a log file.
+public protocol DurableWriteObserver: AnyObject, Sendable {
+    /// The bytes are durable, or could not be written. Called once, on any thread; it may begin the next write.
+    func durableWriteEnded(_ failure: DiskError?)
+}
+
 extension LogFile {
+    public var storedMemory: UnsafeMutableRawPointer? { nil }
+
     public func makeReady(_ range: Range<Int>) async {}
 }
 

@@ -45,6 +45,7 @@ package final class OperatingSystem: Sendable {
         // The only error is that it was shut down before, which is what is wanted.
         try? await group.shutdownGracefully()
         disk.unlockDirectories()
+        await disk.logThread.shutdown()
         await threads.shutdown()
     }
 }

@@ -141,7 +141,20 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         }
     }
 
-    func writeDurably(_ bytes: [UInt8], at offset: Int) async throws(DiskError) {
+    func writeDurably(_ bytes: UnsafeRawBufferPointer, at offset: Int, for observer: any DurableWriteObserver) {
+        let copy = [UInt8](bytes)
+        let thread = SimulatedLoop(index: 0, lane: mount.life.diskLane, world: mount.world)
+        SimulatedBackground(world: mount.world).run("durable write", on: thread) { [self] in
+            do throws(DiskError) {
+                try await writeDurably(copy, at: offset)
+                observer.durableWriteEnded(nil)
+            } catch {
+                observer.durableWriteEnded(error)
+            }
+        }
+    }
+
+    private func writeDurably(_ bytes: [UInt8], at offset: Int) async throws(DiskError) {
         try checkOpen()
         require(access == .durable, "only a durable log file takes durable writes")
         require(!isWriting, "a log file takes one durable write at a time")

@@ -5,7 +5,7 @@ import Synchronization
 /// The commit log of a node: what every shard has written and no SSTable has yet.
 ///
 ///     shard ──append──▶ CommitLogShard ──store──────────────▶ segment file            periodic
-///                            └──outbox──▶ LogWriter ──writeDurably──▶ segment file    batch, group
+///                            └──outbox──▶ GroupWriter ──writeDurably──▶ segment file  batch, group
 ///
 /// Open it after `LogReplay.run` has read what an earlier process left; the old files stay until `discardReplayed`.
 public final class CommitLog: Sendable {
@@ -50,15 +50,15 @@ public final class CommitLog: Sendable {
             options, host: host, firstID: firstSegment, location: location, health: health, spacePressed: spacePressed)
         try await segments.prepareFirst()
         let start: LogPosition = max(replayed.lastPosition, flushed).startOfNextRun
-        let written = AsyncSignal()
         var shards: [CommitLogShard] = []
         for loop in host.loops {
             let shard = CommitLogShard(
-                index: loop.index, loop: loop, segments: segments, written: written, start: start,
+                index: loop.index, loop: loop, segments: segments, start: start,
                 firstSegment: firstSegment)
             shards.append(shard)
         }
-        let writer = LogWriter(segments: segments, shards: shards, written: written)
+        let writer = LogWriter(segments: segments, shards: shards)
+        for shard in shards { shard.writer = writer.groups }
         let log = CommitLog(
             shards: shards, host: host, segments: segments, writer: writer, replayedPaths: replayed.paths)
         log.startBackground()
@@ -138,6 +138,7 @@ public final class CommitLog: Sendable {
             work.cancel()
             await work.wait()
         }
+        for shard in shards { await shard.loop.value { shard.writer = nil } }
         await segments.close()
         try outcome.get()
     }

@@ -1,6 +1,5 @@
 import Environment
 public import Primitives
-import Synchronization
 
 /// One shard's way into the commit log. Confined to the shard's loop.
 ///
@@ -25,7 +24,8 @@ public final class CommitLogShard: @unchecked Sendable {
     let loop: any Loop
     let outbox: LogOutbox
     private let segments: LogSegments
-    private let written: AsyncSignal
+    /// Set from when the log is open until it is closed.
+    var writer: GroupWriter?
     private let isPeriodic: Bool
     /// The largest mutation that the log takes, in bytes.
     package let mutationLimit: Int
@@ -45,17 +45,18 @@ public final class CommitLogShard: @unchecked Sendable {
     private var segment: LogSegment?
     private var chunkOffset: Int = 0
     private var chunkEnd: Int = 0
+    /// Of the segment, which other shards use too, while there is a chunk.
+    private var chunkSegment: (id: UInt64, memory: UnsafeMutableRawPointer?) = (0, nil)
     /// Where the last record ends.
     private var lastEnd: LogPlace
 
     init(
-        index: Int, loop: any Loop, segments: LogSegments, written: AsyncSignal, start: LogPosition,
+        index: Int, loop: any Loop, segments: LogSegments, start: LogPosition,
         firstSegment: UInt64
     ) {
         self.index = index
         self.loop = loop
         self.segments = segments
-        self.written = written
         self.isPeriodic = segments.options.isPeriodic
         self.mutationLimit = segments.options.mutationLimit
         self.position = start
@@ -134,12 +135,15 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Puts a record into the chunk, and zeros behind it that end the chunk until the next record.
     @inline(__always)
     private func store(_ mutation: RawSpan, _ position: LogPosition) {
-        guard let segment else { return }
         gathered.removeAll(keepingAtMost: 256 << 10)
         writeRecord(mutation, position)
-        gathered.withUnsafeBytes { segment.file.store($0, at: chunkOffset) }
+        if let memory = chunkSegment.memory, let start = gathered.unsafeBytes.baseAddress {
+            unsafe (memory + chunkOffset).copyMemory(from: start, byteCount: gathered.count)
+        } else {
+            segment?.file.store(gathered.unsafeBytes, at: chunkOffset)
+        }
         chunkOffset &+= gathered.count &- LogFormat.recordHeadByteCount
-        lastEnd = LogPlace(segment: segment.id, offset: chunkOffset)
+        lastEnd = LogPlace(segment: chunkSegment.id, offset: chunkOffset)
     }
 
     /// Takes a new chunk with room for a record of `recordByteCount`.
@@ -179,6 +183,7 @@ public final class CommitLogShard: @unchecked Sendable {
         gathered.withUnsafeBytes { segment.file.store($0, at: offset) }
         chunkOffset = offset + ChunkHead.byteCount
         chunkEnd = offset + extent
+        chunkSegment = (segment.id, segment.file.storedMemory)
     }
 
     /// Marks the chunk as ended, so that a reader knows that nothing of it is missing.
@@ -231,11 +236,12 @@ public final class CommitLogShard: @unchecked Sendable {
         gatheredCount = 0
         tables.removeAll(keepingCapacity: true)
         lastTable = 0
-        written.ring()
+        writer?.ring()
     }
 
-    /// The writer has made everything up to `position` durable.
-    func advance(to position: LogPosition) {
+    /// The writer has made more of the outbox durable.
+    func advance() {
+        let position: LogPosition = outbox.durable
         obstacle = nil
         if position > acknowledgeable {
             acknowledgeable = position
@@ -276,98 +282,5 @@ public final class CommitLogShard: @unchecked Sendable {
             publish()
         }
         failure = .closed
-    }
-}
-
-/// Where a shard leaves its records for the writer.
-///
-/// `Sendable` is unchecked because every access is under the lock.
-final class LogOutbox: @unchecked Sendable {
-    /// Records of one shard, one after another, as they go into a chunk.
-    struct Parcel: Sendable {
-        var bytes: [UInt8]
-        var count: Int
-        var first: LogPosition
-        var tables: [(table: UUID, last: LogPosition)]
-
-        var last: LogPosition { LogPosition(first.value &+ UInt64(count) &- 1) }
-    }
-
-    let limit: Int
-    private let lock = Mutex<Void>(())
-    private var writer = ByteWriter(capacity: 4_096)
-    private var count: Int = 0
-    private var first: LogPosition = .start
-    private var tables: [(table: UUID, last: LogPosition)] = []
-    private var isInFlight = false
-    /// What was taken and could not be written: it goes first.
-    private var failed: Parcel?
-
-    init(limit: Int) {
-        self.limit = limit
-    }
-
-    /// Takes all that `records` holds and leaves it empty; false, and nothing is taken, when there is too much here.
-    func add(
-        _ records: inout ByteWriter, count more: Int, first start: LogPosition,
-        tables added: [(table: UUID, last: LogPosition)]
-    ) -> Bool {
-        lock.withLock { _ in
-            if count == 0 {
-                swap(&writer, &records)
-                first = start
-            } else {
-                guard writer.count + records.count <= limit else { return false }
-                writer.write(records.span)
-            }
-            count += more
-            tables += added
-            records.removeAll(keepingAtMost: 256 << 10)
-            return true
-        }
-    }
-
-    /// The bytes that the next parcel has at least.
-    var byteCount: Int { lock.withLock { _ in failed?.bytes.count ?? writer.count } }
-
-    /// Takes what waits; nil when there is nothing.
-    func take() -> Parcel? {
-        lock.withLock { _ in
-            if let parcel = failed {
-                failed = nil
-                isInFlight = true
-                return parcel
-            }
-            guard count > 0 else { return nil }
-            let parcel = Parcel(bytes: writer.array(), count: count, first: first, tables: tables)
-            writer.removeAll(keepingAtMost: 256 << 10)
-            count = 0
-            tables = []
-            isInFlight = true
-            return parcel
-        }
-    }
-
-    /// Takes back what could not be written.
-    func putBack(_ parcel: Parcel) {
-        lock.withLock { _ in failed = parcel }
-    }
-
-    /// Forgets what waits.
-    func drop() {
-        lock.withLock { _ in
-            failed = nil
-            writer.removeAll(keepingAtMost: 256 << 10)
-            count = 0
-            tables = []
-        }
-    }
-
-    /// Whether anything waits or is being written.
-    var isBusy: Bool { lock.withLock { _ in isInFlight || count > 0 || failed != nil } }
-
-    /// What was taken has been written, or has failed.
-    func settle() {
-        lock.withLock { _ in isInFlight = false }
     }
 }

@@ -54,10 +54,8 @@ struct LogLedger: Sendable {
 
     mutating func noteDirty(_ table: DirtyTable, upTo position: LogPosition, in segment: UInt64) {
         if let done = flushed[table], position <= done { return }
-        change(segment) { entry in
-            let known: LogPosition = entry.dirty[table] ?? .start
-            entry.dirty[table] = max(known, position)
-        }
+        func raise(_ known: inout LogPosition) { known = max(known, position) }
+        change(segment) { raise(&$0.dirty[table, default: .start]) }
     }
 
     mutating func markFlushed(_ table: DirtyTable, upTo position: LogPosition) {

@@ -20,6 +20,7 @@ final class LogSegments: Sendable {
         var sealed: [LogSegment] = []
         /// Segments whose files may be used again.
         var clean: [LogSegment] = []
+        var surplusTimer: (any LoopTimer)?
         /// Segments with stores that no sync has covered, ascending.
         var unsynced: [LogSegment] = []
         /// Segments that a sync has failed for: what they hold is safe only once it is in SSTables.
@@ -213,7 +214,8 @@ final class LogSegments: Sendable {
                 }
             }
             do throws(StorageError) {
-                while try await prepare() {}
+                // One at a time: writers may use them up as fast as they are made, and the rest has to be done all the same.
+                if try await prepare() { work.ring() }
                 await removeSurplus()
                 pressSpace()
             } catch {
@@ -230,13 +232,16 @@ final class LogSegments: Sendable {
     /// For how long spare segments last, and how many there are at most.
     private static let spareLimit: (nanoseconds: UInt64, count: Int) = (4_000_000_000, 8)
 
+    /// As many clean segments are kept as were filled in this time.
+    private static let keptNanoseconds: UInt64 = 30_000_000_000
+
     /// How many segments are to be ready: making one takes long while the disk is busy, and writes wait for it when there is
     /// none.
     private func spareCount(_ state: inout State) -> Int {
         let now: UInt64 = host.time.monotonicNanoseconds
-        state.rolls.removeAll { now &- $0 > LogSegments.spareLimit.nanoseconds }
+        state.rolls.removeAll { now &- $0 > LogSegments.keptNanoseconds }
         let most: Int = min(LogSegments.spareLimit.count, options.totalByteCount / options.segmentByteCount / 4)
-        return max(1, min(most, state.rolls.count))
+        return max(1, min(most, state.rolls.count { now &- $0 <= LogSegments.spareLimit.nanoseconds }))
     }
 
     /// Makes a spare segment unless there are enough; returns whether it has. The oldest clean segment is used first, so that
@@ -278,9 +283,29 @@ final class LogSegments: Sendable {
         return true
     }
 
-    /// Removes clean segments beyond those that the next seconds will use: a new one has to be filled with zeros first.
+    /// Whether there are more clean segments than a busy log will soon use again. A flush frees many at once, and a new one has
+    /// to be filled with zeros first, on the disk or in memory.
+    private func hasSurplus(_ state: inout State) -> Bool {
+        let room: Int = options.totalByteCount / options.segmentByteCount - state.sealed.count - state.spares.count
+        return state.clean.count > max(spareCount(&state), min(state.rolls.count, room))
+    }
+
+    /// Has the surplus looked at once more when the log may have become quiet.
+    private func watchSurplus() {
+        readState { state in
+            guard state.clean.count > 1, !state.rolls.isEmpty, state.surplusTimer == nil, !state.isClosed else {
+                return
+            }
+            state.surplusTimer = host.loops[0].schedule(after: .nanoseconds(LogSegments.keptNanoseconds)) { [self] in
+                readState { $0.surplusTimer = nil }
+                work.ring()
+            }
+        }
+    }
+
     private func removeSurplus() async {
-        while let old = readState({ spareCount(&$0) < $0.clean.count ? LogSegments.takeUnlisted(&$0) : nil }) {
+        defer { watchSurplus() }
+        while let old = readState({ hasSurplus(&$0) ? LogSegments.takeUnlisted(&$0) : nil }) {
             await old.file.close()
             // A file that cannot be removed holds only what is in SSTables: the next start removes it. Each removal is
             // made durable before the next, so that a crash leaves no gap.
@@ -335,6 +360,7 @@ final class LogSegments: Sendable {
     func close() async {
         let open: [LogSegment] = readState { state in
             state.isClosed = true
+            state.surplusTimer.take()?.cancel()
             let all: [LogSegment] =
                 state.sealed + state.clean + [state.active].compactMap { $0 } + state.spares
             state.sealed = []

@@ -2,9 +2,8 @@ import Environment
 import Primitives
 import Synchronization
 
-/// Brings to the disk what the shards have written: groups in batch and group mode, syncs in periodic mode.
-///
-/// One task runs it, so there is one write or sync at a time.
+/// Sees to it that what the shards have written gets to the disk, and deals with failures. In periodic mode its task syncs; in
+/// batch and group mode it does the waiting for a `GroupWriter`.
 final class LogWriter: Sendable {
     private struct State {
         var isStopped = false
@@ -12,7 +11,7 @@ final class LogWriter: Sendable {
         /// How often writing or syncing has failed, and how it did last.
         var failureCount: Int = 0
         var lastFailure: StorageError?
-        /// Those who wait for the next write or sync to end.
+        /// Those who wait until all groups are written, or one has failed.
         var waiting: [UnsafeContinuation<Void, Never>] = []
         var isSyncing = false
         /// Those who wait to sync.
@@ -21,13 +20,13 @@ final class LogWriter: Sendable {
 
     private let segments: LogSegments
     private let shards: [CommitLogShard]
-    private let written: AsyncSignal
+    let groups: GroupWriter
     private let state = Mutex(State())
 
-    init(segments: LogSegments, shards: [CommitLogShard], written: AsyncSignal) {
+    init(segments: LogSegments, shards: [CommitLogShard]) {
         self.segments = segments
         self.shards = shards
-        self.written = written
+        self.groups = GroupWriter(segments: segments, shards: shards)
     }
 
     private var options: CommitLogOptions { segments.options }
@@ -36,27 +35,17 @@ final class LogWriter: Sendable {
     private static let retryPause: Duration = .milliseconds(100)
 
     func run() async {
+        guard case .periodic(let milliseconds) = options.sync else { return await attendGroups() }
         while !state.withLock({ $0.isStopped }) {
-            switch options.sync {
-            case .periodic(let milliseconds):
-                await pause(.milliseconds(max(1, milliseconds)))
-                _ = await attempt { () async throws(StorageError) in try await self.syncStores() }
-            case .batch:
-                await written.wait()
-                await attemptGroups()
-            case .group(let milliseconds):
-                await written.wait()
-                await pause(.milliseconds(max(0, milliseconds)))
-                await attemptGroups()
-            }
-            wakeWaiting()
+            await pause(.milliseconds(max(1, milliseconds)))
+            if hasEnded { continue }
+            do throws(StorageError) { try await syncStores() } catch { failed(error) }
         }
-        wakeWaiting()
     }
 
     func stop() {
         state.withLock { $0.isStopped = true }
-        written.ring()
+        groups.stop()
     }
 
     /// Returns when everything that was appended before the call is durable.
@@ -78,7 +67,7 @@ final class LogWriter: Sendable {
             if isDone { return }
             await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
                 state.withLock { $0.waiting.append(continuation) }
-                written.ring()
+                groups.haltWhenDrained()
             }
         }
     }
@@ -112,23 +101,23 @@ final class LogWriter: Sendable {
         for continuation in waiting { continuation.resume() }
     }
 
-    /// Writes what waits; what could not be written is tried again a little later.
-    private func attemptGroups() async {
-        let isDone: Bool = await attempt { () async throws(StorageError) in try await self.writeGroups() }
-        if isDone { return }
-        wakeWaiting()
-        await pause(LogWriter.retryPause)
-        written.ring()
-    }
+    private var hasEnded: Bool { segments.readState { $0.failure != nil || $0.isClosed } }
 
-    /// Returns false when it is worth another attempt.
-    private func attempt(_ body: () async throws(StorageError) -> Void) async -> Bool {
-        if segments.readState({ $0.failure != nil || $0.isClosed }) { return true }
-        do throws(StorageError) {
-            try await body()
-            return true
-        } catch {
-            return failed(error)
+    private func attendGroups() async {
+        while true {
+            switch await groups.nextHalt() {
+            case .gathers(let duration): await pause(duration)
+            case .lacksRoom:
+                segments.work.ring()
+                await segments.readiness.wait()
+            case .failed(let error):
+                let isFinal: Bool = hasEnded || failed(error)
+                wakeWaiting()
+                if isFinal { groups.giveUp() } else { await pause(LogWriter.retryPause) }
+            case .drained: wakeWaiting()
+            case .stopped: return wakeWaiting()
+            }
+            groups.goOn()
         }
     }
 
@@ -144,10 +133,7 @@ final class LogWriter: Sendable {
             state.failureCount += 1
             state.lastFailure = error
         }
-        for shard in shards {
-            shard.outbox.settle()
-            shard.loop.execute { shard.fail(error, isFinal: isFinal) }
-        }
+        for shard in shards { shard.loop.execute { shard.fail(error, isFinal: isFinal) } }
         return isFinal
     }
 
@@ -156,124 +142,10 @@ final class LogWriter: Sendable {
         return false
     }
 
-    // MARK: Groups
-
-    /// Writes what waits in the outboxes until nothing does.
-    private func writeGroups() async throws(StorageError) {
-        var first = 0
-        while let group = takeGroup(startingAt: first) {
-            do throws(StorageError) {
-                try await write(group)
-            } catch {
-                for entry in group { entry.shard.outbox.putBack(entry.parcel) }
-                throw error
-            }
-            first = (first + 1) % shards.count
-        }
-    }
-
-    private typealias Group = [(shard: CommitLogShard, parcel: LogOutbox.Parcel)]
-
-    /// Takes what fits into one write, from one shard after another.
-    private func takeGroup(startingAt first: Int) -> Group? {
-        let room: Int = options.segmentByteCount - LogFormat.firstChunkOffset - LogFormat.pageByteCount
-        var group: Group = []
-        var byteCount = 0
-        for step in 0..<shards.count {
-            let shard: CommitLogShard = shards[(first + step) % shards.count]
-            let waiting: Int = shard.outbox.byteCount
-            if waiting == 0 { continue }
-            let extent: Int = LogFormat.rounded(ChunkHead.byteCount + waiting, to: LogFormat.chunkAlignment)
-            // The outbox may grow until it is taken, so room is left for all that it can hold.
-            let most: Int = max(
-                extent, LogFormat.rounded(ChunkHead.byteCount + shard.outbox.limit, to: LogFormat.chunkAlignment))
-            if !group.isEmpty, byteCount + most > room { continue }
-            guard let parcel = shard.outbox.take() else { continue }
-            byteCount += LogFormat.rounded(ChunkHead.byteCount + parcel.bytes.count, to: LogFormat.chunkAlignment)
-            group.append((shard, parcel))
-        }
-        return group.isEmpty ? nil : group
-    }
-
-    private func write(_ group: Group) async throws(StorageError) {
-        var byteCount = 0
-        for entry in group {
-            byteCount += LogFormat.rounded(ChunkHead.byteCount + entry.parcel.bytes.count, to: LogFormat.chunkAlignment)
-        }
-        byteCount = LogFormat.rounded(byteCount, to: LogFormat.pageByteCount)
-        let place: (segment: LogSegment, offset: Int) = try await takeRoom(byteCount)
-        let trustedFrom: UInt64 = segments.readState { $0.trustedFrom }
-        let bytes: [UInt8] = LogWriter.encode(group, byteCount, place.segment, place.offset, trustedFrom)
-        for entry in group {
-            segments.note(entry.parcel.tables, shard: entry.shard.index, in: place.segment.id, isLeaving: false)
-        }
-        #if PLANTS
-        if Plant.isOn(.skipLogSync) {
-            for entry in group {
-                let (shard, last): (CommitLogShard, LogPosition) = (entry.shard, entry.parcel.last)
-                shard.loop.execute { shard.advance(to: last) }
-            }
-            await pause(.seconds(2))
-        }
-        #endif
-        do throws(DiskError) {
-            try await place.segment.file.writeDurably(bytes, at: place.offset)
-        } catch {
-            segments.abandonActive()
-            if !LogWriter.isBelieved { throw LogWriter.logError(error) }
-        }
-        for entry in group {
-            let shard: CommitLogShard = entry.shard
-            let last: LogPosition = entry.parcel.last
-            shard.outbox.settle()
-            shard.loop.execute { shard.advance(to: last) }
-        }
-    }
-
-    /// Room in the active segment or the next one, waiting until that is ready.
-    private func takeRoom(_ byteCount: Int) async throws(StorageError) -> (segment: LogSegment, offset: Int) {
-        var full: UInt64?
-        while true {
-            do throws(StorageError) {
-                let segment: LogSegment = try segments.segment(after: full, holds: false)
-                if let offset = segment.reserve(byteCount) { return (segment, offset) }
-                full = segment.id
-            } catch .overloaded {
-                segments.work.ring()
-                await segments.readiness.wait()
-            }
-        }
-    }
-
-    /// The bytes of one write: for each shard a chunk, then zeros up to the end of the page.
-    private static func encode(
-        _ group: Group, _ byteCount: Int, _ segment: LogSegment, _ offset: Int, _ trustedFrom: UInt64
-    ) -> [UInt8] {
-        var writer = ByteWriter(capacity: ChunkHead.byteCount)
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(byteCount)
-        for (index, entry) in group.enumerated() {
-            let start: Int = bytes.count
-            let used: Int = ChunkHead.byteCount + entry.parcel.bytes.count
-            let isLast: Bool = index == group.count - 1
-            let extent: Int = isLast ? byteCount - start : LogFormat.rounded(used, to: LogFormat.chunkAlignment)
-            let head = ChunkHead(
-                kind: .exact, segment: segment.id, trustedFrom: trustedFrom, durableBefore: offset, byteCount: used,
-                firstPosition: entry.parcel.first, shard: entry.shard.index, recordCount: entry.parcel.count,
-                extent: extent, previousEnd: segment.previousEnd, segmentByteCount: segment.byteCount)
-            writer.removeAll()
-            head.write(to: &writer)
-            bytes += writer.array()
-            bytes += entry.parcel.bytes
-            bytes += [UInt8](repeating: 0, count: start + extent - bytes.count)
-        }
-        return bytes
-    }
-
     // MARK: Syncs
 
     /// Whether a failed sync is taken for one that has done its work.
-    private static var isBelieved: Bool {
+    static var isBelieved: Bool {
         #if PLANTS
         return Plant.isOn(.believeFailedSync)
         #else
@@ -350,7 +222,7 @@ final class LogWriter: Sendable {
     }
 
     /// A full disk is told apart from a broken one.
-    private static func logError(_ error: DiskError) -> StorageError {
+    static func logError(_ error: DiskError) -> StorageError {
         if case .outOfSpace(let path) = error { return .outOfSpace(path) }
         return .logFailed(String(describing: error))
     }

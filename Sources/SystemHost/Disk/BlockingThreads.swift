@@ -14,12 +14,19 @@ package final class BlockingThreads: @unchecked Sendable {
         case patientWork
     }
 
+    /// A closure that is put into an array as it is gets a box of its own.
+    private struct Job {
+        let run: @Sendable () -> Void
+    }
+
     private let purpose: Purpose
     private let lock: UnsafeMutablePointer<pthread_mutex_t>
-    private let work: UnsafeMutablePointer<pthread_cond_t>
+    /// Not a condition: whoever signals one may have to wait for a thread that was woken before and has no processor yet.
+    private let work: UnsafeMutablePointer<sem_t>
     private let limit: Int
-    private var jobs: [@Sendable () -> Void] = []
+    private var jobs: [Job] = []
     private var nextJob = 0
+    /// Threads that sleep, and that nobody has woken.
     private var idleCount = 0
     private var threads: [pthread_t] = []
     private var isStopping = false
@@ -30,11 +37,11 @@ package final class BlockingThreads: @unchecked Sendable {
         self.lock = .allocate(capacity: 1)
         self.work = .allocate(capacity: 1)
         pthread_mutex_init(lock, nil)
-        pthread_cond_init(work, nil)
+        sem_init(work, 0, 0)
     }
 
     deinit {
-        pthread_cond_destroy(work)
+        sem_destroy(work)
         pthread_mutex_destroy(lock)
         work.deallocate()
         lock.deallocate()
@@ -54,18 +61,20 @@ package final class BlockingThreads: @unchecked Sendable {
     func submit(_ job: @escaping @Sendable () -> Void) {
         pthread_mutex_lock(lock)
         var isTaken = false
+        let wakes: Bool = idleCount > 0
         if !isStopping {
-            jobs.append(job)
+            jobs.append(Job(run: job))
             isTaken = true
-            pthread_cond_signal(work)
-            // An idle thread may already have been woken for an earlier job: there is one for each only if there are as
-            // many as jobs that wait.
-            if jobs.count - nextJob > idleCount, threads.count < limit {
+            if wakes {
+                idleCount -= 1
+            } else if threads.count < limit {
                 isTaken = startThread() || !threads.isEmpty
                 if !isTaken { jobs.removeLast() }
             }
         }
         pthread_mutex_unlock(lock)
+        // Woken before the lock is free, a thread would go to sleep again for that.
+        if wakes { sem_post(work) }
         // With no thread to be had the caller waits: slower, and nothing is lost.
         if !isTaken { job() }
     }
@@ -84,7 +93,8 @@ package final class BlockingThreads: @unchecked Sendable {
         pthread_mutex_lock(lock)
         defer { pthread_mutex_unlock(lock) }
         isStopping = true
-        pthread_cond_broadcast(work)
+        for _ in 0..<idleCount { sem_post(work) }
+        idleCount = 0
         let ending: [pthread_t] = threads
         threads = []
         return ending
@@ -118,19 +128,20 @@ package final class BlockingThreads: @unchecked Sendable {
 
     /// The life of one thread.
     private func serve() {
-        while let job = takeJob() { job() }
+        while let job = takeJob() { job.run() }
     }
 
-    private func takeJob() -> (@Sendable () -> Void)? {
+    private func takeJob() -> Job? {
         pthread_mutex_lock(lock)
         defer { pthread_mutex_unlock(lock) }
         while nextJob == jobs.count {
             if isStopping { return nil }
             idleCount += 1
-            pthread_cond_wait(work, lock)
-            idleCount -= 1
+            pthread_mutex_unlock(lock)
+            _ = retrying { sem_wait(work) }
+            pthread_mutex_lock(lock)
         }
-        let job: @Sendable () -> Void = jobs[nextJob]
+        let job: Job = jobs[nextJob]
         nextJob += 1
         if nextJob == jobs.count || nextJob == 1_024 {
             jobs.removeFirst(nextJob)

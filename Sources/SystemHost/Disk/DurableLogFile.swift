@@ -7,7 +7,7 @@ import Synchronization
 /// A log file whose writes go past the page cache and are durable when they return; where the file system refuses
 /// that, they are plain writes followed by a sync.
 ///
-/// `Sendable` is unchecked because `staging` and `direct` are only touched by the one write that is under way, which
+/// `Sendable` is unchecked because `write`, `staging` and `direct` are only touched by the one write that is under way, which
 /// `isWriting` guards; all else is constant.
 final class DurableLogFile: LogFile, @unchecked Sendable {
     static let pageByteCount = 4_096
@@ -18,17 +18,21 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
     private let path: String
     private let descriptor: Descriptor
     private let threads: BlockingThreads
+    /// One thread, so that a write which is begun at the end of another wakes nobody.
+    private let writer: BlockingThreads
     private let isWriting = Atomic<Bool>(false)
+    private var write: (bytes: UnsafeRawBufferPointer, offset: Int, observer: any DurableWriteObserver)?
     /// Nil when the file system refuses direct writes.
     private var direct: Descriptor?
     /// Memory aligned as direct writes want it.
     private var staging: UnsafeMutableRawBufferPointer
 
-    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreads) {
+    init(path: String, descriptor: Descriptor, byteCount: Int, threads: BlockingThreads, writer: BlockingThreads) {
         self.path = path
         self.descriptor = descriptor
         self.byteCount = byteCount
         self.threads = threads
+        self.writer = writer
         let number: Int32 = martlet_open_direct(path)
         self.direct = number < 0 ? nil : Descriptor(number: number)
         self.staging = DurableLogFile.allocate(64 * 1_024)
@@ -48,14 +52,10 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
         }
     }
 
-    func writeDurably(_ bytes: [UInt8], at offset: Int) async throws(DiskError) {
-        let page: Int = DurableLogFile.pageByteCount
-        guard offset >= 0, offset % page == 0, bytes.count % page == 0, offset <= byteCount - bytes.count else {
-            throw .system(EINVAL, path)
-        }
+    func writeDurably(_ bytes: UnsafeRawBufferPointer, at offset: Int, for observer: any DurableWriteObserver) {
         require(!isWriting.exchange(true, ordering: .acquiring), "a log file takes one durable write at a time")
-        defer { isWriting.store(false, ordering: .releasing) }
-        try await use { [self] () throws(DiskError) in try put(bytes, at: offset) }
+        write = (bytes, offset, observer)
+        writer.submit { self.carryOutWrite() }
     }
 
     func read(_ count: Int, at offset: Int) async throws(DiskError) -> [UInt8] {
@@ -66,13 +66,26 @@ final class DurableLogFile: LogFile, @unchecked Sendable {
         await threads.run { [self] in descriptor.close() }
     }
 
-    /// On a thread of the pool.
-    private func put(_ bytes: [UInt8], at offset: Int) throws(DiskError) {
+    private func carryOutWrite() {
+        guard let (bytes, offset, observer) = write.take() else { return }
+        var failure: DiskError?
+        do throws(DiskError) { try put(bytes, at: offset) } catch { failure = error }
+        isWriting.store(false, ordering: .releasing)
+        observer.durableWriteEnded(failure)
+    }
+
+    private func put(_ bytes: UnsafeRawBufferPointer, at offset: Int) throws(DiskError) {
+        let page: Int = DurableLogFile.pageByteCount
+        guard offset >= 0, offset % page == 0, bytes.count % page == 0, offset <= byteCount - bytes.count else {
+            throw .system(EINVAL, path)
+        }
+        guard descriptor.beginUse() else { throw .closed(path: path) }
+        defer { descriptor.endUse() }
         if staging.count < bytes.count {
             staging.deallocate()
             staging = DurableLogFile.allocate(bytes.count)
         }
-        staging.copyBytes(from: bytes)
+        staging.copyMemory(from: bytes)
         let source = UnsafeRawBufferPointer(rebasing: staging[..<bytes.count])
         defer { giveBackExcess() }
         if let file = direct {

@@ -8,6 +8,8 @@ import Primitives
 /// `Sendable` is unchecked because the mapping never moves while the object lives, and callers store to ranges that do
 /// not overlap; all else is constant.
 final class StoredLogFile: LogFile, @unchecked Sendable {
+    private static let pieceByteCount: Int = 2 << 20
+
     let byteCount: Int
     private let path: String
     private let descriptor: Descriptor
@@ -38,6 +40,8 @@ final class StoredLogFile: LogFile, @unchecked Sendable {
         unsafe (memory + offset).copyMemory(from: source, byteCount: bytes.count)
     }
 
+    var storedMemory: UnsafeMutableRawPointer? { memory }
+
     func makeReady(_ range: Range<Int>) async {
         let pages: Range<Int> = range.clamped(to: 0..<byteCount)
         // The memory stays while the call is under way: `self` is kept.
@@ -45,13 +49,18 @@ final class StoredLogFile: LogFile, @unchecked Sendable {
     }
 
     func sync() async throws(DiskError) {
-        try await use { (number: Int32, path: String) throws(DiskError) in
+        try await use { [byteCount] (number: Int32, path: String) throws(DiskError) in
+            // Piece by piece: whatever else needs the disk, a store into a page that is on its way too, waits for one at most.
+            for offset in stride(from: 0, to: byteCount, by: StoredLogFile.pieceByteCount) {
+                let status: Int32 = martlet_write_back(number, off_t(offset), off_t(StoredLogFile.pieceByteCount), 1)
+                if status != 0 { throw .system(-status, path) }
+            }
             // Linux takes what was stored through a shared mapping for dirty pages of the file.
             if retrying({ fdatasync(number) }) != 0 { throw .last(path) }
         }
     }
 
-    func writeDurably(_ bytes: [UInt8], at offset: Int) async throws(DiskError) {
+    func writeDurably(_ bytes: UnsafeRawBufferPointer, at offset: Int, for observer: any DurableWriteObserver) {
         require(false, "only a durable log file takes durable writes")
     }
 

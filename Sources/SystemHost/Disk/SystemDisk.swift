@@ -6,6 +6,8 @@ import Synchronization
 /// Files and folders of the operating system: POSIX calls on a pool of threads.
 final class SystemDisk: Disk {
     private let threads: BlockingThreads
+    /// For durable writes into logs, which do not stand in line with other calls.
+    let logThread = BlockingThreads(limit: 1)
     /// Descriptors of locked folders: the system frees the locks when they are closed.
     private let locks = Mutex<[(path: String, descriptor: Int32)]>([])
 
@@ -119,7 +121,8 @@ final class SystemDisk: Disk {
             case .stored:
                 return try StoredLogFile(path: path, descriptor: descriptor, byteCount: byteCount, threads: threads)
             case .durable:
-                return DurableLogFile(path: path, descriptor: descriptor, byteCount: byteCount, threads: threads)
+                return DurableLogFile(
+                    path: path, descriptor: descriptor, byteCount: byteCount, threads: threads, writer: self.logThread)
             }
         }
     }

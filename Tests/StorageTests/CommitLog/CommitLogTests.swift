@@ -114,6 +114,44 @@ enum LogFixture {
 }
 
 @Suite struct CommitLogTests {
+    @Test func writersWhoAreFasterThanSegmentsAreMadeDoNotKeepTheLogFromAskingForFlushes() throws {
+        let world = SimulatedWorld(seed: 1)
+        let machine = world.makeHost(name: "a", loopCount: 1)
+        machine.disk.faults.latency = SimulatedLatency(minimum: .milliseconds(10), maximum: .milliseconds(11))
+        let (host, witness) = (machine.host, LogWitness())
+        try world.run {
+            var options = LogFixture.options(.periodic(milliseconds: 10_000))
+            options.totalByteCount = 16 * options.segmentByteCount
+            let log = try await CommitLog.open(options, host: host, replayed: LogReplay.Outcome()) {
+                witness.pressed += $0
+            }
+            try await LogFixture.append(0..<60, to: log, host, witness, padding: 20_000)
+            #expect(witness.pressed.first == DirtyTable(shard: 0, table: LogFixture.table))
+            try await log.close()
+        }
+    }
+
+    @Test(arguments: LogFixture.modes)
+    func aBusyLogKeepsItsFilesAndAQuietOneGivesThemBack(sync: StorageOptions.Sync) throws {
+        let world = SimulatedWorld(seed: 1)
+        let host: Host = world.makeHost(name: "a", loopCount: 1).host
+        let mode: StorageOptions.Sync = if case .periodic = sync { .periodic(milliseconds: 1_000) } else { sync }
+        try world.run {
+            let log = try await CommitLog.open(LogFixture.options(mode), host: host, replayed: LogReplay.Outcome())
+            try await LogFixture.append(0..<120, to: log, host, LogWitness(), padding: 20_000)
+            try await log.sync()
+            await LogFixture.on(host.loops[0]) {
+                log.markFlushed(LogFixture.table, shard: 0, upTo: log.shards[0].lastPosition)
+            }
+            try await host.time.sleep(for: .seconds(5))
+            #expect(try await host.disk.list("/log").count >= 40)
+            try await host.time.sleep(for: .seconds(60))
+            // The active one, those that are ready, and one more.
+            #expect(try await host.disk.list("/log").count <= 10)
+            try await log.close()
+        }
+    }
+
     @Test(arguments: LogFixture.modes)
     func aCleanRestartBringsEverythingBackOnce(sync: StorageOptions.Sync) throws {
         let world = SimulatedWorld(seed: 1)
