@@ -66,6 +66,25 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_hardware(uint32_t state
     return state;
 }
 
+// The instruction takes three cycles and can begin in each, so three runs of 128 bytes go side by side. The first two are then
+// moved to the end of the third: multiplied by x^(8n - 33) mod P, for the n bytes behind them.
+__attribute__((target("sse4.2,pclmul"))) static uint32_t crc32c_interleaved(uint32_t state, const uint8_t *at, size_t count) {
+    const __m128i distances = _mm_set_epi64x(0x0d3b6092, 0xb9e02b86);
+    for (; count >= 384; at += 384, count -= 384) {
+        uint64_t runs[3] = {state, 0, 0};
+#pragma unroll
+        for (int step = 0; step < 48; step++) {
+            uint64_t word;
+            memcpy(&word, at + step % 3 * 128 + step / 3 * 8, 8);
+            runs[step % 3] = _mm_crc32_u64(runs[step % 3], word);
+        }
+        const __m128i two = _mm_set_epi64x((long long)runs[1], (long long)runs[0]);
+        const __m128i moved = _mm_xor_si128(_mm_clmulepi64_si128(two, distances, 0x00), _mm_clmulepi64_si128(two, distances, 0x11));
+        state = (uint32_t)(runs[2] ^ _mm_crc32_u64(0, (uint64_t)_mm_cvtsi128_si64(moved)));
+    }
+    return crc32c_hardware(state, at, count);
+}
+
 // Folding by carry-less multiplication: V. Gopal and others, "Fast CRC Computation for Generic Polynomials Using
 // PCLMULQDQ Instruction", Intel 2009; the constants are x^k mod P for the reflected IEEE polynomial, from its table.
 // For 16 bytes and more.
@@ -80,12 +99,14 @@ __attribute__((target("pclmul,sse4.1"), always_inline)) static inline uint32_t f
     at += 16;
     if (count >= 64) {
         __m128i b = LOAD(at), c = LOAD(at + 16), d = LOAD(at + 32);
-        for (at += 48; at <= end - 64; at += 64) {
-            FOLD(a, fold64, LOAD(at));
-            FOLD(b, fold64, LOAD(at + 16));
-            FOLD(c, fold64, LOAD(at + 32));
-            FOLD(d, fold64, LOAD(at + 48));
+#define FOLD_LINE(from) \
+    FOLD(a, fold64, LOAD(from)), FOLD(b, fold64, LOAD(from + 16)), FOLD(c, fold64, LOAD(from + 32)), FOLD(d, fold64, LOAD(from + 48))
+        for (at += 48; end - at >= 512; at += 512) {
+#pragma unroll
+            for (int line = 0; line < 512; line += 64) FOLD_LINE(at + line);
         }
+        for (; at <= end - 64; at += 64) FOLD_LINE(at);
+#undef FOLD_LINE
         FOLD(a, fold16, b);
         FOLD(a, fold16, c);
         FOLD(a, fold16, d);
@@ -119,8 +140,9 @@ __attribute__((target("pclmul,avx"))) static uint32_t crc32_folded_avx(uint32_t 
 }
 
 uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
-    if (__builtin_cpu_supports("sse4.2")) return ~crc32c_hardware(~seed, bytes, count);
-    return martlet_crc32c_portable(seed, bytes, count);
+    if (!__builtin_cpu_supports("sse4.2")) return martlet_crc32c_portable(seed, bytes, count);
+    if (count >= 384 && __builtin_cpu_supports("pclmul")) return ~crc32c_interleaved(~seed, bytes, count);
+    return ~crc32c_hardware(~seed, bytes, count);
 }
 
 uint32_t martlet_crc32(uint32_t seed, const void *bytes, size_t count) {

@@ -36,7 +36,7 @@ import Testing
         #expect(Checksum.crc32c(check.span.bytes) == 0xE306_9283)
         #expect(Checksum.crc32(check.span.bytes) == 0xCBF4_3926)
         var bytes: [UInt8] = []
-        for index in 0..<700 {
+        for index in 0..<1_300 {
             let portable = Checksum.portable(bytes)
             #expect(Checksum.crc32c(bytes.span.bytes) == portable.crc32c)
             #expect(Checksum.crc32(bytes.span.bytes) == portable.crc32)
