@@ -21,6 +21,7 @@ package enum Plant: String, CaseIterable, Sendable {
     case overlookRevival = "overlook-revival"
     case loseIndexEntries = "lose-index-entries"
     case batchOverlooksVersions = "batch-overlooks-versions"
+    case writeOnAnyShard = "write-on-any-shard"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
     package nonisolated(unsafe) static var active: Plant?
@@ -45,6 +46,7 @@ package enum Plant: String, CaseIterable, Sendable {
         case .loseIndexEntries: "the file of an index lacks some of the rows of its table's file"
         case .batchOverlooksVersions:
             "a read takes rows of one file by the batch without a look at what other files have"
+        case .writeOnAnyShard: "a replica keeps a write on the shard that has the connection, whoever has the partition"
         case .forgetSilentNodes: "a change of access is confirmed without a word of the nodes that have not heard of it"
         case .forgetRestOfMerge: "a merge removes its inputs when the first piece of the result is written"
         }

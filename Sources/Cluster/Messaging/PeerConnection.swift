@@ -246,7 +246,12 @@ final class PeerConnection: ConnectionHandler, @unchecked Sendable {
         var offset: Int = handledOffset
         handledOffset = 0
         var latestClock: Int64 = .min
+        var ahead: Int = isCaller ? payload.count : offset
+        for _ in 1..<ShardMessages.expectedCount where ahead < payload.count {
+            ahead = shard.expect(at: ahead, of: payload)
+        }
         while offset < payload.count {
+            if ahead < payload.count { ahead = shard.expect(at: ahead, of: payload) }
             guard let header = MessageHeader(payload, at: offset) else { return .damagedMessage }
             if isCaller, !header.isResponse { return .unexpectedRequest }
             let end: Int = offset &+ header.messageByteCount

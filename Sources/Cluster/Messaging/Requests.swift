@@ -16,6 +16,13 @@ public protocol RequestHandler: AnyObject {
     ///
     /// The answer may be written before the call returns, or later (`ShardMessages.beginReply`), or never.
     func received(_ verb: Verb, from node: NodeID, body: RawSpan, reply: ReplyPlace)
+
+    /// A request will most likely be received a few requests later: a chance to have memory fetched, and for nothing else.
+    func expect(_ verb: Verb, body: RawSpan)
+}
+
+extension RequestHandler {
+    public func expect(_ verb: Verb, body: RawSpan) {}
 }
 
 /// Where the answer to a request goes: a few numbers, so that it can be kept for as long as the answer takes. When the

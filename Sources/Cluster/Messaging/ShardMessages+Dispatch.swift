@@ -16,7 +16,7 @@ extension ShardMessages {
         }
         let deadline: UInt64 = now &+ UInt64(header.timeoutMilliseconds) &* 1_000_000
         let place = ReplyPlace(
-            loopIndex: Int32(truncatingIfNeeded: loop.index), link: link.index, serial: link.serial,
+            loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
             verbNumber: header.verbNumber, trace: 0, id: header.id, deadlineNanoseconds: deadline)
         if header.epoch < requiredEpoch, refusesAsStale(header, place) { return }
         if header.isTraced { return dispatchTraced(body, link, place) }
@@ -32,6 +32,20 @@ extension ShardMessages {
         }
     }
 
+    /// How many requests a handler is told of before it receives them.
+    static var expectedCount: Int { 8 }
+
+    /// Tells the handler of the request at an offset of a frame that it will come; returns where the next one is.
+    func expect(at offset: Int, of payload: UnsafeRawBufferPointer) -> Int {
+        guard let header = MessageHeader(payload, at: offset) else { return payload.count }
+        let end: Int = offset &+ header.messageByteCount
+        if header.flags == 0, let verb = Verb(rawValue: header.verbNumber) {
+            let body = UnsafeRawBufferPointer(rebasing: payload[(offset &+ MessageHeader.byteCount)..<end])
+            handler(of: header.verbNumber)?.expect(verb, body: unsafe RawSpan(_unsafeBytes: body))
+        }
+        return end
+    }
+
     /// Cold: refuses a request that goes where its sender's placement says, and the data has moved. Whoever sent it learns
     /// from the answer's header that it is behind.
     private func refusesAsStale(_ header: MessageHeader, _ place: ReplyPlace) -> Bool {
@@ -44,7 +58,7 @@ extension ShardMessages {
 
     private func complete(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink) {
         let loopIndex: Int = RequestTable.loopIndex(of: header.id)
-        if loopIndex != loop.index {
+        if loopIndex != self.loopIndex {
             guard loopIndex < siblings.count else {
                 link.traffic.counts.lateAnswers &+= 1
                 return
@@ -117,9 +131,19 @@ extension ShardMessages {
 
     /// Answers that the request could not be carried out: a code that the verb defines, and words.
     public func fail(_ place: ReplyPlace, code: UInt16, reason: String) {
+        guard isHere(place) else {
+            siblings.first { $0.isHere(place) }?.run { $0.fail(place, code: code, reason: reason) }
+            return
+        }
         guard let link = beginReply(place, MessageHeader.response | MessageHeader.failure) else { return }
         FailureBody.write(code: code, reason: reason, into: &link.output)
         link.end()
+    }
+
+    func failUnhandled(_ place: ReplyPlace) {
+        fail(
+            place, code: TransportFailure.noHandler,
+            reason: "This node has nobody who carries out messages of kind \(place.verbNumber)")
     }
 
     private func beginReply(_ place: ReplyPlace, _ flags: UInt8) -> PeerLink? {
@@ -155,7 +179,7 @@ extension ShardMessages {
         link.traffic.counts.undelivered &+= 1
         if isAnswer {
             let place = ReplyPlace(
-                loopIndex: Int32(truncatingIfNeeded: loop.index), link: link.index, serial: link.serial,
+                loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
                 verbNumber: 0, trace: 0, id: id, deadlineNanoseconds: .max)
             return fail(place, code: TransportFailure.tooLarge, reason: "The answer cannot be sent: \(failure)")
         }
@@ -170,9 +194,7 @@ extension ShardMessages {
     /// Has an asynchronous handler carry out a request, on the first loop.
     private func handleSlowly(_ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
         guard let verb = Verb(rawValue: place.verbNumber), let handler = context.handler(of: verb) else {
-            return fail(
-                place, code: TransportFailure.noHandler,
-                reason: "This node has nobody who carries out messages of kind \(place.verbNumber)")
+            return failUnhandled(place)
         }
         guard beginHandling(body.count, link) else {
             link.traffic.counts.overloadedIncoming &+= 1

@@ -9,9 +9,14 @@ import Synchronization
 public final class ShardMessages: @unchecked Sendable {
     let context: MessageContext
     let loop: any Loop
+    let loopIndex: Int
     let requests: RequestTable
     /// The same of the other loops, by their index.
     var siblings: [ShardMessages] = []
+    /// What this turn has for them (`ShardMessages+Siblings`).
+    var parcels: [LoopParcel?] = []
+    var hasParcels = false
+    var spareParcels: [LoopParcel] = []
 
     /// Links by their index; those to nodes also by node, lane for lane.
     private var links: ContiguousArray<PeerLink?> = []
@@ -60,6 +65,7 @@ public final class ShardMessages: @unchecked Sendable {
     init(_ context: MessageContext, on loop: any Loop) {
         self.context = context
         self.loop = loop
+        self.loopIndex = loop.index
         self.requests = RequestTable(
             loopIndex: loop.index, limit: context.settings.outstandingCount,
             limitPerLink: context.settings.outstandingCountPerLink)
@@ -207,7 +213,7 @@ public final class ShardMessages: @unchecked Sendable {
     // MARK: Turns of the loop
 
     /// Monotonic nanoseconds, as they were when this turn first asked.
-    var now: UInt64 {
+    public var now: UInt64 {
         if !hasTurn { beginTurn() }
         return turnNanoseconds
     }
@@ -242,7 +248,7 @@ public final class ShardMessages: @unchecked Sendable {
         scheduleFlush()
     }
 
-    private func scheduleFlush() {
+    func scheduleFlush() {
         guard !isReading, !isFlushScheduled else { return }
         isFlushScheduled = true
         loop.execute { [self] in
@@ -259,6 +265,7 @@ public final class ShardMessages: @unchecked Sendable {
         swap(&dirty, &flushing)
         for link in flushing { link.flush() }
         flushing.removeAll(keepingCapacity: true)
+        if hasParcels { sendParcels() }
         isFlushing = false
         hasTurn = false
         // What the messages to this node itself have brought about leaves in the next turn.

@@ -228,7 +228,7 @@ public final class RowReads: @unchecked Sendable {
         read.agreed = 0
         read.asked = 1 << UInt64(plan.localPosition)
         read.generation &+= 1
-        read.startedNanoseconds = time.monotonicNanoseconds
+        read.startedNanoseconds = view.messages.now
         read.isActive = true
         read.speculatesAt = .max
     }
@@ -262,7 +262,7 @@ public final class RowReads: @unchecked Sendable {
     private func ask(_ read: RowRead, _ position: Int, _ timeoutMilliseconds: UInt32) {
         guard let plan = read.plan else { return }
         read.asked |= 1 << UInt64(position)
-        let link: PeerLink = view.messages.link(to: plan.set.node(at: position), lane: .data)
+        let link: PeerLink = plan.link(at: position, of: view.messages)
         let outcome: SendOutcome = link.begin(
             .readRow, for: read, tag: read.generation << 6 | UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
             placement: plan.placement)
@@ -288,7 +288,7 @@ public final class RowReads: @unchecked Sendable {
     }
 
     fileprivate func noteAnswer(of node: NodeID, to read: RowRead) {
-        scores.answered(node, after: time.monotonicNanoseconds &- read.startedNanoseconds)
+        scores.answered(node, after: view.messages.now &- read.startedNanoseconds)
     }
 
     fileprivate func end(_ read: RowRead, _ end: RowReadEnd) {
@@ -298,7 +298,7 @@ public final class RowReads: @unchecked Sendable {
         var hasAnswers = true
         if case .timedOut = end { hasAnswers = false }
         if hasAnswers, read.asked & (read.asked &- 1) != 0 {
-            latencies.add(time.monotonicNanoseconds &- read.startedNanoseconds)
+            latencies.add(view.messages.now &- read.startedNanoseconds)
         }
         let observer: (any RowReadObserver)? = read.observer
         read.observer = nil

@@ -62,20 +62,13 @@ public struct DurabilityQueue {
 
     package var isEmpty: Bool { first == entries.count }
 
-    /// Takes out everyone whose write is covered by `position`, one after the other; nil when there is none left.
-    private mutating func takeNext(through position: LogPosition) -> Entry? {
-        guard first < entries.count, entries[first].position <= position else {
-            compact()
-            return nil
-        }
-        let entry = entries[first]
-        first += 1
-        return entry
-    }
-
     /// Tells everyone whose write is covered by `position`.
     package mutating func advance(to position: LogPosition) {
-        while let entry = takeNext(through: position) { entry.waiter.writeEnded(entry.tag, .durable) }
+        while first < entries.count, entries[first].position <= position {
+            first &+= 1
+            entries[first &- 1].waiter.writeEnded(entries[first &- 1].tag, .durable)
+        }
+        compact()
     }
 
     /// Tells everyone that the log has failed.

@@ -24,8 +24,6 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let node: NodeReplica
     private let host: Host
     private let relay: MutationRelay
-    /// The same of all loops.
-    private var siblings: [ReplicaVerbs] = []
     /// Answers that wait for the log, by tag.
     private var waiting: ContiguousArray<ReplyPlace?> = []
     private var free: ContiguousArray<Int> = []
@@ -43,7 +41,6 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     package static func register(on messages: [ShardMessages], _ node: NodeReplica, _ host: Host) -> [ReplicaVerbs] {
         let all: [ReplicaVerbs] = messages.enumerated().map { ReplicaVerbs($0.offset, $0.element, node, host) }
         for verbs in all {
-            verbs.siblings = all
             for verb in [Verb.mutation, .forwardedMutation, .readRepair, .readRange, .findPlaces] {
                 verbs.messages.handle(verb, by: verbs)
             }
@@ -53,24 +50,37 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
 
     public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
         switch verb {
-        case .mutation: write(body, reply)
+        case .mutation: write(body, sender, reply)
         case .readRepair: repair(body, reply)
-        case .forwardedMutation: forward(body, reply)
+        case .forwardedMutation: forward(body, sender, reply)
         case .readRange: read(body, reply)
         case .findPlaces: search(body, reply)
         default: messages.fail(reply, code: 0, reason: "This node does not know the message")
         }
     }
 
+    public func expect(_ verb: Verb, body: RawSpan) {
+        guard verb == .mutation, let id = UUID(body), let token = Token(ofMutation: body) else { return }
+        if node.slices.shard(of: token) == index { replica.store.expect(token, in: id) }
+    }
+
     // MARK: Writes
 
-    private func write(_ body: RawSpan, _ reply: ReplyPlace) {
+    private func write(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
         guard let id = UUID(body), let token = Token(ofMutation: body) else {
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "The mutation is cut short")
         }
+        #if PLANTS
+        let shard: Int = Plant.isOn(.writeOnAnyShard) ? index : node.slices.shard(of: token)
+        #else
         let shard: Int = node.slices.shard(of: token)
+        #endif
+        // A trace is kept by the loop of the connection.
+        if shard != index, !reply.isTraced {
+            return messages.pass(.mutation, from: sender, body: body, reply: reply, to: shard)
+        }
         guard shard == index, let table = replica.store.table(id) else {
-            return writeElsewhere([UInt8](copying: body), id, shard, reply)
+            return writeLater([UInt8](copying: body), reply)
         }
         do throws(StorageError) {
             let position: LogPosition = try replica.store.apply(body, to: table)
@@ -85,24 +95,24 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
             }
         } catch {
             guard case .overloaded = error else { return refuse(reply, error) }
-            writeElsewhere([UInt8](copying: body), id, shard, reply)
+            writeLater([UInt8](copying: body), reply)
         }
     }
 
     /// Passes a mutation on to other replicas of this data centre, and writes it here.
-    private func forward(_ body: RawSpan, _ reply: ReplyPlace) {
+    private func forward(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
         do throws(DecodingError) {
             let offset: Int = try ForwardedMutation.validate(body)
             let mutation: RawSpan = body.extracting(offset..<body.byteCount)
             try relay.pass(body, mutation, reply)
-            write(mutation, reply)
+            write(mutation, sender, reply)
         } catch {
             messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
     }
 
     private func acknowledge(_ reply: ReplyPlace) {
-        messages.beginReply(reply)?.end()
+        messages.reply(reply, RawSpan())
     }
 
     public func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
@@ -123,8 +133,8 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(failure)")
     }
 
-    /// The partition is another shard's, or there is no room, or the table is not known here.
-    private func writeElsewhere(_ bytes: [UInt8], _ table: UUID, _ shard: Int, _ reply: ReplyPlace) {
+    /// There is no room, or the table is not known here, or a trace has to follow the write to another shard.
+    private func writeLater(_ bytes: [UInt8], _ reply: ReplyPlace) {
         let node: NodeReplica = self.node
         let trace: RequestTrace? = messages.trace(of: reply)
         host.background.run("write as a replica", on: replica.store.loop) { [self] in

@@ -1,6 +1,5 @@
 public import Cluster
 import DataModel
-import Environment
 import Primitives
 import Storage
 
@@ -16,8 +15,6 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     private let messages: ShardMessages
     private let replica: ReplicaShard
     private let slices: ShardSlices
-    /// The same of all loops.
-    private var siblings: [RowReadVerb] = []
     // Kept between requests so that a warm one allocates nothing.
     private var row = ByteWriter(capacity: 1_024)
     private var hashed = ByteWriter(capacity: 1_024)
@@ -30,7 +27,6 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         let digest: RowDigest
         let position: LogPosition
         let reply: ReplyPlace
-        let asker: RowReadVerb
     }
 
     /// Says that the row needs the disk or a cursor: the coordinator is to read it in the general way.
@@ -46,10 +42,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     /// Has the loops of a node answer. Called once, before messages come.
     package static func register(on messages: [ShardMessages], _ node: NodeReplica) -> [RowReadVerb] {
         let all: [RowReadVerb] = messages.enumerated().map { RowReadVerb($0.offset, $0.element, node) }
-        for verb in all {
-            verb.siblings = all
-            verb.messages.handle(.readRow, by: verb)
-        }
+        for verb in all { verb.messages.handle(.readRow, by: verb) }
         return all
     }
 
@@ -57,35 +50,25 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         guard body.byteCount >= 24 else { return refuse(reply, "The request is cut short") }
         let token = Token(Int64(bigEndian: unsafe body.unsafeLoadUnaligned(fromByteOffset: 16, as: Int64.self)))
         let shard: Int = slices.shard(of: token)
-        if shard == index {
-            settle(digest(body), reply, for: self)
-        } else {
-            ask(siblings[shard], [UInt8](copying: body), reply)
-        }
-    }
-
-    /// The partition is another shard's: the request goes there, the digest comes back.
-    private func ask(_ sibling: RowReadVerb, _ body: [UInt8], _ reply: ReplyPlace) {
-        sibling.replica.store.loop.execute { [self] in
-            let bytes: [UInt8] = body
-            sibling.settle(sibling.digest(bytes.span.bytes), reply, for: self)
-        }
-    }
-
-    /// Has `asker` answer once what was read is durable. On the loop that has read it.
-    @inline(__always)
-    private func settle(_ outcome: Outcome, _ reply: ReplyPlace, for asker: RowReadVerb) {
+        guard shard == index else { return messages.pass(verb, from: sender, body: body, reply: reply, to: shard) }
+        let outcome: Outcome = digest(body)
         if case .digest(let digest, let position) = outcome, !replica.store.isDurable(position) {
-            return wait(Waiting(digest: digest, position: position, reply: reply, asker: asker))
+            return wait(Waiting(digest: digest, position: position, reply: reply))
         }
-        pass(outcome, reply, to: asker)
+        answer(outcome, reply)
+    }
+
+    /// A request begins as a mutation does.
+    public func expect(_ verb: Verb, body: RawSpan) {
+        guard let id = UUID(body), let token = Token(ofMutation: body), slices.shard(of: token) == index else { return }
+        replica.store.expect(token, in: id)
     }
 
     private func wait(_ entry: Waiting) {
         let tag: Int = free.last ?? waiting.count
-        guard replica.store.log.failure == nil else { return pass(.needsPage, entry.reply, to: entry.asker) }
+        guard replica.store.log.failure == nil else { return answer(.needsPage, entry.reply) }
         guard replica.wait(for: entry.position, self, tag: UInt64(tag)) else {
-            return pass(.digest(entry.digest, entry.position), entry.reply, to: entry.asker)
+            return answer(.digest(entry.digest, entry.position), entry.reply)
         }
         if tag == waiting.count {
             waiting.append(entry)
@@ -101,17 +84,11 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         waiting[place] = nil
         free.append(place)
         if case .durable = end {
-            pass(.digest(entry.digest, entry.position), entry.reply, to: entry.asker)
+            answer(.digest(entry.digest, entry.position), entry.reply)
         } else {
             // What is wrong with the log is told by the general way.
-            pass(.needsPage, entry.reply, to: entry.asker)
+            answer(.needsPage, entry.reply)
         }
-    }
-
-    @inline(__always)
-    private func pass(_ outcome: Outcome, _ reply: ReplyPlace, to asker: RowReadVerb) {
-        if asker === self { return answer(outcome, reply) }
-        asker.replica.store.loop.execute { asker.answer(outcome, reply) }
     }
 
     private enum Outcome: Sendable {
@@ -125,10 +102,9 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     private func answer(_ outcome: Outcome, _ reply: ReplyPlace) {
         switch outcome {
         case .digest(let digest, _):
-            guard let link = messages.beginReply(reply) else { return }
-            link.output.write(digest.low)
-            link.output.write(digest.high)
-            link.end()
+            withUnsafeBytes(of: (digest.low.bigEndian, digest.high.bigEndian)) {
+                messages.reply(reply, unsafe RawSpan(_unsafeBytes: $0))
+            }
         case .needsPage:
             messages.fail(reply, code: RowReadVerb.needsPage, reason: "The row is not in memory")
         case .unknownTable:

@@ -19,6 +19,8 @@ public final class ReplicaPlan {
     let counts: ReplicaCounts
     private var readRules: [AnswerRule?]
     private var writeRules: [AnswerRule?]
+    /// To the replicas, by position, as far as they were needed.
+    private var links: [PeerLink?]
     /// The levels, as bits, of which it is known that they need no other node.
     private var levelsReadHere: UInt16 = 0
     private var levelsWrittenHere: UInt16 = 0
@@ -31,6 +33,7 @@ public final class ReplicaPlan {
         self.everybody = ReplicaPlan.mask(set.count)
         self.readers = ReplicaPlan.mask(set.natural.count)
         self.remoteGroups = ReplicaPlan.remoteGroups(set)
+        self.links = Array(repeating: nil, count: set.count)
         self.readRules = Array(repeating: nil, count: 16)
         self.writeRules = Array(repeating: nil, count: 16)
     }
@@ -94,6 +97,14 @@ public final class ReplicaPlan {
         let made: AnswerRule = .writes(level, of: set, counts)
         writeRules[Int(level.rawValue)] = made
         return made
+    }
+
+    /// The way to a replica for requests of clients. Hot: once per message.
+    func link(at position: Int, of messages: ShardMessages) -> PeerLink {
+        if let known = links[position] { return known }
+        let link: PeerLink = messages.link(to: set.node(at: position), lane: .data)
+        links[position] = link
+        return link
     }
 
     /// The positions of the replicas that are up and store what they are sent. Hot: once per write.

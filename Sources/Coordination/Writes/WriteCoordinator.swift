@@ -139,7 +139,9 @@ public final class WriteCoordinator: @unchecked Sendable {
             if alive & bit == 0 {
                 operation.passOver(position, node)
             } else {
-                send(mutation, to: node, position, operation, timeoutMilliseconds)
+                send(
+                    mutation, over: plan.link(at: position, of: view.messages), position, operation, timeoutMilliseconds
+                )
             }
         }
     }
@@ -187,14 +189,13 @@ public final class WriteCoordinator: @unchecked Sendable {
     }
 
     private func send(
-        _ mutation: RawSpan, to node: NodeID, _ position: Int, _ operation: WriteOperation,
+        _ mutation: RawSpan, over link: PeerLink, _ position: Int, _ operation: WriteOperation,
         _ timeoutMilliseconds: UInt32
     ) {
-        let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
             .mutation, for: operation, tag: operation.tag(position), timeoutMilliseconds: timeoutMilliseconds,
             placement: operation.placement, trace: operation.trace)
-        guard outcome == .ready else { return operation.refuse(position, node, .nodeDown) }
+        guard outcome == .ready else { return operation.refuse(position, link.peer, .nodeDown) }
         link.output.write(mutation)
         link.end()
     }

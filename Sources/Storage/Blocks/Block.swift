@@ -1,3 +1,4 @@
+import CPrefetch
 internal import DataModel
 internal import Primitives
 
@@ -99,8 +100,13 @@ final class Block: CachedPart, @unchecked Sendable {
     ///
     /// Hot: once per point read.
     func find(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer) -> Int? {
+        // Each step of the search, and then the row, would wait for memory by itself.
+        martlet_prefetch(tokens)
+        martlet_prefetch(tokens + 256)
+        martlet_prefetch(offsets)
         var index: Int = lowerBound(ordinal)
         while index < segmentCount, self.ordinal(index) == ordinal {
+            martlet_prefetch(directory.start(index) + 64)
             if ByteOrder.compare(segment(index).key, key) == 0 { return index }
             index &+= 1
         }

@@ -213,6 +213,11 @@ public final class ShardStore: @unchecked Sendable {
         return lastTable
     }
 
+    /// Says that a partition will be written or read a few requests later, which is faster then. Hot.
+    public func expect(_ token: Token, in id: UUID) {
+        table(id)?.memtable?.expect(token)
+    }
+
     // MARK: Writes
 
     /// Logs a mutation and applies it: from then on reads find it. It may be acknowledged, and what reads have found

@@ -28,6 +28,7 @@ public final class Memtable: @unchecked Sendable {
     var arena = Arena()
     /// The root of the tree of partitions; nil before the first write.
     var root: UnsafeMutableRawPointer?
+    var expected = ExpectedLeaves()
     var ranges: [RangeDeletions] = []
     private var rangesByteCount: Int = 0
     /// Counts the changes of any tree, so that cursors know when their places hold no longer.

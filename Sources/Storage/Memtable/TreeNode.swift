@@ -148,7 +148,7 @@ struct TreeNode {
     /// Hot: a node is four cache lines that are mostly in none of the caches. The three loads that come first do not wait
     /// for each other nor for the head of the node, which a binary search would.
     @inline(__always)
-    private static func countBelow(_ wanted: UInt64, _ prefixes: UnsafeMutablePointer<UInt64>) -> Int {
+    static func countBelow(_ wanted: UInt64, _ prefixes: UnsafeMutablePointer<UInt64>) -> Int {
         var below: Int = unsafe prefixes[7] < wanted ? 8 : 0
         below &+= unsafe prefixes[15] < wanted ? 8 : 0
         below &+= unsafe prefixes[23] < wanted ? 8 : 0

@@ -81,6 +81,9 @@ extension RunTests {
             },
             rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns], layout: .single),
         Planted(
+            plant: .writeOnAnyShard, work: [.rows], faults: [],
+            rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns], layout: .single),
+        Planted(
             plant: .takeForeignTime, work: [.times],
             faults: [event(1_000, 5_000, .clockJump(node: 0, milliseconds: 30_000))], rules: [.laterWriteWins]),
         Planted(

@@ -70,13 +70,14 @@ package struct MessageHeader: Equatable, Sendable {
     ///
     /// Hot: once per message.
     package func begin(in writer: inout ByteWriter) {
-        writer.reserve(MessageHeader.byteCount)
-        writer.write(UInt32(0))
-        writer.write(UInt32(verbNumber) << 24 | UInt32(flags) << 16)
-        writer.write(id)
-        writer.write(epoch)
-        writer.write(clock)
-        writer.write(timeoutMilliseconds)
+        var room: ReservedRoom = writer.room(for: MessageHeader.byteCount)
+        room.put(UInt32(0))
+        room.put(UInt32(verbNumber) << 24 | UInt32(flags) << 16)
+        room.put(id)
+        room.put(epoch)
+        room.put(clock)
+        room.put(timeoutMilliseconds)
+        writer.take(room)
     }
 
     /// Ends the message that begins at `start` with what has been written; returns its length.
