@@ -32,10 +32,10 @@ extension ReportPage {
         const name = (run, index) => `${index + 1} · ${run.workload}`;
 
         // Steps of an axis: round numbers, or powers of ten.
-        function linearSteps(most) {
+        function linearSteps(most, round = Math.floor) {
           const rough = most / 4, size = 10 ** Math.floor(Math.log10(rough));
           const step = [1, 2, 2.5, 5, 10].map((n) => n * size).find((n) => n >= rough);
-          return Array.from({ length: Math.floor(most / step + 1e-9) + 1 }, (_, n) => n * step);
+          return Array.from({ length: round(most / step + 1e-9) + 1 }, (_, n) => n * step);
         }
         function powers(least, most) {
           const steps = [];
@@ -57,8 +57,8 @@ extension ReportPage {
           const all = drawn.flatMap((line) => line.points);
           const lastX = Math.max(...all.map((point) => point[0]), 1e-9), firstX = Math.min(...all.map((point) => point[0]));
           const values = all.map((point) => point[1]).filter((value) => !isLog || value > 0);
-          const marks = isLog ? powers(Math.min(...values), Math.max(...values)) : linearSteps(Math.max(...values, 1e-9) * 1.05);
-          const top = isLog ? marks[marks.length - 1] : Math.max(marks[marks.length - 1], ...values), bottom = marks[0];
+          const marks = isLog ? powers(Math.min(...values), Math.max(...values)) : linearSteps(Math.max(...values, 1e-9), Math.ceil);
+          const top = marks[marks.length - 1], bottom = marks[0];
           const picture = make("svg", { role: "img", "aria-label": `${title}: ` + drawn.map((line) =>
             `${line.label}, last ${y(line.points[line.points.length - 1][1])}`).join("; ") });
           box.append(picture);
@@ -78,10 +78,10 @@ extension ReportPage {
             }
             let free = 0;
             for (const mark of steps ?? linearSteps(lastX).filter((value) => value >= firstX)) {
-              if (mark > lastX + 1e-9 || placeX(mark) < free) continue;
-              free = placeX(mark) + 54;
-              picture.append(make("text", { x: placeX(mark), y: height - 6,
-                "text-anchor": placeX(mark) > width - right - 16 ? "end" : "middle" }, x(mark)));
+              const half = 3.5 * x(mark).length, middle = Math.min(placeX(mark), width - half);
+              if (mark > lastX + 1e-9 || middle - half < free) continue;
+              free = middle + half + 10;
+              picture.append(make("text", { x: middle, y: height - 6, "text-anchor": "middle" }, x(mark)));
             }
             for (const line of drawn) {
               const path = line.points.map(([px, py], index) => `${index ? "L" : "M"}${placeX(px).toFixed(1)} ${placeY(py).toFixed(1)}`);
@@ -181,7 +181,7 @@ extension ReportPage {
 
         function show() {
           const run = runs[chosen];
-          const figures = [["requests a second", count(run.requests_per_second)], ["half are answered within", time(run.latency_us.p50)],
+          const figures = [["requests a second", count(run.requests_per_second)], ["half within", time(run.latency_us.p50)],
             ["99 % within", time(run.latency_us.p99)], ["99.9 % within", time(run.latency_us["p99.9"])],
             ["the longest", time(run.latency_us.max)], ["errors", count(run.errors)]];
           const choice = make("fieldset", { class: "runs", "aria-label": "Runs" }, ...runs.map((each, index) => {
