@@ -45,6 +45,7 @@ counted() {
             page) units=$((units * 100)) budget=500 ;;
             scan) units=$((units * 5000)) budget=250 ;;
             count) units=$((units * 8192)) budget=250 ;;
+            delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
             *) name="$kind, $sync, $burst at once$place" budget=5000 ;;
         esac
@@ -66,7 +67,7 @@ measure_in_process() {
     # Each is 100 million instructions and more: what the node does by its clocks meanwhile hardly counts.
     local rows=(page:1:2560 scan:1:80 count:1:160)
     counted periodic anybody read:32:40960 write:32:32768 read:1:32768 write:1:32768 text-read:32:16384 text-write:32:8192 \
-        "${rows[@]}" flush read:32:32768 "${rows[@]}"
+        "${rows[@]}" flush read:32:32768 "${rows[@]}" delete:32:32768
     counted periodic role read:32:40960 write:32:32768
     # What a write costs that has a sync of its own depends on how threads meet: it is shown, and not held against a count.
     if [ -n "$checks" ]; then counted batch anybody write:32:32768; else counted batch anybody write:32:32768 write:1:4096; fi
@@ -76,14 +77,13 @@ measure_in_process() {
 measure_shards() {
     printf '\n%-16s %14s %12s %8s %8s\n' "shards" "one, a second" "two" "ratio" "budget"
     local kind count times ratio
-    for kind in read:32:4000000 write:32:1000000; do
+    for kind in read:32:4000000 write:32:5000000; do
         times=()
         for count in 1 2; do
-            # The best of three: others on the machine can only make it slower.
-            times+=("$(for _ in 1 2 3; do
-                rm -rf "$folder/data"
-                "$binaries/martlet-measure" periodic "$folder/data" "shards=$count" "$kind" | awk '{ print $(NF - 2) }'
-            done | sort -n | sed -n 1p)")
+            # The best of four: the first fills the log, and others on the machine can only make it slower.
+            rm -rf "$folder/data"
+            times+=("$("$binaries/martlet-measure" periodic "$folder/data" "shards=$count" "$kind" "$kind" "$kind" "$kind" |
+                awk '{ print $(NF - 2) }' | sort -n | sed -n 1p)")
         done
         ratio=$(awk -v one="${times[0]}" -v two="${times[1]}" 'BEGIN { printf "%.2f", 2 * one / two }')
         printf '%-16s %14d %12d %8s %8s\n' "${kind%%:*}" $((1000000000 / times[0])) $((2000000000 / times[1])) "$ratio" 1.8

@@ -38,6 +38,9 @@ measure_tails() {
     new_rows "half of the peak rate" --duration "$((seconds * 6))s" --warmup 2s --rate "$((${peak%.*} / 2))"
     echo "budgets: p99 at most 3 times p50; p99.9 at most 10,000 µs above that of the process that sleeps"
     stop_server
+    start_server "$binaries/martlet-floor" "$port"
+    new_rows "the floor server at that rate" --duration "$((seconds * 6))s" --warmup 2s --rate "$((${peak%.*} / 2))"
+    stop_server
 }
 
 measure_large() {

@@ -70,6 +70,8 @@ final class MemoryConnection: Connection, @unchecked Sendable {
         bytes.removeAll()
     }
 
+    func send(pieces: [UnsafeRawBufferPointer]) { client.take(answerBeginning: pieces[0]) }
+
     func pauseReading() {}
     func resumeReading() {}
     func endSending() {}

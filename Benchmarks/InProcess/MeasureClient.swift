@@ -56,6 +56,13 @@ final class MeasureClient: @unchecked Sendable {
         }
     }
 
+    /// Counts one large answer, which comes by itself.
+    func take(answerBeginning bytes: UnsafeRawBufferPointer) {
+        if bytes[6 + 4] != Opcode.result.rawValue { failure = "an answer is no result" }
+        answeredCount &+= 1
+        if !isInside { advance?() }
+    }
+
     /// Counts answers by their lengths alone, so that this side costs next to nothing (protocol specification, v5:
     /// section 2.2, a segment's header has the length of its payload in its first 17 bits).
     private func count(_ bytes: UnsafeRawBufferPointer) {
@@ -121,7 +128,11 @@ final class MeasureClient: @unchecked Sendable {
         let connection = MemoryConnection(loop: loop, client: self)
         await onLoop { [self] in session.opened(connection) }
         let isAsked: Bool
-        if case .authenticate = try await ask(.startup, { $0.writeStartup() }) { isAsked = true } else { isAsked = false }
+        if case .authenticate = try await ask(.startup, { $0.writeStartup() }) {
+            isAsked = true
+        } else {
+            isAsked = false
+        }
         await onLoop { [self] in
             splitter.startFraming(version: version, compression: .none)
             frames.startFraming(version: version, compression: .none)

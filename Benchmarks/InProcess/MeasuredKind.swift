@@ -3,7 +3,7 @@ import Primitives
 /// The statements that are measured, over rows of five columns of 34 bytes with keys of 16.
 enum MeasuredKind: String, Sendable {
     /// Of one row, prepared.
-    case read, write
+    case read, write, delete
     /// The same as text, with the values in it.
     case textRead = "text-read"
     case textWrite = "text-write"
@@ -25,6 +25,7 @@ enum MeasuredKind: String, Sendable {
         return switch self {
         case .read, .textRead: "SELECT \(list) FROM bench.kv WHERE key = ?"
         case .write, .textWrite: "INSERT INTO bench.kv (key, \(list)) VALUES (?, ?, ?, ?, ?, ?)"
+        case .delete: "DELETE FROM bench.kv WHERE key = ?"
         case .append: "INSERT INTO bench.wide (key, place, \(list)) VALUES (?, ?, ?, ?, ?, ?, ?)"
         case .page: "SELECT place, \(list) FROM bench.wide WHERE key = ? LIMIT 100"
         case .scan: "SELECT key, \(list) FROM bench.kv LIMIT 5000"
@@ -37,7 +38,7 @@ enum MeasuredKind: String, Sendable {
         let (partition, place) = number.quotientAndRemainder(dividingBy: MeasuredKind.partitionRowCount)
         let keys: [[UInt8]] =
             switch self {
-            case .read, .write, .textRead, .textWrite: [MeasuredKind.key(number)]
+            case .read, .write, .delete, .textRead, .textWrite: [MeasuredKind.key(number)]
             case .append: [MeasuredKind.key(partition), withUnsafeBytes(of: Int64(place).bigEndian) { [UInt8]($0) }]
             case .page: [MeasuredKind.key(number % (MeasuredKind.rowCount / MeasuredKind.partitionRowCount))]
             case .scan, .count: []

@@ -76,6 +76,9 @@ public protocol Connection: AnyObject, Sendable {
     /// Hot: once per read of a busy connection.
     func send(_ bytes: inout ByteWriter)
 
+    /// Sends bytes that lie in several places, as if they were one run. They are needed for the duration of the call only.
+    func send(pieces: [UnsafeRawBufferPointer])
+
     /// The protocol that encrypts the stream, such as TLSv1.3; nil for a plain one, and until the two sides have agreed.
     var encryptionProtocol: String? { get }
 
@@ -100,6 +103,12 @@ public protocol Connection: AnyObject, Sendable {
 }
 
 extension Connection {
+    public func send(pieces: [UnsafeRawBufferPointer]) {
+        var whole = ByteWriter(capacity: pieces.reduce(0) { $0 + $1.count })
+        for piece in pieces { whole.write(piece) }
+        send(&whole)
+    }
+
     public var encryptionProtocol: String? { nil }
     public var peerCertificate: PeerCertificate? { nil }
 }

@@ -14,11 +14,16 @@ import Synchronization
 public final class DataClock: Sendable {
     /// Clocks that are kept right differ by less.
     package static let honestMicroseconds: Int64 = 500_000
+    /// How far `last` is put ahead for timestamps of single partitions, so that shards seldom write to it: less than any client
+    /// takes from an answer to its next request.
+    private static var leaseMicroseconds: Int64 { 8 }
 
     private let time: any TimeSource
     /// The last timestamp that was given or seen, and the last that was given.
     private let last = Atomic<Int64>(0)
     private let given = Atomic<Int64>(0)
+    /// As `last`, without those that were given for one partition.
+    private let lastForAll = Atomic<Int64>(0)
     private let correction = Atomic<Int64>(0)
     private let aheadUntil = Atomic<Int64>(0)
     private let isRefused = Atomic<Bool>(false)
@@ -32,13 +37,8 @@ public final class DataClock: Sendable {
 
     /// A timestamp after all that were given or seen before, but for those of a clock that was put back. What a node gets
     /// that may give none is not to be used.
-    ///
-    /// Hot: once per write that brings no timestamp.
-    public func next() -> Int64 { next(atWall: time.wallMicroseconds) }
-
-    /// The same for somebody who has just looked at the wall clock.
-    public func next(atWall wall: Int64) -> Int64 {
-        let now: Int64 = wall &+ correction.load(ordering: .relaxed)
+    public func next() -> Int64 {
+        let now: Int64 = self.now
         if isRefused.load(ordering: .relaxed) { return now }
         var known: Int64 = last.load(ordering: .relaxed)
         while true {
@@ -48,11 +48,33 @@ public final class DataClock: Sendable {
             let (exchanged, original): (Bool, Int64) = last.weakCompareExchange(
                 expected: known, desired: wanted, ordering: .relaxed)
             if exchanged {
-                given.store(wanted, ordering: .relaxed)
+                given.store(wanted, ordering: .releasing)
+                lastForAll.max(wanted, ordering: .relaxed)
                 return wanted
             }
             known = original
         }
+    }
+
+    /// As `next`, but writes to different partitions may get the same timestamp. Were each later than the one before, more than
+    /// a million writes a second would drive the clock into the future.
+    ///
+    /// Hot: once per write that brings no timestamp.
+    ///
+    /// - Parameters:
+    ///   - wall: what the wall clock has just shown.
+    ///   - latest: kept by the caller for the partition, or for several; 0 at first.
+    public func next(atWall wall: Int64, after latest: inout Int64) -> Int64 {
+        let now: Int64 = wall &+ correction.load(ordering: .relaxed)
+        let wanted: Int64 = max(now, max(latest, lastForAll.load(ordering: .relaxed)) &+ 1)
+        guard !needsCare, !isPutBack(max(wanted &- 1, last.load(ordering: .relaxed)), now) else { return next() }
+        if wanted > given.load(ordering: .acquiring) {
+            let leased: Int64 = max(wanted, now &+ DataClock.leaseMicroseconds)
+            last.max(leased, ordering: .relaxed)
+            given.max(leased, ordering: .releasing)
+        }
+        latest = wanted
+        return wanted
     }
 
     /// What the clock shows: what other nodes are told with each frame.
@@ -78,18 +100,14 @@ public final class DataClock: Sendable {
     ///
     /// Hot: once per frame between nodes.
     package func observe(_ timestamp: Int64) {
-        var known: Int64 = last.load(ordering: .relaxed)
-        guard timestamp > known else { return }
+        guard timestamp > min(last.load(ordering: .relaxed), lastForAll.load(ordering: .relaxed)) else { return }
         var isHonest: Bool = timestamp &- now < DataClock.honestMicroseconds
         #if PLANTS
         if Plant.isOn(.takeForeignTime) { isHonest = true }
         #endif
-        while isHonest, timestamp > known {
-            let (exchanged, original): (Bool, Int64) = last.weakCompareExchange(
-                expected: known, desired: timestamp, ordering: .relaxed)
-            if exchanged { return }
-            known = original
-        }
+        guard isHonest else { return }
+        last.max(timestamp, ordering: .relaxed)
+        lastForAll.max(timestamp, ordering: .relaxed)
     }
 
     // MARK: A clock that was put back

@@ -108,11 +108,8 @@ package struct QueryRows: Sendable {
     /// A copy of all rows.
     package var bytes: [UInt8] { encoded.writer.array() }
 
-    package func write(to output: inout ByteWriter) {
-        // With room for what frames add, which would otherwise have it all copied once more.
-        output.reserve(encoded.writer.count + encoded.writer.count >> 10 + 64)
-        encoded.writer.withUnsafeBytes { output.write($0) }
-    }
+    /// All rows, valid as long as this value.
+    package var unsafeBytes: UnsafeRawBufferPointer { encoded.writer.unsafeBytes }
 }
 
 extension UUID {

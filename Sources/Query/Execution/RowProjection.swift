@@ -108,7 +108,7 @@ final class RowProjection {
             return copyRows(rows, &writer) { row, room in
                 var room: ReservedRoom = room
                 room.put(Int32(truncatingIfNeeded: row.keyByteCount))
-                room.put(row.keyStart, count: row.keyByteCount)
+                room.putKey(row.keyStart, count: row.keyByteCount)
                 return room
             }
         case .loneClustering where first.kind == .timestamp || first.kind == .bigint:
@@ -252,5 +252,16 @@ final class RowProjection {
         // The keys that follow each other are taken apart once.
         if index == 0 || outputs[index &- 1].source != .partOfKey { position.enterKeys(key, clustering) }
         try position.write(columns[index], to: &writer)
+    }
+}
+
+extension ReservedRoom {
+    /// Most keys are numbers or identifiers, and two moves that overlap cost less than a call.
+    @inline(__always)
+    fileprivate mutating func putKey(_ start: UnsafeRawPointer, count: Int) {
+        guard UInt(bitPattern: count &- 8) <= 8 else { return put(start, count: count) }
+        unsafe place.copyMemory(from: start, byteCount: 8)
+        unsafe (place + (count &- 8)).copyMemory(from: start + (count &- 8), byteCount: 8)
+        unsafe place += count
     }
 }

@@ -182,6 +182,12 @@ final class SelectRead: @unchecked Sendable {
         return !run.isInsidePartition && run.group?.isDivisible ?? false
     }
 
+    /// Whether a command is a range whose shards can each find their rows without knowing those before them.
+    func canScanByShard(_ command: ReadCommand) -> Bool {
+        guard case .range = command.partitions else { return false }
+        return commands.count == 1 && !plan.isAggregate && !plan.sortsRows && !endsInside && !run.isInsidePartition
+    }
+
     /// Takes all that a cursor has, waiting for the disk where that is needed; true when the page is full.
     ///
     /// - Parameter loop: the loop of the cursor's shard, where the caller is.
@@ -191,9 +197,12 @@ final class SelectRead: @unchecked Sendable {
 
     /// As `drive`, for a part of the result that is put together later.
     ///
-    /// - Parameter endsInside: whether the cursor ends inside of a partition, of which a later one has the rest.
+    /// - Parameters:
+    ///   - endsInside: whether the cursor ends inside of a partition, of which a later one has the rest.
+    ///   - beforeWaiting: called whenever others on the loop are about to have their turn.
     func drive(
-        _ run: SelectRun, _ cursor: ReadCursor, on loop: any Loop, endsInside: Bool = false
+        _ run: SelectRun, _ cursor: ReadCursor, on loop: any Loop, endsInside: Bool = false,
+        beforeWaiting: () throws -> Void = {}
     ) async throws -> Bool {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
         while true {
@@ -205,9 +214,11 @@ final class SelectRead: @unchecked Sendable {
                 noteEnd(of: cursor, run, rowCount, tombstoneCount)
                 return true
             case .pausing:
+                try beforeWaiting()
                 if deadline.hasPassed(host.time) { throw timeout }
                 await Task.yield()
             case .blocked:
+                try beforeWaiting()
                 let lent = LentCursor(cursor: cursor)
                 let loaded: Bool? = try await host.within(deadline.left(host.time), on: loop, "read") {
                     try await lent.cursor.load()

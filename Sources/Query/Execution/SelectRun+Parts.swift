@@ -2,10 +2,16 @@ import CQL
 import DataModel
 import Primitives
 
-/// Runs for single partitions, or for the shards of an aggregate, that were read at the same time, and what becomes of them.
+/// Runs for single partitions, or for the shards of a range, that were read at the same time, and what becomes of them.
 extension SelectRun {
-    /// The most bytes of rows that are kept of one partition of several.
-    private static let partByteCount = 1 << 20
+    /// The most bytes of rows that are kept of one partition or shard of several.
+    static let partByteCount = 1 << 20
+
+    /// Of the last partition that was looked at.
+    var reachedToken: Token {
+        func token(_ key: UnsafeRawBufferPointer) -> Token { key.isEmpty ? .minimum : Token(ofKey: key.bytes) }
+        return max(token(held.key), token(lastKey.unsafeBytes))
+    }
 
     /// A run for one partition, which takes no more than this one could still use.
     func makePart() -> SelectRun {

@@ -34,7 +34,7 @@ extension ShardExecutor {
                 next += 1
             } else {
                 let endsInside: Bool = read.endsInside && next == read.commands.count - 1
-                if try await readInOrder(read, plan, read.commands[next], context, endsInside: endsInside) { return }
+                if try await readInOrder(read, read.commands[next], context, endsInside: endsInside) { return }
                 next += 1
             }
         }
@@ -52,22 +52,29 @@ extension ShardExecutor {
         read.isComplete = false
     }
 
-    /// Reads the shards of a command one after the other; true when nothing more is wanted.
+    /// Takes the rows of the shards of a command one after the other; true when nothing more is wanted.
     private func readInOrder(
-        _ read: SelectRead, _ plan: SelectPlan, _ command: ReadCommand, _ context: RequestContext?,
+        _ read: SelectRead, _ command: ReadCommand, _ context: RequestContext?,
         endsInside: Bool = false
     ) async throws -> Bool {
-        for shard in command.partitions.shards(group.slices) {
-            let isFull: Bool
-            if shard == index {
-                isFull = try await readHere(read, plan, command, endsInside, context?.trace)
-            } else {
-                let trace: RequestTrace? = context?.trace
-                trace?.add("Reading from shard \(shard)")
-                isFull = try await group.run(on: shard) { executor in
-                    try await executor.readHere(read, plan, command, endsInside, trace)
+        let (shards, trace): (ClosedRange<Int>, RequestTrace?) = (
+            command.partitions.shards(group.slices), context?.trace
+        )
+        let ahead: ScanAhead? =
+            shards.count > 1 && read.canScanByShard(command) ? ScanAhead(read, command, group, trace) : nil
+        defer { ahead?.end() }
+        for shard in shards {
+            if shard > shards.lowerBound, let ahead {
+                ahead.look(from: shard)
+                if try await ahead.take(shard) { continue }
+            }
+            @Sendable func fill(_ executor: ShardExecutor) async throws -> Bool {
+                try await executor.fill(read.run, of: read, command, trace, endsInside: endsInside) {
+                    ahead?.look(from: shard)
                 }
             }
+            if shard != index { trace?.add("Reading from shard \(shard)") }
+            let isFull: Bool = shard == index ? try await fill(self) : try await group.run(on: shard, fill)
             if isFull || read.run.isDone { return true }
         }
         return false
@@ -95,7 +102,7 @@ extension ShardExecutor {
         for part in parts {
             if try read.run.take(part.run, isCut: part.isCut) {
                 if read.run.isPageFull || read.run.isDone { return true }
-            } else if try await readInOrder(read, plan, read.commands[part.place], nil) {
+            } else if try await readInOrder(read, read.commands[part.place], nil) {
                 return true
             }
         }
@@ -141,15 +148,18 @@ extension ShardExecutor {
     }
 
     /// Reads this shard's part; true when the page is full.
-    private func readHere(
-        _ read: SelectRead, _ plan: SelectPlan, _ command: ReadCommand, _ endsInside: Bool, _ trace: RequestTrace?
+    func fill(
+        _ run: SelectRun, of read: SelectRead, _ command: ReadCommand, _ trace: RequestTrace?, endsInside: Bool = false,
+        beforeWaiting: () throws -> Void
     ) async throws -> Bool {
+        let plan: SelectPlan = run.plan
         guard let table = store.table(plan.table.definition.id) else {
             throw CQLError.invalid(message: "table \(plan.table.name) does not exist")
         }
         trace?.addFiles([command], of: table)
         let cursor: ReadCursor = table.cursor(command)
-        let isFull: Bool = try await read.drive(read.run, cursor, on: loop, endsInside: endsInside)
+        let isFull: Bool = try await read.drive(
+            run, cursor, on: loop, endsInside: endsInside, beforeWaiting: beforeWaiting)
         try await waitUntilDurable(read, cursor.lastPosition)
         return isFull
     }

@@ -40,6 +40,8 @@ public final class ShardExecutor: @unchecked Sendable {
     let texts = TextStatements()
     let slices: ShardSlices
     let dataClock: DataClock
+    /// The latest timestamps that the hot path has given to partitions, by the last bits of their tokens.
+    var latestTimestamps = InlineArray<64, Int64>(repeating: 0)
     let time: any TimeSource
     /// The statements of the hot path without their values, by the slots of their tables.
     var shapes: [Int: [String]] = [:]

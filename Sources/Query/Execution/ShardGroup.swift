@@ -50,7 +50,7 @@ public final class ShardGroup: @unchecked Sendable {
         try await start(on: shard, work).value()
     }
 
-    private func start<Value: Sendable>(
+    func start<Value: Sendable>(
         on shard: Int, _ work: @escaping @Sendable (ShardExecutor) async throws -> Value
     ) -> LoopWork<Value, any Error> {
         let executor: ShardExecutor = executors[shard]

@@ -27,6 +27,7 @@ public final class FastStatement {
     // Of a write.
     let cells: UnsafeMutableBufferPointer<FastCell>
     let writesMarker: Bool
+    let deleted: FastWrite.Deleted?
     /// Whether it has neither times of its own nor values that may be out of order.
     let isUsualWrite: Bool
 
@@ -64,6 +65,7 @@ public final class FastStatement {
         }
         self.cells = .allocate(capacity: write?.cells.count ?? 0)
         _ = cells.initialize(fromContentsOf: write?.cells ?? [])
+        self.deleted = write?.deleted
         self.writesMarker = write?.writesMarker ?? false
         self.isUsualWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false
         var run: SelectRun?

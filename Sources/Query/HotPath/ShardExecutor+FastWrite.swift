@@ -26,7 +26,7 @@ extension ShardExecutor {
         let shard: Int = slices.shard(of: token)
         if shard != index { return .elsewhere(shard) }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        guard let times = try times(statement, request.parameters.timestamp),
+        guard let times = try times(statement, token, request.parameters.timestamp),
             try buffers.encodeMutation(statement, token, times)
         else { return .notFast }
         guard plan.isWrittenHere(at: level) else {
@@ -57,13 +57,13 @@ extension ShardExecutor {
     ///
     /// - Parameter given: the timestamp of the request.
     @inline(never)
-    private func times(_ statement: FastStatement, _ given: Int64) throws(CQLError) -> WriteTimes? {
+    private func times(_ statement: FastStatement, _ token: Token, _ given: Int64) throws(CQLError) -> WriteTimes? {
         var timestamp: Int64 = given
         var timeToLive = UInt32(clamping: statement.table.definition.options.defaultTimeToLive)
         if !statement.isUsualWrite, try !buffers.readUnusualParts(statement, &timestamp, &timeToLive) { return nil }
         let now: Int64 = time.wallMicroseconds
         if timestamp == QueryParameters.noTimestamp {
-            timestamp = dataClock.next(atWall: now)
+            timestamp = dataClock.next(atWall: now, after: &latestTimestamps[Int(token.ordinal & 63)])
         } else {
             try timestampLimit.check(timestamp, now: now, statement.table)
         }
@@ -102,6 +102,10 @@ extension FastBuffers {
         -> Bool
     {
         mutation.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        if let deleted = statement.deleted {
+            encodeDeletion(of: deleted, statement.table.definition.id, token, times.deletion)
+            return true
+        }
         let start: Int = MutationWriter.beginSingleRow(
             table: statement.table.definition.id, token: token, key: key.unsafeBytes,
             clustering: clustering.unsafeBytes,
@@ -120,6 +124,21 @@ extension FastBuffers {
         row.finish(&mutation)
         MutationWriter.endSingleRow(start, &mutation)
         return true
+    }
+
+    @inline(never)
+    private func encodeDeletion(of deleted: FastWrite.Deleted, _ table: UUID, _ token: Token, _ deletion: Deletion) {
+        var writer = MutationWriter(table: table, token: token, key: key.span, to: &mutation)
+        if deleted == .partition { writer.partitionDeletion(deletion, to: &mutation) }
+        writer.beginRows(&mutation)
+        if deleted == .row {
+            let start: Int = writer.beginRow(clustering: clustering.span, to: &mutation)
+            let row = RowWriter(marker: nil, baseTimestamp: deletion.timestamp, deletion: deletion, to: &mutation)
+            row.finish(&mutation)
+            writer.endBody(start, &mutation)
+        }
+        writer.beginRanges(&mutation)
+        writer.finish(&mutation)
     }
 
     /// Writes cells as long as their values are bound, short and plainly right; returns the place of the first that is not.

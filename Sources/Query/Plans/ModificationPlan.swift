@@ -174,10 +174,13 @@ struct FastCell {
 }
 
 /// A write of one row by its full key, of simple columns only, with values that are bound or constant: what nearly every
-/// prepared INSERT and UPDATE is. Its mutation is written straight from the request's bytes.
+/// prepared INSERT and UPDATE is; or the DELETE of one row or partition. Its mutation is written straight from the request's bytes.
 ///
 /// A class, so that a request retains one thing and not every array.
 public final class FastWrite: Sendable {
+    enum Deleted { case row, partition }
+
+    let deleted: Deleted?
     public let partitionKey: [FastValue]
     public let clustering: [FastValue]
     /// In ascending order of column id.
@@ -196,9 +199,10 @@ public final class FastWrite: Sendable {
         statics: [ColumnChange], timestamp: Expression?, timeToLive: Expression?, condition: WriteCondition,
         namesRows: Bool
     ) {
-        guard kind != .delete, statics.isEmpty, !condition.isPresent, namesRows, !table.isCounter,
+        let deleted: Deleted? = kind != .delete ? nil : namesRows ? .row : .partition
+        guard statics.isEmpty, !condition.isPresent, namesRows || deleted == .partition, !table.isCounter,
             restrictions.clusteringTuples == nil, restrictions.clusteringRange == nil,
-            restrictions.clustering.count == table.clustering.count, !table.keepsWrittenKeys,
+            restrictions.clustering.count == (namesRows ? table.clustering.count : 0), !table.keepsWrittenKeys,
             !table.hasChecks
         else { return nil }
         guard let partitionKey = FastValue.keys(restrictions.partitionKey, table.partitionKey),
@@ -233,6 +237,7 @@ public final class FastWrite: Sendable {
         self.columns = changes.map(\.column)
         self.constants = constants
         self.unordered = unordered
+        self.deleted = deleted
         self.writesMarker = kind == .insert
         if let timestamp {
             guard let source = FastSource(timestamp) else { return nil }

@@ -15,14 +15,19 @@ struct Reply: Sendable {
     var body: Body
     var prefix: ResponsePrefix = .none
 
-    func write(to output: inout ByteWriter, version: ProtocolVersion) {
+    /// What follows the head, valid as long as this value.
+    var rows: UnsafeRawBufferPointer {
+        if case .rows(let rows, _, _) = body { rows.unsafeBytes } else { UnsafeRawBufferPointer(start: nil, count: 0) }
+    }
+
+    /// Appends all but the rows.
+    func writeHead(to output: inout ByteWriter, version: ProtocolVersion) {
         switch body {
         case .void: output.writeVoidResult()
         case .rows(let rows, let isSkipped, let isChanged):
             let place = output.beginRows(
                 rows.metadata, version: version, pagingState: rows.pagingState,
                 isSkipped: isSkipped && !rows.hasOwnMetadata, isChanged: isChanged)
-            rows.write(to: &output)
             output.endRows(place, rowCount: rows.rowCount)
         case .setKeyspace(let name): output.writeSetKeyspaceResult(name)
         case .prepared(let statement):

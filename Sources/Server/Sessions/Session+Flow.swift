@@ -20,9 +20,9 @@ extension Session {
 
     /// Sends once the loop has done what is waiting, so that replies that come together leave together.
     func scheduleFlush() {
-        guard !isReading, !isFlushScheduled, let connection else { return }
+        guard !isReading, !isFlushScheduled, connection != nil else { return }
         isFlushScheduled = true
-        connection.loop.execute { [self] in
+        executor.loop.execute { [self] in
             isFlushScheduled = false
             flush()
             noteActivity()

@@ -330,15 +330,29 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         switch answer {
         case .failure(let error): self.answer(error, stream)
         case .result(let reply):
-            frames.begin(.result, stream: stream, prefix: reply.prefix, into: &output)
-            reply.write(to: &output, version: version)
-            frames.end(in: &output)
+            write(reply, stream)
             if case .setKeyspace(let name) = reply.body {
                 keyspace = name
                 sessions.note(self)
             }
         }
         scheduleFlush()
+    }
+
+    /// Many rows leave at once, from where they are.
+    private func write(_ reply: Reply, _ stream: Int16) {
+        defer { extendLifetime(reply) }
+        let isApart: Bool = frames.leavesApart(byteCount: reply.rows.count)
+        if isApart { flush() }
+        frames.begin(.result, stream: stream, prefix: reply.prefix, into: &output)
+        reply.writeHead(to: &output, version: version)
+        guard isApart else {
+            output.write(reply.rows)
+            return frames.end(in: &output)
+        }
+        let pieces: [UnsafeRawBufferPointer] = frames.finish(&output, followedBy: reply.rows)
+        connection?.send(pieces: pieces)
+        output.removeAll(keepingAtMost: SessionLimits.keptOutputByteCount)
     }
 
     private func reply(_ opcode: Opcode, _ stream: Int16, _ write: (inout ByteWriter) -> Void) {

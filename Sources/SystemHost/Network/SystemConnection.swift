@@ -73,6 +73,17 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
         // When the system has taken the last bytes nobody else holds the buffer, and clearing it keeps its memory.
         sending.clear()
         bytes.withUnsafeBytes { _ = sending.writeBytes($0) }
+        handOver(to: context)
+    }
+
+    func send(pieces: [UnsafeRawBufferPointer]) {
+        guard let context, !isClosing else { return }
+        sending.clear(minimumCapacity: pieces.reduce(0) { $0 + $1.count })
+        for piece in pieces { sending.writeBytes(piece) }
+        handOver(to: context)
+    }
+
+    private func handOver(to context: ChannelHandlerContext) {
         context.write(wrapOutboundOut(sending), promise: nil)
         if sending.capacity > SystemConnection.keptByteCount { sending = ByteBuffer() }
         if isReading {

@@ -1,3 +1,4 @@
+import DataModel
 import Primitives
 import Testing
 
@@ -36,6 +37,38 @@ import Testing
             0x09, 0x00, 0x02, 0xA4, 0xC8, 0xC1, 0x05, 0, 0, 0, 0x05, 0, 0, 0, 0, 0x10, 0x86, 0x28, 0x4D,
         ]
         #expect(bytes == known)
+    }
+
+    @Test(arguments: [ProtocolVersion.v4, .v5], [0, 20, Segment.maximumPayload - 10, Segment.maximumPayload - 9])
+    func aBodyThatIsSentFromWhereItLiesHasTheSameBytes(version: ProtocolVersion, headByteCount: Int) {
+        let most = Segment.maximumPayload
+        var generator = SeededGenerator(seed: 1)
+        let all: [UInt8] = Array(repeatElement(generator.bytes(1_009), count: 400).joined())
+        for count in [5, most + 1, 2 * most - 30, 2 * most - 29, 2 * most - 28, 3 * most] {
+            let sent: [[UInt8]] = [true, false].map { isApart in
+                var frames = FrameWriter(version: version)
+                var output = ByteWriter()
+                var whole = ByteWriter()
+                frames.startFraming(version: version, compression: .none)
+                for tail in [all.prefix(count), all.prefix(3)] {
+                    frames.begin(.result, stream: 3, into: &output)
+                    output.writeZeros(headByteCount)
+                    tail.withUnsafeBytes { tail in
+                        if isApart {
+                            for piece in frames.finish(&output, followedBy: tail) { whole.write(piece) }
+                        } else {
+                            output.write(tail)
+                            frames.end(in: &output)
+                            frames.finish(&output)
+                            whole.write(output.unsafeBytes)
+                        }
+                    }
+                    output.removeAll()
+                }
+                return whole.array()
+            }
+            #expect(ByteOrder.compare(sent[0], sent[1]) == 0, "\(count)")
+        }
     }
 
     @Test func smallEnvelopesShareASegmentAndLargeOnesAreSplit() throws {

@@ -1,5 +1,6 @@
 import Cluster
 import Environment
+import Primitives
 import SimulatedHost
 import Testing
 
@@ -20,6 +21,41 @@ import Testing
         #expect(clock.next() == now)
         #expect(clock.next() == now + 1)
         #expect(clock.next() == now + 2)
+    }
+
+    @Test func millionsOfWritesASecondDoNotDriveItAhead() {
+        var partitions = [Int64](repeating: 0, count: 8)
+        for _ in 0..<1_000 {
+            machine.time.jump(byMicroseconds: 1)
+            #expect(partitions.indices.allSatisfy { clock.next(atWall: now, after: &partitions[$0]) == now })
+        }
+        #expect(clock.next() <= now + 9)
+    }
+
+    @Test func writesToOnePartitionAscendWhicheverWayTheyGetTheirTimes() {
+        var generator = SeededGenerator(seed: 1)
+        var (kept, written) = ([Int64](repeating: 0, count: 3), [Int64](repeating: 0, count: 3))
+        for _ in 0..<5_000 {
+            if generator.oneIn(4) { machine.time.jump(byMicroseconds: Int64(generator.below(40) - 15)) }
+            let partition = generator.below(3)
+            if generator.oneIn(10) {
+                written[partition] += Int64(generator.below(12))
+                clock.observe(written[partition])
+            }
+            let time = generator.oneIn(5) ? clock.next() : clock.next(atWall: now, after: &kept[partition])
+            #expect(time > written[partition] && clock.current >= time)
+            written[partition] = time
+        }
+    }
+
+    @Test func aWrongTimeOfOnePartitionIsRememberedToo() throws {
+        var (one, other): (Int64, Int64) = (0, 0)
+        machine.time.jump(byMicroseconds: 3_600_000_000)
+        let wrong = clock.next(atWall: now, after: &one)
+        machine.time.jump(byMicroseconds: -3_600_000_000)
+        #expect(clock.next(atWall: now, after: &other) == now)
+        #expect(try #require(clock.givenAhead) >= wrong)
+        #expect(clock.next(atWall: now, after: &one) == now + 1)
     }
 
     @Test func aClockThatIsLittleAheadIsFollowed() {

@@ -137,6 +137,41 @@ import Testing
         }
     }
 
+    /// In v3 they take the general way.
+    @Test(arguments: [ProtocolVersion.v3, .v5]) func deletionsTakeWhatTheyNameAndNoMore(version: ProtocolVersion) throws
+    {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node, version: version)
+            _ = try await client.query(
+                "CREATE TABLE k.d (p int, c int, d int, s int static, v int, PRIMARY KEY (p, c, d))")
+            // What is left: rows, and in how many of them `s` and `v` are.
+            let cases: [(String, [UInt8])] = [
+                ("FROM k.d WHERE p = ?", [0, 0, 0]), ("FROM k.d WHERE p = ? AND c = 1 AND d = 1", [2, 2, 2]),
+                ("FROM k.d WHERE p = ? AND c = 1", [1, 1, 1]), ("FROM k.d WHERE p = ? AND c > 1", [2, 2, 2]),
+                ("FROM k.d WHERE p = ? AND (c, d) = (1, 2)", [2, 2, 2]), ("s FROM k.d WHERE p = ?", [3, 0, 3]),
+                ("v FROM k.d WHERE p = ? AND c = 1 AND d = 1", [3, 3, 2]),
+                ("FROM k.d USING TIMESTAMP 9 WHERE p = ?", [3, 3, 3]),
+                ("FROM k.d USING TIMESTAMP 10 WHERE p = ? AND c = 2 AND d = 1", [2, 2, 2]),
+            ]
+            for (key, (text, left)) in cases.enumerated() {
+                for row in ["1, 1", "1, 2", "2, 1"] {
+                    _ = try await client.query(
+                        "INSERT INTO k.d (p, c, d, s, v) VALUES (\(key), \(row), 0, 0) USING TIMESTAMP 10")
+                }
+                client.send(
+                    client.executions(try await client.prepare("DELETE " + text), [[NodeFixture.int(key)], [.null]]))
+                for answer in try await client.next(2) {
+                    #expect(
+                        answer.error?.message
+                            == (answer.stream == 0 ? nil : "Invalid null value in condition for column p"))
+                }
+                let counts = try await client.query("SELECT count(*), count(s), count(v) FROM k.d WHERE p = \(key)")
+                    .rows()
+                #expect(counts.joined().map { $0?.last } == left, "\(text)")
+            }
+        }
+    }
+
     @Test func aWrongRequestFailsAloneAmongOthers() throws {
         let cluster = try NodeFixture.started()
         try cluster.run { cluster in

@@ -144,6 +144,24 @@ import Testing
         }
     }
 
+    @Test func laterShardsScanMeanwhileOnlyWhereThePageWillGetToThem() throws {
+        try NodeFixture.started(shardCount: 3).run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            let keys: [Int] = (0..<900).map { (token($0), $0) }.sorted { $0 < $1 }.map(\.1)
+            let values = keys.enumerated().map { [NodeFixture.int($1), NodeFixture.text($0 < 400 ? "early" : "late")] }
+            client.send(client.executions(try await client.prepare(NodeFixture.insert), values))
+            _ = try await client.next(keys.count)
+            for (value, shardCount, wanted) in [
+                ("none", 2, []), ("early", 0, keys[..<100]), ("late", 2, keys[400..<500]),
+            ] {
+                let text = "SELECT id FROM k.t WHERE v = '\(value)' LIMIT 100 ALLOW FILTERING"
+                #expect(try await client.query(text).rows() == wanted.map { [bytes(Int32($0))] })
+                let steps = try await client.query("EXPLAIN ANALYZE " + text).rows().joined()
+                #expect(steps.count { String(decoding: $0 ?? [], as: UTF8.self).contains("meanwhile") } == shardCount)
+            }
+        }
+    }
+
     @Test(arguments: seeds(1)) func scansAndAggregatesHaveEveryPartitionOnce(seed: UInt64) throws {
         try run(seed: seed, table: "(c int PRIMARY KEY, a int, b text) WITH", key: "c") { model async throws in
             let all: [Int] = model.rows.keys.map { (token($0), $0) }.sorted { $0 < $1 }.map(\.1)
@@ -160,6 +178,12 @@ import Testing
                 ])
             let small = model.expected(all.filter { model.rows[$0]?.a ?? 0 < 300 }, "c")
             #expect(try await model.pages("SELECT c FROM k.m WHERE a < 300 ALLOW FILTERING", size: 50) == small)
+            // Pages end shortly before and behind the ends of shards that have been read ahead.
+            let few = model.expected(all.filter { model.rows[$0]?.a ?? 0 < 40 }, "c")
+            for size in stride(from: few.count + 1, to: few.count / 2, by: -2) {
+                let text = "SELECT c FROM k.m WHERE a < 40 LIMIT \(size + size % 3) ALLOW FILTERING"
+                #expect(try await model.pages(text, size: size) == Array(few.prefix(size + size % 3)))
+            }
             let numbers: [Int32] = model.rows.values.map { Int32($0.a) }.sorted()
             let sum: Int32 = numbers.reduce(0, +)
             let wanted: [[UInt8]?] = [numbers[0], numbers[numbers.count - 1], sum, sum / Int32(numbers.count)].map {

@@ -77,11 +77,16 @@ import Testing
         }
     }
 
-    @Test(arguments: [true, false]) func ofWritesThatAreSentTogetherTheLastOneWins(endsWithDeletion: Bool) throws {
+    /// A deletion with IN takes the general way.
+    @Test(arguments: [true, false], ["= #", "IN (#, -1)"])
+    func ofWritesThatAreSentTogetherTheLastOneWins(endsWithDeletion: Bool, condition: String) throws {
         try NodeFixture.started().run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)
             for id in 0..<12 {
-                let texts = ["INSERT INTO k.t (id, v) VALUES (\(id), 'a')", "DELETE FROM k.t WHERE id = \(id)"]
+                let texts = [
+                    "INSERT INTO k.t (id, v) VALUES (\(id), 'a')",
+                    "DELETE FROM k.t WHERE id " + condition.replacing("#", with: "\(id)"),
+                ]
                 for _ in 0..<2 { _ = try await client.query(texts[0]) }
                 client.send(client.queries(endsWithDeletion ? texts : texts.reversed()))
                 _ = try await client.next(2)

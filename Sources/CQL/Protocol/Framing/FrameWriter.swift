@@ -81,6 +81,44 @@ public struct FrameWriter: ~Copyable {
         if payload > Segment.maximumPayload { overflow(in: &output) }
     }
 
+    /// Whether the end of a body is large enough to be sent from where it is (`finish(_:followedBy:)`).
+    public func leavesApart(byteCount: Int) -> Bool { compression == .none && byteCount > Segment.maximumPayload }
+
+    /// Ends the only envelope of the output with bytes that are not copied, and finishes.
+    ///
+    /// - Returns: what is to be sent, in parts of `output` and of `tail`.
+    public mutating func finish(
+        _ output: inout ByteWriter, followedBy tail: UnsafeRawBufferPointer
+    ) -> [UnsafeRawBufferPointer] {
+        let (head, most): (Int, Int) = (isSegmented ? Segment.plainHeaderByteCount : 0, Segment.maximumPayload)
+        let written: Int = output.count - envelopeStart
+        guard leavesApart(byteCount: tail.count), envelopeStart == head, written < most else {
+            output.write(tail)
+            end(in: &output)
+            finish(&output)
+            return [output.unsafeBytes]
+        }
+        output.overwrite(UInt32(truncatingIfNeeded: written - FrameHeader.byteCount + tail.count), at: head + 5)
+        guard isSegmented else { return [output.unsafeBytes, tail] }
+        segmentStart = -1
+        // The checksums and headers between the parts go behind the envelope's start, which must not move then.
+        output.reserve((tail.count / most + 2) * (head + Segment.trailerByteCount))
+        var pieces: [UnsafeRawBufferPointer] = []
+        var (header, given): (Int, Int) = (0, 0)
+        for start in stride(from: -written, to: tail.count, by: most) {
+            if start > 0 { output.writeZeros(head) }
+            let front = UnsafeRawBufferPointer(rebasing: output.unsafeBytes[(header + head)...])
+            let part = UnsafeRawBufferPointer(rebasing: tail[max(0, start)..<min(tail.count, start + most)])
+            Segment.Header(payloadByteCount: front.count + part.count, uncompressedByteCount: 0, isSelfContained: false)
+                .overwrite(at: header, in: &output, isCompressed: false)
+            pieces += [UnsafeRawBufferPointer(rebasing: output.unsafeBytes[given...]), part]
+            given = output.count
+            output.write(Checksum.crc32(part.bytes, seed: Segment.crc32(front)).byteSwapped)
+            header = output.count
+        }
+        return pieces + [UnsafeRawBufferPointer(rebasing: output.unsafeBytes[given...])]
+    }
+
     /// Appends a whole ERROR.
     public mutating func writeError(_ error: CQLError, stream: Int16, into output: inout ByteWriter) {
         begin(.error, stream: stream, into: &output)
