@@ -23,6 +23,7 @@ package final class RequestTable {
         var tag: UInt64 = 0
         var deadlineTick: UInt64 = 0
         var generation: UInt32 = 1
+        /// Negative while the slot is free.
         var link: Int32 = -1
         /// The neighbours in the bucket; of a free slot, the next free one.
         var next: Int32 = -1
@@ -147,7 +148,7 @@ package final class RequestTable {
     private func place(of id: UInt64) -> Int? {
         let place = Int(id & 0xFF_FFFF)
         guard place < slots.count, slots[place].generation == UInt32(truncatingIfNeeded: id >> 32),
-            slots[place].receiver != nil, RequestTable.loopIndex(of: id) == loopIndex
+            slots[place].link >= 0, RequestTable.loopIndex(of: id) == loopIndex
         else { return nil }
         return place
     }
@@ -166,8 +167,8 @@ package final class RequestTable {
         let place = Int(index)
         leaveBucket(index)
         let link: Int32 = leaveLink(index)
-        guard let receiver = slots[place].receiver else { return nil }
-        slots[place].receiver = nil
+        guard let receiver = slots[place].receiver.take() else { return nil }
+        slots[place].link = -1
         // Never 0, so that no id is 0.
         slots[place].generation = slots[place].generation == .max ? 1 : slots[place].generation &+ 1
         slots[place].next = firstFree

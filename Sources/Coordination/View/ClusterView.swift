@@ -17,6 +17,8 @@ public final class ClusterView: @unchecked Sendable {
     public private(set) var placementEpoch: UInt64
     private var plans: [ObjectIdentifier: ReplicaPlan] = [:]
     private var rings: [ObjectIdentifier: RingPlans] = [:]
+    /// Of the options that were asked for last: a batch or a conditional write asks many times.
+    private var lastPlacement: (replication: [String: String], placement: Placement)?
     /// Plans that were asked for last, by bits of where their sets are: most requests are about a few sets.
     private var recent = InlineArray<8, ReplicaPlan?>(repeating: nil)
 
@@ -45,6 +47,7 @@ public final class ClusterView: @unchecked Sendable {
         placementEpoch = topology.epoch
         plans = [:]
         rings = [:]
+        lastPlacement = nil
         recent = InlineArray(repeating: nil)
         version &+= 1
     }
@@ -60,6 +63,14 @@ public final class ClusterView: @unchecked Sendable {
         plans[ObjectIdentifier(set)] = plan
         recent[slot] = plan
         return plan
+    }
+
+    /// Where a keyspace with these options has its data, in the present topology.
+    func placement(for replication: [String: String]) throws(ReplicationError) -> Placement {
+        if let last = lastPlacement, last.replication == replication { return last.placement }
+        let placement: Placement = try topology.placement(for: replication)
+        lastPlacement = (replication, placement)
+        return placement
     }
 
     /// The plans for all of a placement of the present topology.

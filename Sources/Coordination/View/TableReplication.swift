@@ -23,6 +23,6 @@ package typealias TableLookup = @Sendable (UUID) -> TableReplication?
 extension ClusterView {
     /// The plan for a partition of a table.
     package func plan(for table: TableReplication, _ token: Token) throws(ReplicationError) -> ReplicaPlan {
-        plan(for: try topology.placement(for: table.replication).replicas(of: token), table.counts)
+        plan(for: try placement(for: table.replication).replicas(of: token), table.counts)
     }
 }

@@ -131,15 +131,17 @@ final class RowProjection {
         _ rows: UnsafeBufferPointer<RowBatch.Row>, _ writer: inout ByteWriter,
         putKey: (RowBatch.Row, ReservedRoom) -> ReservedRoom?
     ) -> Int {
-        var room: ReservedRoom = writer.room(for: 20)
-        let end: UnsafeMutableRawPointer = unsafe room.place + (writer.capacityByteCount &- writer.count &- 20)
+        let cellCount: Int = outputs.count &- (leadingKeyCount ?? 0)
+        let spare: Int = 20 &+ cellCount &* RowProjection.longestStep
+        var room: ReservedRoom = writer.room(for: spare)
+        let end: UnsafeMutableRawPointer = unsafe room.place + (writer.capacityByteCount &- writer.count &- spare)
         let heads = UnsafePointer<UInt64>(self.heads)
         guard let first = rows.baseAddress else { return 0 }
         var row: UnsafePointer<RowBatch.Row> = first
         while unsafe row < first + rows.count,
             unsafe room.place + row.pointee.keyByteCount + row.pointee.bodyByteCount <= end,
             let keyed = unsafe putKey(row.pointee, room),
-            let filled = unsafe RowProjection.copyCells(row.pointee.bodyStart, row.pointee.bodyByteCount, heads, keyed)
+            let filled = unsafe RowProjection.copyCells(cellCount, of: row.pointee, heads, keyed)
         {
             room = filled
             unsafe row += 1
@@ -194,6 +196,35 @@ final class RowProjection {
         } while unsafe cell <= last
         guard unsafe cell == room.place, unsafe expected.pointee == endOfHeads else { return nil }
         return room
+    }
+
+    /// A head, and the most that its last byte can say.
+    private static var longestStep: Int { 4 + 255 }
+
+    /// The same with one look at the end instead of two for each cell. In a row that is not as expected the walk goes astray:
+    /// the room has `longestStep` to spare for each cell.
+    @inline(__always)
+    private static func copyCells(
+        _ count: Int, of row: RowBatch.Row, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
+    ) -> ReservedRoom? {
+        guard mayBeCopied(row.bodyStart, row.bodyByteCount) else { return nil }
+        var (cell, room, expected, seen) = (room.place, room, heads, UInt32(0))
+        room.put(unsafe row.bodyStart + 9, count: row.bodyByteCount &- 9)
+        @inline(__always)
+        func pass(_ count: Int) {
+            for index in 0..<count {
+                let head = UInt32(littleEndian: unsafe cell.loadUnaligned(as: UInt32.self))
+                let rest: UInt32 = head ^ UInt32(truncatingIfNeeded: unsafe expected[index])
+                unsafe cell.storeBytes(of: rest.littleEndian, as: UInt32.self)
+                seen |= rest
+                unsafe cell += 4 &+ Int(rest >> 24)
+            }
+            unsafe expected += count
+        }
+        if count & 1 != 0 { pass(1) }
+        if count & 2 != 0 { pass(2) }
+        while unsafe expected != heads + count { pass(4) }
+        return unsafe seen & ~0x7F00_0000 == 0 && cell == room.place ? room : nil
     }
 
     @inline(never)

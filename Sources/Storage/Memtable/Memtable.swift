@@ -83,12 +83,15 @@ public final class Memtable: @unchecked Sendable {
         }
     }
 
-    /// Applies a mutation of one plain row; false, and nothing is done, for all others.
+    /// Applies a mutation of one row, a plain one where there are indexes; false, and nothing is done, for all others.
     @inline(__always)
     private func applySingleRow(
         _ bytes: UnsafeRawBufferPointer, _ position: LogPosition
     ) throws(DecodingError) -> Bool {
-        guard let mutation = SingleRowMutation(bytes), statistics.countPlainRow(mutation.body) else { return false }
+        guard let mutation = SingleRowMutation(bytes) else { return false }
+        if !statistics.countPlainRow(mutation.body) {
+            guard indexes.isEmpty, try statistics.countOtherRow(mutation.body) else { return false }
+        }
         note(position)
         let partition: MemtablePartition = partitionForWriting(mutation.token, mutation.key)
         partition.note(position)

@@ -64,6 +64,17 @@ public struct MemtableStatistics: Equatable, Sendable {
         return true
     }
 
+    /// As `countPlainRow`, for any row that has more than a head: a deleted one, or one with collections.
+    @inline(never)
+    mutating func countOtherRow(_ body: UnsafeRawBufferPointer) throws(DecodingError) -> Bool {
+        guard body.count > 9 else { return false }
+        var counted: MemtableStatistics = self
+        try counted.countRow(unsafe RawSpan(_unsafeBytes: body))
+        counted.mutationCount &+= 1
+        self = counted
+        return true
+    }
+
     private mutating func countRow(_ bytes: RawSpan) throws(DecodingError) {
         var row = try RowReader(bytes)
         if let marker = row.marker {

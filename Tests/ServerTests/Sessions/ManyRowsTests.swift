@@ -144,6 +144,31 @@ import Testing
         }
     }
 
+    /// Among them are rows with a value that is long, deleted or missing, whose bytes look like the longest heads.
+    @Test func rowsOfAnyNumberOfColumnsComeWhole() throws {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            for count in [1, 3, 4, 6, 9] {
+                let names = (0..<count).map { "v\($0)" }.joined(separator: ", ")
+                _ = try await client.query(
+                    "CREATE TABLE k.w\(count) (p int, c int, \(names.replacing(",", with: " blob,")) blob, PRIMARY KEY (p, c))"
+                )
+                let insert = try await client.prepare(
+                    "INSERT INTO k.w\(count) (p, c, \(names)) VALUES (1, ?\(String(repeating: ", ?", count: count)))")
+                let odd: [BoundValue] = [.null, .unset, .bytes([]), .bytes(Array(repeating: 255, count: 128))]
+                let rows: [[BoundValue]] = (0..<(12 * count)).map { row in
+                    (0..<count).map {
+                        row % 3 == 2 && $0 == row / 12 ? odd[row % 4] : .bytes(Array(repeating: 255, count: row + $0))
+                    }
+                }
+                client.send(client.executions(insert, rows.enumerated().map { [NodeFixture.int($0)] + $1 }))
+                _ = try await client.next(rows.count)
+                let wanted: [[[UInt8]?]] = rows.map { $0.map { if case .bytes(let value) = $0 { value } else { nil } } }
+                #expect(try await client.query("SELECT \(names) FROM k.w\(count) WHERE p = 1").rows() == wanted)
+            }
+        }
+    }
+
     @Test func laterShardsScanMeanwhileOnlyWhereThePageWillGetToThem() throws {
         try NodeFixture.started(shardCount: 3).run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)
