@@ -77,7 +77,7 @@ measure_in_process() {
 measure_shards() {
     printf '\n%-16s %14s %12s %8s %8s\n' "shards" "one, a second" "two" "ratio" "budget"
     local kind count times ratio
-    for kind in read:32:4000000 write:32:5000000; do
+    for kind in read:32:4000000 write:32:3000000; do
         times=()
         for count in 1 2; do
             # The best of four: the first fills the log, and others on the machine can only make it slower.

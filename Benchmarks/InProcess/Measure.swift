@@ -49,6 +49,7 @@ enum Measure {
         try configuration.set("storage_port", "0")
         try configuration.set("admin_port", "-1")
         try configuration.set("commitlog_sync", order.sync)
+        try configuration.set("commitlog_total_space", "256MiB")
         if order.hasRole {
             try configuration.set("authenticator", "PasswordAuthenticator")
             try configuration.set("initial_password", "cassandra")
@@ -78,7 +79,9 @@ enum Measure {
             let before: UInt64 = host.time.monotonicNanoseconds
             _ = getppid()
             try await withThrowingDiscardingTaskGroup { group in
-                for (client, bursts) in loads { group.addTask { try await client.send(bursts, step.count, step.burst) } }
+                for (client, bursts) in loads {
+                    group.addTask { try await client.send(bursts, step.count, step.burst) }
+                }
             }
             _ = getpgrp()
             extendLifetime(loads)

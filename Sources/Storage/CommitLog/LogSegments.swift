@@ -29,6 +29,10 @@ final class LogSegments: Sendable {
         var listed: LogLocation?
         /// The first segment since the last failed write: of those before, not all need be there.
         var trustedFrom: UInt64
+        /// The segment behind the last that became clean before its sync, and so never had it.
+        var syncedFrom: UInt64 = 0
+        /// For which segment flushes were asked for last, of what, and when.
+        var pressed: (segment: UInt64?, tables: Set<DirtyTable>, nanoseconds: UInt64) = (nil, [], 0)
         var nextID: UInt64
         /// Why no further segment could be made at the last attempt.
         var shortage: StorageError?
@@ -182,6 +186,7 @@ final class LogSegments: Sendable {
         guard !clean.isEmpty else { return }
         state.clean += state.sealed.filter { clean.contains($0.id) }
         state.sealed.removeAll { clean.contains($0.id) }
+        if let last = state.unsynced.last(where: { clean.contains($0.id) }) { state.syncedFrom = last.id + 1 }
         state.unsynced.removeAll { clean.contains($0.id) }
     }
 
@@ -340,6 +345,8 @@ final class LogSegments: Sendable {
 
     /// Segments that wait for an older one with little in it, after which that is worth a flush.
     private static let heldUpLimit = 4
+    /// For how long a flush is not asked for again: each time would make one more small file for a disk that is behind.
+    private static let pressedNanoseconds: UInt64 = 5_000_000_000
 
     /// Asks for flushes when the segments take more than they may, or than they need.
     ///
@@ -352,7 +359,13 @@ final class LogSegments: Sendable {
             let isTooMuch: Bool =
                 count * options.segmentByteCount > options.totalByteCount
                 || state.ledger.heldUpCount >= LogSegments.heldUpLimit
-            return isTooMuch || isFull ? state.ledger.oldestDirtyTables() : []
+            guard isTooMuch || isFull else { return [] }
+            let (segment, now): (UInt64?, UInt64) = (state.sealed.first?.id, host.time.monotonicNanoseconds)
+            let tables: [DirtyTable] = state.ledger.oldestDirtyTables()
+            let isAsked: Bool = state.pressed.segment == segment && tables.allSatisfy(state.pressed.tables.contains)
+            if isAsked, !isFull, now &- state.pressed.nanoseconds < LogSegments.pressedNanoseconds { return [] }
+            state.pressed = (segment, Set(tables), now)
+            return tables
         }
         if !oldest.isEmpty { spacePressed(oldest) }
     }

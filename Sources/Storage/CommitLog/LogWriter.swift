@@ -187,7 +187,8 @@ final class LogWriter: Sendable {
         let left: [UInt64] = segments.readState { state in
             before.toSync.map(\.id).filter { $0 != before.active?.id && state.ledger.isLeft($0) }
         }
-        for segment in before.toSync {
+        // Some may have become clean while others were synced.
+        for segment in before.toSync where segments.readState({ $0.syncedFrom <= segment.id }) {
             do throws(DiskError) {
                 try await segment.file.sync()
             } catch .closed {
@@ -208,7 +209,8 @@ final class LogWriter: Sendable {
             return state.markNumber
         }
         let mark = SyncMark(
-            segment: active.id, trustedFrom: before.trustedFrom, number: number, headsBefore: before.end,
+            segment: active.id, trustedFrom: max(before.trustedFrom, segments.readState { $0.syncedFrom }),
+            number: number, headsBefore: before.end,
             previousEnd: active.previousEnd, ends: ends)
         var writer = ByteWriter(capacity: SyncMark.slotByteCount)
         mark.write(to: &writer)

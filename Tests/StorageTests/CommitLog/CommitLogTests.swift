@@ -114,6 +114,30 @@ enum LogFixture {
 }
 
 @Suite struct CommitLogTests {
+    @Test(arguments: 1...UInt64(4)) func segmentsThatWereFlushedBeforeTheirSyncAreNoDamageAfterALossOfPower(
+        seed: UInt64
+    ) throws {
+        let world = SimulatedWorld(seed: seed)
+        let machine = world.makeHost(name: "a", loopCount: 1)
+        let (first, witness, options) = (
+            machine.host, LogWitness(), LogFixture.options(.periodic(milliseconds: 10_000))
+        )
+        try world.run {
+            let log = try await CommitLog.open(options, host: first, replayed: LogReplay.Outcome())
+            try await LogFixture.append(0..<10, to: log, first, witness, padding: 20_000)
+            await LogFixture.on(first.loops[0]) {
+                log.markFlushed(LogFixture.table, shard: 0, upTo: log.shards[0].lastPosition)
+            }
+            try await LogFixture.append(10..<12, to: log, first, witness)
+            // The second makes durable what the first has said.
+            for _ in 0..<2 { try await log.sync() }
+        }
+        machine.crash()
+        let second: Host = machine.restart()
+        let outcome = try world.run { try await LogFixture.replay(options, second, witness) }
+        #expect(outcome.damages.isEmpty && witness.replayed[10] == 1 && witness.replayed[11] == 1)
+    }
+
     @Test func writersWhoAreFasterThanSegmentsAreMadeDoNotKeepTheLogFromAskingForFlushes() throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a", loopCount: 1)
@@ -126,7 +150,8 @@ enum LogFixture {
                 witness.pressed += $0
             }
             try await LogFixture.append(0..<60, to: log, host, witness, padding: 20_000)
-            #expect(witness.pressed.first == DirtyTable(shard: 0, table: LogFixture.table))
+            // Once: further flushes would only stand in the way of that one.
+            #expect(witness.pressed == [DirtyTable(shard: 0, table: LogFixture.table)])
             try await log.close()
         }
     }
