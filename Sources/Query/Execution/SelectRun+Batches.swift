@@ -26,6 +26,14 @@ extension SelectRun {
             } else if hasPassedPartition {
                 break
             }
+            if let count = sieve?.countUnwanted(left), count > 0 {
+                partitionHasRows = true
+                if group != nil { countInnerPage(count) }
+                if batch.arePartitions { sievedToken = Token(ofKey: left[count - 1].key.bytes) }
+                stepCount += 1 + count / 8
+                left = UnsafeBufferPointer(rebasing: left[count...])
+                continue
+            }
             let start: Int = rows.count
             let count: Int = try takeTogether(left, arePartitions: batch.arePartitions)
             if count == 0, batch.arePartitions {

@@ -10,7 +10,7 @@ extension SelectRun {
     /// Of the last partition that was looked at.
     var reachedToken: Token {
         func token(_ key: UnsafeRawBufferPointer) -> Token { key.isEmpty ? .minimum : Token(ofKey: key.bytes) }
-        return max(token(held.key), token(lastKey.unsafeBytes))
+        return max(token(held.key), token(lastKey.unsafeBytes), sievedToken)
     }
 
     /// A run for one partition, which takes no more than this one could still use.

@@ -49,6 +49,9 @@ package final class SelectRun: @unchecked Sendable {
     /// Set where every live row is one of the result, and its columns are shown as they are.
     private(set) lazy var projection: RowProjection? =
         plan.showsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
+    private(set) lazy var sieve: RowSieve? = RowSieve(plan.restrictions.filters, bindings)
+    /// Of the last partition that the sieve has passed over as a whole.
+    var sievedToken: Token = .minimum
     /// Steps until the cursor is asked for a batch again, and how many they will be when that brings none.
     var stepsUntilBatch = 4
     var batchPause = 1

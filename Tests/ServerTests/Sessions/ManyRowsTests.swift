@@ -107,6 +107,10 @@ import Testing
                 let found = try await model.pages(text, size: 20 + model.generator.below(400))
                 #expect(found == model.expected(wanted.prefix(limit), columns), "\(text)")
             }
+            let filter = "FROM k.m WHERE p = 1 AND b < 'xxxxxxxxxx' AND a >= 200 AND a < 700 ORDER BY c ALLOW FILTERING"
+            let passing = model.rows.filter { (200..<700).contains($1.a) && $1.b?.count ?? 10 < 10 }.keys.sorted()
+            #expect(try await model.pages("SELECT c \(filter)", size: 30) == model.expected(passing, "c"))
+            #expect(try await model.pages("SELECT count(*) \(filter)", size: 30) == [[bytes(Int64(passing.count))]])
             #expect(try await model.pages("SELECT c FROM k.m PER PARTITION LIMIT 150", size: 70).count == 150)
             #expect(try await model.pages("SELECT count(*) FROM k.m", size: 70) == [[bytes(Int64(model.rows.count))]])
         }
@@ -172,12 +176,14 @@ import Testing
     @Test func laterShardsScanMeanwhileOnlyWhereThePageWillGetToThem() throws {
         try NodeFixture.started(shardCount: 3).run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)
-            let keys: [Int] = (0..<900).map { (token($0), $0) }.sorted { $0 < $1 }.map(\.1)
-            let values = keys.enumerated().map { [NodeFixture.int($1), NodeFixture.text($0 < 400 ? "early" : "late")] }
+            let keys: [Int] = (0..<4_500).map { (token($0), $0) }.sorted { $0 < $1 }.map(\.1)
+            let values = keys.enumerated().map {
+                [NodeFixture.int($1), NodeFixture.text($0 < 2_000 ? "early" : "late")]
+            }
             client.send(client.executions(try await client.prepare(NodeFixture.insert), values))
             _ = try await client.next(keys.count)
             for (value, shardCount, wanted) in [
-                ("none", 2, []), ("early", 0, keys[..<100]), ("late", 2, keys[400..<500]),
+                ("none", 2, []), ("early", 0, keys[..<100]), ("late", 2, keys[2_000..<2_100]),
             ] {
                 let text = "SELECT id FROM k.t WHERE v = '\(value)' LIMIT 100 ALLOW FILTERING"
                 #expect(try await client.query(text).rows() == wanted.map { [bytes(Int32($0))] })
