@@ -364,7 +364,8 @@ commitlog_sync_group_window: 1ms
 # The size of the log's files. Half of it is the largest mutation.
 commitlog_segment_size: 32MiB
 
-# The size of the whole log from which on the tables with the oldest unflushed writes are flushed.
+# The size of the whole log from which on the tables with the oldest unflushed writes are flushed. Under load the
+# log grows beyond it meanwhile: leave room for twice as much.
 commitlog_total_space: 1024MiB
 
 # What the node does when its commit log cannot be written: stop leaves clients and the other nodes, and operators can still

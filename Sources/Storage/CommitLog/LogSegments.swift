@@ -291,7 +291,9 @@ final class LogSegments: Sendable {
     /// Whether there are more clean segments than a busy log will soon use again. A flush frees many at once, and a new one has
     /// to be filled with zeros first, on the disk or in memory.
     private func hasSurplus(_ state: inout State) -> Bool {
-        let room: Int = options.totalByteCount / options.segmentByteCount - state.sealed.count - state.spares.count
+        // Flushes only begin at the limit, so a busy log comes back to more than that.
+        let room: Int =
+            2 * (options.totalByteCount / options.segmentByteCount) - state.sealed.count - state.spares.count
         return state.clean.count > max(spareCount(&state), min(state.rolls.count, room))
     }
 
