@@ -44,7 +44,7 @@ counted() {
         case "$kind" in
             page) units=$((units * 100)) budget=500 ;;
             scan) units=$((units * 5000)) budget=250 ;;
-            count) units=$((units * 8192)) budget=250 ;;
+            count | filter) units=$((units * 8192)) budget=250 ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
             *) name="$kind, $sync, $burst at once$place" budget=5000 ;;
@@ -65,7 +65,7 @@ measure_in_process() {
     strip -g -o "$folder/martlet-measure" "$binaries/martlet-measure"
     printf '\n%-40s %12s %8s %8s %10s %10s\n' "inside the process" "instructions" "budget" "mallocs" "portable" "known"
     # Each is 100 million instructions and more: what the node does by its clocks meanwhile hardly counts.
-    local rows=(page:1:2560 scan:1:80 count:1:160)
+    local rows=(page:1:2560 scan:1:80 count:1:160 filter:1:48)
     counted periodic anybody read:32:40960 write:32:32768 read:1:32768 write:1:32768 text-read:32:16384 text-write:32:8192 \
         "${rows[@]}" flush read:32:32768 "${rows[@]}" delete:32:32768
     counted periodic role read:32:40960 write:32:32768

@@ -49,7 +49,7 @@ enum Measure {
         try configuration.set("storage_port", "0")
         try configuration.set("admin_port", "-1")
         try configuration.set("commitlog_sync", order.sync)
-        try configuration.set("commitlog_total_space", "256MiB")
+        try configuration.set("commitlog_total_space", "512MiB")
         if order.hasRole {
             try configuration.set("authenticator", "PasswordAuthenticator")
             try configuration.set("initial_password", "cassandra")

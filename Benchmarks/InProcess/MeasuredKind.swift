@@ -11,6 +11,8 @@ enum MeasuredKind: String, Sendable {
     case append, page
     /// Reads 5,000 partitions of one row, and counts all of them.
     case scan, count
+    /// Holds all of them against a condition that few meet.
+    case filter
 
     /// Rows of a table that stays in the memtable and whose nodes do not all fit the fastest cache.
     static let rowCount = 8_192
@@ -29,6 +31,7 @@ enum MeasuredKind: String, Sendable {
         case .append: "INSERT INTO bench.wide (key, place, \(list)) VALUES (?, ?, ?, ?, ?, ?, ?)"
         case .page: "SELECT place, \(list) FROM bench.wide WHERE key = ? LIMIT 100"
         case .scan: "SELECT key, \(list) FROM bench.kv LIMIT 5000"
+        case .filter: "SELECT key FROM bench.kv WHERE c2 < 0x0040 ALLOW FILTERING"
         case .count: "SELECT count(*) FROM bench.kv"
         }
     }
@@ -41,7 +44,7 @@ enum MeasuredKind: String, Sendable {
             case .read, .write, .delete, .textRead, .textWrite: [MeasuredKind.key(number)]
             case .append: [MeasuredKind.key(partition), withUnsafeBytes(of: Int64(place).bigEndian) { [UInt8]($0) }]
             case .page: [MeasuredKind.key(number % (MeasuredKind.rowCount / MeasuredKind.partitionRowCount))]
-            case .scan, .count: []
+            case .scan, .count, .filter: []
             }
         return isWrite ? keys + MeasuredKind.columns.map { _ in generator.bytes(34) } : keys
     }

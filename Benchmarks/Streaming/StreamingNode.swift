@@ -81,13 +81,13 @@ final class StreamingNode: Sendable {
     /// Applies a mutation, waiting for room where there is none.
     func apply(_ mutation: [UInt8]) async throws {
         let shard: ShardStore = engine.shards[0]
-        let work = LoopWork<Void, any Error>("write", on: shard.loop, of: host) {
+        let work = LoopWork<Void, any Error>("write", on: shard.loop, of: host) { [time = host.time] in
             guard let table = shard.table(MeasureStreaming.table) else { throw StorageError.closed }
             while true {
                 do {
                     _ = try shard.apply(mutation.span.bytes, to: table)
                     return
-                } catch StorageError.overloaded { await shard.pauseForRoom() }
+                } catch StorageError.overloaded { try await time.sleep(for: .milliseconds(1)) }
             }
         }
         try await work.value()

@@ -141,12 +141,12 @@ final class EnginePeer: @unchecked Sendable {
             case .loadRandom:
                 let row: UInt64 = work.shuffled(number)
                 setKey(row)
-                guard try write(work.value(row, 0), to: table, shard) else { return await pause(shard, number) }
+                guard try write(work.value(row, 0), to: table, shard) else { return await pause(number) }
             case .loadOrdered:
                 store(number / Work.rowsPerRun, at: 0)
                 store(number % Work.rowsPerRun, at: 8)
                 guard try write(work.value(number, 0), to: table, shard, isOfRun: true) else {
-                    return await pause(shard, number)
+                    return await pause(number)
                 }
             case .readCached, .readUncached, .readAbsent:
                 setKey(row, isAbsent: part == .readAbsent)
@@ -157,7 +157,7 @@ final class EnginePeer: @unchecked Sendable {
             case .readWrite, .overwrite:
                 setKey(row)
                 guard try write(work.value(row, number + 1), to: table, shard) else {
-                    return await pause(shard, number)
+                    return await pause(number)
                 }
             case .scanShort, .scanLong: break
             }
@@ -165,8 +165,8 @@ final class EnginePeer: @unchecked Sendable {
         return requests.upperBound
     }
 
-    private func pause(_ shard: ShardStore, _ number: UInt64) async -> UInt64 {
-        await shard.pauseForRoom()
+    private func pause(_ number: UInt64) async -> UInt64 {
+        try? await host.time.sleep(for: .milliseconds(1))
         return number
     }
 
