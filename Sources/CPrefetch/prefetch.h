@@ -4,3 +4,8 @@
 static inline void martlet_prefetch(const void *memory) {
     for (int line = 0; line < 4; line++) __builtin_prefetch((const char *)memory + 64 * line);
 }
+
+// The same for one line.
+static inline void martlet_prefetch_line(const void *memory) {
+    __builtin_prefetch(memory);
+}

@@ -253,6 +253,7 @@ public final class ShardStore: @unchecked Sendable {
     private func put(_ mutation: RawSpan, into table: TableStore) throws(StorageError) -> LogPosition {
         let memtable: Memtable = table.memtable ?? table.makeMemtable()
         let before: Int = memtable.byteCount
+        memtable.expect(mutation: mutation)
         let position: LogPosition = table.isLogged ? try log.append(mutation) : .start
         try memtable.apply(mutation, at: position)
         table.writeCount &+= 1

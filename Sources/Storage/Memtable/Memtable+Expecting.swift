@@ -1,32 +1,46 @@
 import CPrefetch
 import DataModel
 
-/// Leaves that the processor has been asked for, with the tokens that will be looked for in them.
-struct ExpectedLeaves {
-    fileprivate var entries = InlineArray<4, (leaf: UnsafeMutableRawPointer?, ordinal: UInt64)>(repeating: (nil, 0))
+/// The last tokens that were expected.
+struct ExpectedTokens {
+    fileprivate var ordinals = InlineArray<4, UInt64>(repeating: 0)
     fileprivate var oldest = 0
 }
 
+/// Has the processor fetch what will be needed soon. It changes nothing that can be read.
+///
+/// Hot: once per request.
 extension Memtable {
-    /// Has the processor fetch what a request will need that comes a few requests later. A search waits twice for memory, for
-    /// the leaf and for the partition: here the leaf is asked for, and four calls later, when it is there, the partition.
-    ///
-    /// Hot. It changes nothing that can be read; a leaf that was split meanwhile makes for a wrong guess and no more.
+    /// For a request that comes a few requests later. It would wait twice for memory, for the shortcut and for the partition:
+    /// here the shortcut is asked for, and four calls later, when it is there, the partition, or the leaf where a new one goes.
     func expect(_ token: Token) {
-        guard let root, TreeNode(root).level > 0 else { return }
+        guard let bucket = shortcuts.bucket(token.ordinal), let root else { return }
+        unsafe martlet_prefetch_line(bucket)
+        let ordinal: UInt64 = expected.ordinals[expected.oldest]
+        expected.ordinals[expected.oldest] = token.ordinal
+        expected.oldest = (expected.oldest &+ 1) & 3
+        if let partition = shortcuts.candidate(ordinal) { return unsafe martlet_prefetch(partition.address) }
         var node = TreeNode(root)
         for _ in 0..<node.level {
-            node = TreeNode(unsafe node.children[max(1, TreeNode.countBelow(token.ordinal, node.prefixes)) &- 1])
+            node = TreeNode(unsafe node.children[max(1, TreeNode.countBelow(ordinal, node.prefixes)) &- 1])
         }
         unsafe martlet_prefetch(node.address)
         unsafe martlet_prefetch(node.prefixes + ArenaTree.fanOut)
-        let (leaf, ordinal): (UnsafeMutableRawPointer?, UInt64) = expected.entries[expected.oldest]
-        expected.entries[expected.oldest] = (node.address, token.ordinal)
-        expected.oldest = (expected.oldest &+ 1) & 3
-        guard let leaf = leaf.map(TreeNode.init), case let index = TreeNode.countBelow(ordinal, leaf.prefixes),
-            index < leaf.count, unsafe leaf.prefixes[index] == ordinal
-        else { return }
-        unsafe martlet_prefetch(leaf.items[index])
-        unsafe martlet_prefetch(leaf.items[index] + 64)
+    }
+
+    /// For a mutation that is applied as soon as the log has it.
+    @inline(__always)
+    func expect(mutation: RawSpan) {
+        guard mutation.byteCount >= 24 else { return }
+        let token = Token(Int64(bigEndian: unsafe mutation.unsafeLoadUnaligned(fromByteOffset: 16, as: Int64.self)))
+        if let bucket = shortcuts.bucket(token.ordinal) { unsafe martlet_prefetch_line(bucket) }
+    }
+}
+
+extension MemtablePartition {
+    /// The first row of a partition lies behind its key.
+    @inline(__always)
+    func prefetchRow() {
+        unsafe martlet_prefetch(address + 64)
     }
 }

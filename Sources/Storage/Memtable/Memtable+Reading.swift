@@ -7,9 +7,12 @@ extension Memtable {
     ///
     /// Hot: once per read. It allocates nothing.
     public func find(_ token: Token, _ key: UnsafeRawBufferPointer) -> MemtablePartition? {
+        if let known = shortcuts.find(token.ordinal, key) { return known }
         guard let root else { return nil }
         let tree = ArenaTree(root: root, keyOffset: MemtablePartition.keyOffset)
-        return tree.find(TreeKey(ordinal: token.ordinal, key)).map { MemtablePartition($0) }
+        guard let found = tree.find(TreeKey(ordinal: token.ordinal, key)) else { return nil }
+        shortcuts.keep(MemtablePartition(found), token.ordinal)
+        return MemtablePartition(found)
     }
 
     public func find(_ token: Token, _ key: RawSpan) -> MemtablePartition? {

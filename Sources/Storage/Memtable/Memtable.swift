@@ -28,7 +28,8 @@ public final class Memtable: @unchecked Sendable {
     var arena = Arena()
     /// The root of the tree of partitions; nil before the first write.
     var root: UnsafeMutableRawPointer?
-    var expected = ExpectedLeaves()
+    var shortcuts = PartitionShortcuts()
+    var expected = ExpectedTokens()
     var ranges: [RangeDeletions] = []
     private var rangesByteCount: Int = 0
     /// Counts the changes of any tree, so that cursors know when their places hold no longer.
@@ -153,17 +154,29 @@ public final class Memtable: @unchecked Sendable {
 
     @inline(__always)
     private func partitionForWriting(_ token: Token, _ bytes: UnsafeRawBufferPointer) -> MemtablePartition {
+        shortcuts.find(token.ordinal, bytes) ?? partitionOfTree(token, bytes)
+    }
+
+    /// Finds a partition in the tree or puts it there, and keeps a shortcut to it.
+    @inline(never)
+    private func partitionOfTree(_ token: Token, _ bytes: UnsafeRawBufferPointer) -> MemtablePartition {
         let key = TreeKey(ordinal: token.ordinal, bytes)
         let root: UnsafeMutableRawPointer =
             self.root ?? TreeNode.make(level: 0, capacity: ArenaTree.smallestCapacity, arena: &arena).address
         var tree = ArenaTree(root: root, keyOffset: MemtablePartition.keyOffset)
         let found: (position: TreePosition, isEqual: Bool) = tree.lowerBound(key)
-        if found.isEqual { return MemtablePartition(found.position.item) }
+        if found.isEqual {
+            shortcuts.keep(MemtablePartition(found.position.item), token.ordinal)
+            return MemtablePartition(found.position.item)
+        }
+        statistics.partitionCount &+= 1
+        // Before the partition is made, so that its first row comes right behind it.
+        shortcuts.makeRoom(forPartitionCount: statistics.partitionCount, arena: &arena)
         let partition = MemtablePartition.make(key: bytes, arena: &arena)
         tree.insert(partition.address, key, at: found.position, arena: &arena)
+        shortcuts.keep(partition, token.ordinal)
         self.root = tree.root
         treeChangeCount &+= 1
-        statistics.partitionCount &+= 1
         return partition
     }
 
