@@ -131,7 +131,23 @@ final class RowProjection {
         _ rows: UnsafeBufferPointer<RowBatch.Row>, _ writer: inout ByteWriter,
         putKey: (RowBatch.Row, ReservedRoom) -> ReservedRoom?
     ) -> Int {
-        let cellCount: Int = outputs.count &- (leadingKeyCount ?? 0)
+        // With a number that the compiler knows, the cells of a row are walked without a loop.
+        switch outputs.count &- (leadingKeyCount ?? 0) {
+        case 1: copyRows(rows, of: 1, &writer, putKey)
+        case 2: copyRows(rows, of: 2, &writer, putKey)
+        case 3: copyRows(rows, of: 3, &writer, putKey)
+        case 4: copyRows(rows, of: 4, &writer, putKey)
+        case 5: copyRows(rows, of: 5, &writer, putKey)
+        case 6: copyRows(rows, of: 6, &writer, putKey)
+        case let cellCount: copyRows(rows, of: cellCount, &writer, putKey)
+        }
+    }
+
+    @inline(__always)
+    private func copyRows(
+        _ rows: UnsafeBufferPointer<RowBatch.Row>, of cellCount: Int, _ writer: inout ByteWriter,
+        _ putKey: (RowBatch.Row, ReservedRoom) -> ReservedRoom?
+    ) -> Int {
         let spare: Int = 20 &+ cellCount &* RowProjection.longestStep
         var room: ReservedRoom = writer.room(for: spare)
         let end: UnsafeMutableRawPointer = unsafe room.place + (writer.capacityByteCount &- writer.count &- spare)
@@ -141,7 +157,7 @@ final class RowProjection {
         while unsafe row < first + rows.count,
             unsafe room.place + row.pointee.keyByteCount + row.pointee.bodyByteCount <= end,
             let keyed = unsafe putKey(row.pointee, room),
-            let filled = unsafe RowProjection.copyCells(cellCount, of: row.pointee, heads, keyed)
+            let filled = unsafe RowProjection.copyCells(cellCount, of: row, heads, keyed)
         {
             room = filled
             unsafe row += 1
@@ -205,26 +221,23 @@ final class RowProjection {
     /// the room has `longestStep` to spare for each cell.
     @inline(__always)
     private static func copyCells(
-        _ count: Int, of row: RowBatch.Row, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
+        _ count: Int, of row: UnsafePointer<RowBatch.Row>, _ heads: UnsafePointer<UInt64>, _ room: ReservedRoom
     ) -> ReservedRoom? {
-        guard mayBeCopied(row.bodyStart, row.bodyByteCount) else { return nil }
-        var (cell, room, expected, seen) = (room.place, room, heads, UInt32(0))
-        room.put(unsafe row.bodyStart + 9, count: row.bodyByteCount &- 9)
-        @inline(__always)
-        func pass(_ count: Int) {
-            for index in 0..<count {
-                let head = UInt32(littleEndian: unsafe cell.loadUnaligned(as: UInt32.self))
-                let rest: UInt32 = head ^ UInt32(truncatingIfNeeded: unsafe expected[index])
-                unsafe cell.storeBytes(of: rest.littleEndian, as: UInt32.self)
-                seen |= rest
-                unsafe cell += 4 &+ Int(rest >> 24)
-            }
-            unsafe expected += count
+        let (body, byteCount): (UnsafeRawPointer, Int) = unsafe (row.pointee.bodyStart, row.pointee.bodyByteCount &- 9)
+        guard UInt(bitPattern: byteCount) <= UInt(bitPattern: count &* (4 + 0x7F)),
+            unsafe body.load(as: UInt8.self) <= RowFlags.marker.rawValue
+        else { return nil }
+        var (cell, room, seen) = (room.place, room, UInt32(0))
+        room.put(unsafe body + 9, count: byteCount)
+        for index in 0..<count {
+            let head = UInt32(littleEndian: unsafe cell.loadUnaligned(as: UInt32.self))
+            let rest: UInt32 = head ^ UInt32(truncatingIfNeeded: unsafe heads[index])
+            unsafe cell.storeBytes(of: rest.littleEndian, as: UInt32.self)
+            seen |= rest
+            unsafe cell += 4 &+ Int(rest >> 24)
         }
-        if count & 1 != 0 { pass(1) }
-        if count & 2 != 0 { pass(2) }
-        while unsafe expected != heads + count { pass(4) }
-        return unsafe seen & ~0x7F00_0000 == 0 && cell == room.place ? room : nil
+        guard unsafe cell == room.place, seen & ~0x7F00_0000 == 0 else { return nil }
+        return room
     }
 
     @inline(never)

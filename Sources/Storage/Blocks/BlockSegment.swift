@@ -85,9 +85,13 @@ struct BlockSegment {
         let keyCount = Int(UInt16(bigEndian: start.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
         let afterKey: UnsafeRawPointer = start + (3 &+ keyCount)
         guard start.load(as: UInt8.self) == 0, afterKey.load(as: UInt8.self) == 1 else { return nil }
-        let row = BlockRow(at: afterKey + 1)
+        // The first row shares nothing.
+        var place: UnsafeRawPointer = afterKey + 2
+        let clusteringCount: Int = loadVint(&place)
+        let bodyCount: Int = loadVint(&place)
         return RowBatch.Row(
-            key: UnsafeRawBufferPointer(start: start + 3, count: keyCount), clustering: row.suffix, body: row.body)
+            key: (start + 3, keyCount), clustering: (place, clusteringCount), body: (place + clusteringCount, bodyCount)
+        )
     }
 
     static func restartCount(_ rowCount: Int) -> Int {

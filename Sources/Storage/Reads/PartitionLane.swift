@@ -1,4 +1,3 @@
-import CPrefetch
 import DataModel
 
 /// The partitions of a source from the one that it stands on, as far as they are at hand: the rest of a block, or of a
@@ -50,18 +49,32 @@ package struct PartitionLane {
     }
 
     private mutating func take(from block: Block.Directory, _ bound: UInt64, _ batch: RowBatch) {
-        let (rows, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (batch.storage, batch.now)
-        var (index, count): (Int, Int) = (index, batch.count)
-        let last: Int = min(block.count, index &+ batch.limit &- count)
-        while index < last, block.ordinal(index) < bound,
-            let row = BlockSegment.onlyRow(at: block.start(index)), RowBatch.admits(row.body, at: now)
-        {
-            unsafe rows[count] = row
-            count &+= 1
-            index &+= 1
+        var last: Int = min(block.count, index &+ batch.limit &- batch.count)
+        // A lane that is alone goes to the end of its block, and need not look at any other token.
+        if last > index, block.ordinal(last &- 1) >= bound {
+            last = index
+            while block.ordinal(last) < bound { last &+= 1 }
         }
-        (self.index, batch.count) = (index, count)
+        let count: Int = PartitionLane.takeRows(of: block, index..<last, at: batch.now, batch.end)
+        batch.count &+= count
+        index &+= count
         ordinal = index < block.count ? block.ordinal(index) : 0
+    }
+
+    /// Puts the rows of segments one behind the other, as long as they are whole partitions; returns how many.
+    @inline(never)
+    private static func takeRows(
+        of block: Block.Directory, _ segments: Range<Int>, at now: Int64, _ first: UnsafeMutablePointer<RowBatch.Row>
+    ) -> Int {
+        var next: UnsafeMutablePointer<RowBatch.Row> = first
+        for index in segments {
+            guard let row = BlockSegment.onlyRow(at: block.start(index)), RowBatch.admits(row.body, at: now) else {
+                break
+            }
+            unsafe next.pointee = row
+            unsafe next += 1
+        }
+        return unsafe next - first
     }
 
     private mutating func take(from first: TreeNode, _ bound: UInt64, _ batch: RowBatch) {
@@ -71,7 +84,7 @@ package struct PartitionLane {
         let last: Int = min(first.count, index &+ batch.limit &- count)
         while index < last, unsafe first.prefixes[index] < bound {
             let partition = MemtablePartition(unsafe items[index])
-            unsafe martlet_prefetch(partition.address + 64)
+            partition.prefetchRow()
             guard partition.rowCount == 1, partition.rest == nil, let only = partition.rows else { break }
             let version: RowVersion = MemtableRow(only).newest
             guard version.older == nil, RowBatch.admits(version.body, at: now) else { break }

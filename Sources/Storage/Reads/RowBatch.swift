@@ -25,6 +25,15 @@ public final class RowBatch {
             (clusteringStart, clusteringByteCount) = (clustering.baseAddress ?? start, clustering.count)
         }
 
+        typealias Bytes = (start: UnsafeRawPointer, count: Int)
+
+        @inline(__always)
+        init(key: Bytes, clustering: Bytes, body: Bytes) {
+            (keyStart, keyByteCount) = key
+            (clusteringStart, clusteringByteCount) = clustering
+            (bodyStart, bodyByteCount) = body
+        }
+
         @inlinable public var key: UnsafeRawBufferPointer { .init(start: keyStart, count: keyByteCount) }
         @inlinable public var clustering: UnsafeRawBufferPointer {
             .init(start: clusteringStart, count: clusteringByteCount)
@@ -55,6 +64,9 @@ public final class RowBatch {
 
     public var rows: UnsafeBufferPointer<Row> { UnsafeBufferPointer(start: storage, count: count) }
 
+    /// Where the next row goes.
+    @inline(__always) var end: UnsafeMutablePointer<Row> { unsafe storage + count }
+
     var roomForKeys: UnsafeMutableRawBufferPointer {
         UnsafeMutableRawBufferPointer(start: unsafe keys + keyByteCount, count: RowBatch.keyCapacity &- keyByteCount)
     }
@@ -70,7 +82,7 @@ public final class RowBatch {
     @inline(__always)
     static func admits(_ body: UnsafeRawBufferPointer, at now: Int64) -> Bool {
         guard body.count >= 9 else { return false }
-        let flags = RowFlags(rawValue: body[0])
+        let flags = RowFlags(rawValue: unsafe body.baseAddress.unsafelyUnwrapped.load(as: UInt8.self))
         if flags.isDisjoint(with: [.deletion, .mortal]) { return true }
         guard flags.contains(.marker), !flags.contains(.deletion) else { return false }
         guard flags.contains(.markerExpires) else { return true }

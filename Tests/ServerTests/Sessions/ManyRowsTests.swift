@@ -148,11 +148,61 @@ import Testing
         }
     }
 
+    /// The values are ascending, and begin alike for fewer and for more than the eight bytes that are compared first.
+    @Test(arguments: [
+        ("tinyint", ["-128", "-1", "0", "1", "127"]), ("int", ["blobAsInt(0x)", "-2147483648", "-1", "0", "256"]),
+        ("bigint", ["-9223372036854775808", "-1", "0", "1", "9223372036854775807"]),
+        ("double", ["-2.5", "-1", "0.5", "3"]), ("date", ["'1960-01-01'", "'1970-01-01'", "'2026-01-01'"]),
+        (
+            "blob",
+            [
+                "0x", "0x00", "0x0000", "0x000000000000000000", "0x01", "0x7f", "0x80ffffffffffffff",
+                "0x80ffffffffffffff00",
+            ]
+        ),
+        ("text", ["''", "'a'", "'abcdefgh'", "'abcdefgha'", "'abcdefghb'", "'b'", "'é'"]),
+    ])
+    func comparisonsFindTheRowsThatTheOrderOfTheirTypeSays(type: String, values: [String]) throws {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            _ = try await client.query("CREATE TABLE k.f (p int, c int, a int, v \(type), z int, PRIMARY KEY (p, c))")
+            // The first rows of a read are taken one by one. Those without the column come between the others.
+            var texts: [String] = (-8..<0).map { "INSERT INTO k.f (p, c, a, z) VALUES (1, \($0), -1, 1)" }
+            for (place, value) in values.enumerated() {
+                texts.append("INSERT INTO k.f (p, c, a, v, z) VALUES (1, \(2 * place), -1, \(value), 1)")
+                texts.append("INSERT INTO k.f (p, c, a) VALUES (1, \(2 * place + 1), -1)")
+            }
+            client.send(client.queries(texts))
+            for answer in try await client.next(texts.count) { #expect(answer.error == nil) }
+            let comparisons: [(String, (Int, Int) -> Bool)] = [("<", <), ("<=", <=), ("=", ==), (">=", >=), (">", >)]
+            for (place, value) in values.enumerated() {
+                for (sign, holds) in comparisons {
+                    let text = "SELECT c FROM k.f WHERE p = 1 AND v \(sign) \(value) ALLOW FILTERING"
+                    let wanted = values.indices.filter { holds($0, place) }.map { [bytes(Int32(2 * $0))] }
+                    #expect(try await client.query(text).rows() == wanted, "\(text)")
+                }
+            }
+        }
+    }
+
+    /// A cell with a timestamp of its own ends the walk over the row before the column is reached.
+    @Test func aRowThatTwoStatementsHaveWrittenIsHeldAgainstTheFilterToo() throws {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node)
+            _ = try await client.query("CREATE TABLE k.f (p int, c int, a int, v int, PRIMARY KEY (p, c))")
+            client.send(client.queries((0..<20).map { "INSERT INTO k.f (p, c, a, v) VALUES (1, \($0), 0, \($0))" }))
+            _ = try await client.next(20)
+            _ = try await client.query("UPDATE k.f SET a = 1 WHERE p = 1 AND c = 15")
+            let found = try await client.query("SELECT c FROM k.f WHERE p = 1 AND v = 15 ALLOW FILTERING").rows()
+            #expect(found == [[bytes(Int32(15))]])
+        }
+    }
+
     /// Among them are rows with a value that is long, deleted or missing, whose bytes look like the longest heads.
     @Test func rowsOfAnyNumberOfColumnsComeWhole() throws {
         try NodeFixture.started().run { cluster in
             let client = try await cluster.clients.start(on: cluster.node)
-            for count in [1, 3, 4, 6, 9] {
+            for count in [1, 2, 3, 4, 5, 6, 9] {
                 let names = (0..<count).map { "v\($0)" }.joined(separator: ", ")
                 _ = try await client.query(
                     "CREATE TABLE k.w\(count) (p int, c int, \(names.replacing(",", with: " blob,")) blob, PRIMARY KEY (p, c))"
