@@ -38,42 +38,62 @@ package final class PartitionWrites: Sendable {
         _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil
     ) async -> [CoordinationFailure?] {
-        let works: [LoopWork<Void, any Error>] = writes.map { write in
-            let token: Token = write.token
-            let writer: WriteCoordinator = writers[node.slices.shard(of: token)]
-            return LoopWork("write a partition", on: writer.replica.store.loop, of: host) {
-                try await PartitionWrites.write(write, token, by: writer, level, kind, timeoutMilliseconds, trace)
+        var places: [[Int]] = Array(repeating: [], count: writers.count)
+        for place in writes.indices { places[node.slices.shard(of: writes[place].token)].append(place) }
+        let shards: [Int] = places.indices.filter { !places[$0].isEmpty }
+        let works: [LoopWork<[(any Error)?], any Error>] = shards.map { shard in
+            let (writer, own): (WriteCoordinator, [PartitionWrite]) = (writers[shard], places[shard].map { writes[$0] })
+            return LoopWork("write partitions", on: writer.replica.store.loop, of: host) {
+                await PartitionWrites.write(own, by: writer, level, kind, timeoutMilliseconds, trace)
             }
         }
-        var failures: [CoordinationFailure?] = []
-        for work in works {
-            do {
-                try await work.value()
-                failures.append(nil)
-            } catch let failure as CoordinationFailure {
-                failures.append(failure)
-            } catch {
-                failures.append(.writeFailed(kind, level, received: 0, required: 1, failures: [:]))
+        let unknown = CoordinationFailure.writeFailed(kind, level, received: 0, required: 1, failures: [:])
+        var failures: [CoordinationFailure?] = Array(repeating: unknown, count: writes.count)
+        for (shard, work) in zip(shards, works) {
+            // Work that was not run to its end has failed as a whole.
+            for (place, error) in zip(places[shard], (try? await work.value()) ?? []) {
+                failures[place] = error.map { $0 as? CoordinationFailure ?? unknown }
             }
         }
         return failures
     }
 
+    /// On the shard that has all of them.
     private static func write(
-        _ write: PartitionWrite, _ token: Token, by writer: WriteCoordinator, _ level: Consistency, _ kind: WriteKind,
+        _ writes: [PartitionWrite], by writer: WriteCoordinator, _ level: Consistency, _ kind: WriteKind,
         _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
-    ) async throws {
-        let plan: ReplicaPlan = try writer.view.plan(for: write.replication, token)
-        let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
-        let outcome = AwaitedReplicas()
-        try writer.write(
-            write.mutation.span.bytes, to: table, plan, level, kind, timeoutMilliseconds: timeoutMilliseconds,
-            observer: outcome, tag: 0, trace: trace)
-        if let failure = await outcome.wait() { throw failure }
+    ) async -> [(any Error)?] {
+        let outcomes = AwaitedWrites(count: writes.count)
+        for (place, write) in writes.enumerated() {
+            do {
+                let plan: ReplicaPlan = try writer.view.plan(for: write.replication, write.token)
+                let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
+                try writer.write(
+                    write.mutation.span.bytes, to: table, plan, level, kind, timeoutMilliseconds: timeoutMilliseconds,
+                    observer: outcomes, tag: UInt64(place), trace: trace)
+            } catch { outcomes.coordinatedWriteEnded(UInt64(place), error) }
+            if place % writesInATurn == writesInATurn - 1 { await Task.yield() }
+        }
+        return await outcomes.wait()
     }
+
+    private static let writesInATurn = 32
 }
 
-/// Waits for a coordinated write. Confined to its loop; `Sendable` is unchecked for that reason.
-private final class AwaitedReplicas: Awaited<(any Error)?>, WriteObserver, @unchecked Sendable {
-    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) { finish(failure) }
+/// Waits for coordinated writes whose tags count from 0. Confined to its loop; `Sendable` is unchecked for that reason.
+private final class AwaitedWrites: Awaited<[(any Error)?]>, WriteObserver, @unchecked Sendable {
+    private var failures: [(any Error)?]
+    private var openCount: Int
+
+    /// - Parameter count: at least one.
+    init(count: Int) {
+        self.failures = Array(repeating: nil, count: count)
+        self.openCount = count
+    }
+
+    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {
+        failures[Int(tag)] = failure
+        openCount -= 1
+        if openCount == 0 { finish(failures) }
+    }
 }
