@@ -22,6 +22,7 @@ package enum Plant: String, CaseIterable, Sendable {
     case loseIndexEntries = "lose-index-entries"
     case batchOverlooksVersions = "batch-overlooks-versions"
     case writeOnAnyShard = "write-on-any-shard"
+    case believeAnyPage = "believe-any-page"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
     package nonisolated(unsafe) static var active: Plant?
@@ -47,6 +48,7 @@ package enum Plant: String, CaseIterable, Sendable {
         case .batchOverlooksVersions:
             "a read takes rows of one file by the batch without a look at what other files have"
         case .writeOnAnyShard: "a replica keeps a write on the shard that has the connection, whoever has the partition"
+        case .believeAnyPage: "a coordinator shows its own rows of a slice, whatever digest another replica has"
         case .forgetSilentNodes: "a change of access is confirmed without a word of the nodes that have not heard of it"
         case .forgetRestOfMerge: "a merge removes its inputs when the first piece of the result is written"
         }

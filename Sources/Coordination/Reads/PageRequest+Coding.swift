@@ -41,6 +41,14 @@ extension PageRequest {
         }
     }
 
+    /// The token of a request for the digest of a page of one partition; nil for all others.
+    static func token(ofDigest bytes: RawSpan) -> Token? {
+        guard bytes.byteCount >= 53, unsafe bytes.unsafeLoad(fromByteOffset: 44, as: UInt8.self) & 17 == 17 else {
+            return nil
+        }
+        return Token(Int64(bigEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: 45, as: Int64.self)))
+    }
+
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let high = try reader.readUInt64()

@@ -12,7 +12,9 @@ package import Storage
 /// `Sendable` is unchecked because the one task that reads a page hands it from shard to shard.
 package final class PageWriter: @unchecked Sendable {
     private let request: PageRequest
-    private var bytes = ByteWriter(capacity: 4_096)
+    private var bytes: ByteWriter
+    /// What rows would have added to `bytes` if more than a digest were wanted.
+    private var unwrittenByteCount = 0
     private var hashed = ByteWriter(capacity: 1_024)
     private var digest = PageDigest()
     private var liveRowCount = 0
@@ -23,7 +25,7 @@ package final class PageWriter: @unchecked Sendable {
     private var deadSum = DeadRowSum()
     /// How others read the partition.
     private var comparison = DeadComparison(graceStart: 0, slices: [])
-    private var scratch = ByteWriter(capacity: 256)
+    private var scratch = ByteWriter.unallocated()
     package private(set) var isFull = false
     /// Whether the page was given up, because of all that is dead in it.
     package var hasTooManyTombstones: Bool { request.tombstoneLimit.map { tombstoneCount > $0 } ?? false }
@@ -42,32 +44,47 @@ package final class PageWriter: @unchecked Sendable {
 
     package init(_ request: PageRequest) {
         self.request = request
+        self.bytes = ByteWriter(capacity: request.isDigest ? 256 : 4_096)
         self.byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
     }
 
     /// Steps of a cursor before others on the loop have their turn: well below 0.1 ms of work for small rows.
-    private static let stepsInATurn = 128
+    static let stepsInATurn = 128
 
     /// Takes what the cursor has, waiting for the disk where that is needed; ends early when the page is full.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
-        var untilTurn: Int = PageWriter.stepsInATurn
-        while !isFull, !hasTooManyTombstones {
-            untilTurn -= 1
-            if untilTurn == 0 {
-                untilTurn = PageWriter.stepsInATurn
-                await Task.yield()
+        while true {
+            switch try fill(from: cursor, stepCount: PageWriter.stepsInATurn) {
+            case .finished: return
+            case .blocked: try await cursor.load()
+            case .pausing: await Task.yield()
+            }
+        }
+    }
+
+    package enum Progress {
+        case finished, blocked, pausing
+    }
+
+    /// The same as far as memory has it, in so many steps at most. It may be called again, also once it has finished.
+    package func fill(from cursor: ReadCursor, stepCount: Int) throws(StorageError) -> Progress {
+        for _ in 0..<stepCount {
+            guard !isFull, !hasTooManyTombstones else {
+                endPartition()
+                return .finished
             }
             switch try cursor.step() {
-            case .blocked: try await cursor.load()
-            case .end: return endPartition()
+            case .blocked: return .blocked
+            case .end:
+                endPartition()
+                return .finished
             case .partition:
                 endPartition()
-                if isFull { return }
-                try beginPartition(cursor)
+                if !isFull { try beginPartition(cursor) }
             case .row: try add(cursor)
             }
         }
-        endPartition()
+        return .pausing
     }
 
     package func page() -> ReadPage {
@@ -81,7 +98,7 @@ package final class PageWriter: @unchecked Sendable {
     /// What has been taken so far.
     package var counts: (rows: Int, tombstones: Int) { (liveRowCount, tombstoneCount) }
 
-    private var isAtLimit: Bool { liveRowCount >= request.rowLimit || bytes.count >= byteLimit }
+    private var isAtLimit: Bool { liveRowCount >= request.rowLimit || bytes.count &+ unwrittenByteCount >= byteLimit }
 
     private func beginPartition(_ cursor: ReadCursor) throws(StorageError) {
         let start: Int = bytes.count
@@ -115,23 +132,41 @@ package final class PageWriter: @unchecked Sendable {
         fragment = (start, mutation, cursor.token, key)
     }
 
+    /// Hot: once per row of a read at a level of several replicas.
     private func add(_ cursor: ReadCursor) throws(StorageError) {
-        guard var open = fragment else { return }
-        let clustering = unsafe RawSpan(_unsafeBytes: cursor.clustering)
-        let row = unsafe RawSpan(_unsafeBytes: cursor.row)
-        if request.leavesOutDead, try leaveOut(cursor, row, clustering) { return }
-        let body: Int = open.mutation.beginRow(clustering: clustering, to: &bytes)
-        bytes.write(row)
-        open.mutation.endBody(body, &bytes)
-        fragment = open
-        if try take(row, clustering: clustering) {
+        let (clustering, row): (UnsafeRawBufferPointer, UnsafeRawBufferPointer) = (cursor.clustering, cursor.row)
+        var isLive = true
+        if PageWriter.isAllAlive(row) {
+            var room: ReservedRoom = hashed.room(for: 4 &+ clustering.count &+ row.count)
+            room.put(UInt32(truncatingIfNeeded: clustering.count))
+            room.put(clustering)
+            room.put(row)
+            hashed.take(room)
+        } else {
+            if request.leavesOutDead, try leaveOut(cursor, row.bytes, clustering.bytes) { return }
+            isLive = try take(row.bytes, clustering: clustering.bytes)
+        }
+        if request.isDigest, isLive {
+            unwrittenByteCount &+= 8 &+ clustering.count &+ row.count
+        } else if let body = fragment?.mutation.beginRow(clustering: clustering.bytes, to: &bytes) {
+            bytes.write(row)
+            fragment?.mutation.endBody(body, &bytes)
+        }
+        if isLive {
             hasLiveRow = true
             liveRowCount += 1
         }
-        if isAtLimit {
-            covered = ReadMark(token: open.token, key: open.key, clustering: [UInt8](cursor.clustering))
+        if isAtLimit, let open = fragment {
+            covered = ReadMark(token: open.token, key: open.key, clustering: [UInt8](clustering))
             isFull = true
         }
+    }
+
+    /// Whether a row is alive, has no tombstone, and is what a purge would make of it.
+    @inline(__always)
+    private static func isAllAlive(_ row: UnsafeRawBufferPointer) -> Bool {
+        guard var uniform = UniformRow(row) else { return false }
+        return uniform.countCells() != nil && uniform.column < Int(HiddenColumn.writtenValues)
     }
 
     /// Leaves out the current row, and those behind it that are known to be dead too, unless something of it is alive.
@@ -224,9 +259,7 @@ package final class PageWriter: @unchecked Sendable {
             var reader = try RowReader(row)
             var isLive: Bool = reader.marker?.isLive(at: request.nowSeconds) ?? false
             if !reader.deletion.isNone { tombstoneCount += 1 }
-            var uniform: UniformRow? = isLive ? UniformRow(row.unsafeBytes) : nil
-            let hasMoreToSay: Bool = uniform?.countCells() == nil
-            while hasMoreToSay, let cell = try reader.next() {
+            while let cell = try reader.next() {
                 if !cell.isLive(at: request.nowSeconds) {
                     tombstoneCount += 1
                 } else if cell.column != HiddenColumn.writtenValues {

@@ -139,6 +139,12 @@ package struct ReadPage: Sendable, Hashable {
         if !isDigest { writer.write(fragments) }
     }
 
+    /// Whether a page in its bytes has this digest, and has all that was asked for or has not.
+    static func page(_ bytes: RawSpan, has digest: RowDigest, isWhole: Bool) -> Bool {
+        guard bytes.byteCount >= 25, (unsafe bytes.unsafeLoad(as: UInt8.self) & 1 != 0) == isWhole else { return false }
+        return digest.isSaid(by: bytes.extracting(9..<25))
+    }
+
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let flags = try reader.readUInt8()

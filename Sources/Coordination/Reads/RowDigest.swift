@@ -20,6 +20,14 @@ public struct RowDigest: Hashable, Sendable {
         self.high = high
     }
 
+    /// Whether these are its bytes.
+    @inline(__always)
+    func isSaid(by bytes: RawSpan) -> Bool {
+        guard bytes.byteCount == 16 else { return false }
+        let said: (UInt64, UInt64) = unsafe bytes.unsafeLoadUnaligned(as: (UInt64, UInt64).self)
+        return UInt64(bigEndian: said.0) == low && UInt64(bigEndian: said.1) == high
+    }
+
     /// The columns that a request wants, and by which clock.
     public struct Frame: Sendable {
         /// Ids of columns with one cell each, ascending: all that are wanted.

@@ -4,7 +4,7 @@ import Environment
 public import Primitives
 public import Storage
 
-/// How the replicas' versions of one row compare.
+/// How the replicas' versions of a row, or of a page of one partition, compare.
 public enum RowReadEnd: Sendable, Equatable {
     /// As many as the level needs have what this node has.
     case agreed
@@ -19,7 +19,7 @@ public protocol RowReadObserver: AnyObject {
     func rowReadEnded(_ read: RowRead, _ end: RowReadEnd)
 }
 
-/// One read of a row that this node has, while other replicas say whether they have the same.
+/// One read of a row or a page that this node has, while other replicas say whether they have the same.
 ///
 /// Owned by a `RowReads`, used again and again. Confined to its loop.
 public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
@@ -35,8 +35,11 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     fileprivate var question = ByteWriter(capacity: 256)
     fileprivate var observer: (any RowReadObserver)?
     fileprivate var plan: ReplicaPlan?
-    fileprivate var rule: AnswerRule?
+    /// Whose answers count, and how many there must be.
+    fileprivate var group = AnswerRule.Group(members: 0, needed: 0)
     fileprivate var digest = RowDigest(low: 0, high: 0)
+    /// Of a page, whether it has all that was asked for; nil for a row.
+    fileprivate var isPageWhole: Bool?
     fileprivate var agreed: UInt64 = 0
     fileprivate var asked: UInt64 = 0
     fileprivate var generation: UInt64 = 0
@@ -58,46 +61,52 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     public func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        guard let position = position(tag), let rule else { return }
-        reads.noteAnswer(of: node, to: self)
-        guard body.byteCount == 16,
-            UInt64(bigEndian: unsafe body.unsafeLoadUnaligned(fromByteOffset: 0, as: UInt64.self)) == digest.low,
-            UInt64(bigEndian: unsafe body.unsafeLoadUnaligned(fromByteOffset: 8, as: UInt64.self)) == digest.high
-        else { return reads.end(self, .unsettled) }
-        agree(position, rule)
+        guard let position = position(tag) else { return }
+        reads.answered(self, at: position, by: node, isSame: isSame(body))
     }
 
-    private func agree(_ position: Int, _ rule: AnswerRule) {
-        agreed |= 1 << UInt64(position)
-        if rule.isMet(by: agreed) { reads.end(self, .agreed) }
+    private func isSame(_ body: RawSpan) -> Bool {
+        guard let isPageWhole else { return digest.isSaid(by: body) }
+        #if PLANTS
+        if Plant.isOn(.believeAnyPage) { return true }
+        #endif
+        return ReadPage.page(body, has: digest, isWhole: isPageWhole)
     }
 
-    /// What this node has read of the row is durable, or never will be.
+    private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
+
+    /// Counts a replica that has the same; true when that is enough.
+    fileprivate func agree(_ position: Int) -> Bool {
+        agreed |= 1 &<< UInt64(truncatingIfNeeded: position)
+        return agreedCount >= group.needed
+    }
+
+    /// What this node has read is durable, or never will be.
     public func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
-        guard let position = position(tag), let rule else { return }
+        guard let position = position(tag) else { return }
         switch end {
-        case .durable: agree(position, rule)
+        case .durable: if agree(position) { reads.end(self, .agreed) }
         case .failed: reads.end(self, .unsettled)
-        case .timedOut: reads.end(self, .timedOut(received: rule.received(agreed), required: rule.needed))
+        case .timedOut: reads.end(self, .timedOut(received: agreedCount, required: group.needed))
         }
     }
 
     public func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
-        guard position(tag) != nil, let rule else { return }
+        guard position(tag) != nil else { return }
         guard case .timedOut = failure else { return reads.end(self, .unsettled) }
-        reads.end(self, .timedOut(received: rule.received(agreed), required: rule.needed))
+        reads.end(self, .timedOut(received: agreedCount, required: group.needed))
     }
 }
 
-/// Reads single rows of which this node is a replica: its own version at once, and from as many others as the level needs
-/// a digest that says whether theirs is the same. Its own counts from when it is durable.
+/// Reads single rows, and pages of one partition, of which this node is a replica: its own version at once, and from as many
+/// others as the level needs a digest that says whether theirs is the same. Its own counts from when it is durable.
 ///
 ///     own row ─▶ reply, digest ─▶ digests of others, own log ─┬─▶ all equal ─▶ the reply
 ///                                                             └─▶ one differs ─▶ the general way: merge and repair
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
-/// Hot: one for each single-row read at a level of more than one replica.
+/// Hot: one for each such read at a level of more than one replica.
 public final class RowReads: @unchecked Sendable {
     private let view: ClusterView
     private let replica: ReplicaShard
@@ -154,10 +163,11 @@ public final class RowReads: @unchecked Sendable {
         public let table: UUID
         public let token: Token
         public let plan: ReplicaPlan
-        public let rule: AnswerRule
+        public let group: AnswerRule.Group
         public let speculation: SpeculativeRetry
         public let timeoutMilliseconds: UInt32
 
+        /// - Parameter rule: of one group of replicas.
         @inlinable
         public init(
             table: UUID, token: Token, plan: ReplicaPlan, rule: AnswerRule, speculation: SpeculativeRetry,
@@ -166,7 +176,7 @@ public final class RowReads: @unchecked Sendable {
             self.table = table
             self.token = token
             self.plan = plan
-            self.rule = rule
+            self.group = rule.first
             self.speculation = speculation
             self.timeoutMilliseconds = timeoutMilliseconds
         }
@@ -191,14 +201,37 @@ public final class RowReads: @unchecked Sendable {
         }
         RowRequest.write(
             table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.question)
-        start(read, question.plan, question.rule, observer, tag)
+        read.isPageWhole = nil
+        compare(read, question, position, alive, observer, tag)
+    }
+
+    /// The same for a page of one partition.
+    ///
+    /// - Parameter page: what this node would answer to `request`, which is for a digest.
+    package func begin(
+        _ read: RowRead, _ question: Question, _ request: PageRequest, _ page: ReadPage, position: LogPosition,
+        alive: UInt64, observer: any RowReadObserver, tag: UInt64
+    ) {
+        loop.mustBeCurrent()
+        request.write(to: &read.question)
+        read.digest = RowDigest(low: page.digest.low, high: page.digest.high)
+        read.isPageWhole = page.covered == nil
+        compare(read, question, position, alive, observer, tag)
+    }
+
+    @inline(__always)
+    private func compare(
+        _ read: RowRead, _ question: Question, _ position: LogPosition, _ alive: UInt64,
+        _ observer: any RowReadObserver, _ tag: UInt64
+    ) {
+        start(read, question.plan, question.group, observer, tag)
         read.table = question.table
         read.speculation = question.speculation
         if case .never = question.speculation {} else { read.speculatesAt = 0 }
         if !awaitsLog(read, position, at: question.plan.localPosition) { read.agreed = read.asked }
-        var missing: Int = question.rule.needed &- 1
-        while missing > 0, read.isActive, let next = best(read, alive) {
-            ask(read, next, question.timeoutMilliseconds)
+        var missing: Int = question.group.needed &- 1
+        while missing > 0, read.isActive, let next = best(read, question.plan, alive) {
+            ask(read, question.plan, next, question.timeoutMilliseconds)
             missing &-= 1
         }
         if !isSweeping, read.isActive, read.speculatesAt == 0 { startSweep() }
@@ -209,20 +242,19 @@ public final class RowReads: @unchecked Sendable {
     ///
     /// - Parameter position: where the last of the row is in this node's log, which has not failed before that.
     public func wait(
-        _ read: RowRead, for position: LogPosition, _ plan: ReplicaPlan, _ rule: AnswerRule,
-        observer: any RowReadObserver, tag: UInt64
+        _ read: RowRead, for position: LogPosition, _ plan: ReplicaPlan, observer: any RowReadObserver, tag: UInt64
     ) {
-        start(read, plan, rule, observer, tag)
+        start(read, plan, AnswerRule.Group(members: plan.localBit, needed: 1), observer, tag)
         if awaitsLog(read, position, at: plan.localPosition) { return }
         // Not within this call: the observer expects to hear later.
         endLater(read, .agreed)
     }
 
     private func start(
-        _ read: RowRead, _ plan: ReplicaPlan, _ rule: AnswerRule, _ observer: any RowReadObserver, _ tag: UInt64
+        _ read: RowRead, _ plan: ReplicaPlan, _ group: AnswerRule.Group, _ observer: any RowReadObserver, _ tag: UInt64
     ) {
         read.plan = plan
-        read.rule = rule
+        read.group = group
         read.observer = observer
         read.tag = tag
         read.agreed = 0
@@ -240,11 +272,10 @@ public final class RowReads: @unchecked Sendable {
     }
 
     /// The replica to ask next: one of this data centre if there is one, of these the fastest; last those that are silent.
-    private func best(_ read: RowRead, _ alive: UInt64) -> Int? {
-        guard let plan = read.plan, let rule = read.rule else { return nil }
+    private func best(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64) -> Int? {
         var best: Int?
         var bestKey: (Int, Int64) = (.max, .max)
-        var candidates: UInt64 = alive & rule.members & ~read.asked
+        var candidates: UInt64 = alive & read.group.members & ~read.asked
         while candidates != 0 {
             let position: Int = candidates.trailingZeroBitCount
             candidates &= candidates &- 1
@@ -259,13 +290,12 @@ public final class RowReads: @unchecked Sendable {
         return best
     }
 
-    private func ask(_ read: RowRead, _ position: Int, _ timeoutMilliseconds: UInt32) {
-        guard let plan = read.plan else { return }
+    private func ask(_ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32) {
         read.asked |= 1 << UInt64(position)
         let link: PeerLink = plan.link(at: position, of: view.messages)
         let outcome: SendOutcome = link.begin(
-            .readRow, for: read, tag: read.generation << 6 | UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
-            placement: plan.placement)
+            read.isPageWhole == nil ? .readRow : .readRange, for: read, tag: read.generation << 6 | UInt64(position),
+            timeoutMilliseconds: timeoutMilliseconds, placement: plan.placement)
         guard outcome == .ready else {
             // Not within this call: the observer expects to hear later.
             return endLater(read, .unsettled)
@@ -287,8 +317,10 @@ public final class RowReads: @unchecked Sendable {
         let read: RowRead
     }
 
-    fileprivate func noteAnswer(of node: NodeID, to read: RowRead) {
+    fileprivate func answered(_ read: RowRead, at position: Int, by node: NodeID, isSame: Bool) {
         scores.answered(node, after: view.messages.now &- read.startedNanoseconds)
+        guard isSame else { return end(read, .unsettled) }
+        if read.agree(position) { end(read, .agreed) }
     }
 
     fileprivate func end(_ read: RowRead, _ end: RowReadEnd) {
@@ -300,8 +332,7 @@ public final class RowReads: @unchecked Sendable {
         if hasAnswers, read.asked & (read.asked &- 1) != 0 {
             latencies.add(view.messages.now &- read.startedNanoseconds)
         }
-        let observer: (any RowReadObserver)? = read.observer
-        read.observer = nil
+        let observer: (any RowReadObserver)? = read.observer.take()
         read.plan = nil
         observer?.rowReadEnded(read, end)
         giveBack(read)
@@ -337,9 +368,9 @@ public final class RowReads: @unchecked Sendable {
                 continue
             }
             read.speculatesAt = .max
-            if let next = best(read, plan.alive(view.liveness)) {
+            if let next = best(read, plan, plan.alive(view.liveness)) {
                 speculationCounts[read.table, default: 0] += 1
-                ask(read, next, RowReads.speculationTimeout)
+                ask(read, plan, next, RowReads.speculationTimeout)
             }
         }
         return isSomeLeft

@@ -24,6 +24,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let node: NodeReplica
     private let host: Host
     private let relay: MutationRelay
+    private let digests: PageDigests
     /// Answers that wait for the log, by tag.
     private var waiting: ContiguousArray<ReplyPlace?> = []
     private var free: ContiguousArray<Int> = []
@@ -35,6 +36,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         self.node = node
         self.host = host
         self.relay = MutationRelay(messages, host.time)
+        self.digests = PageDigests(messages, node.shards[index], node.truncations)
     }
 
     /// Has the loops of a node answer what replicas are asked. Called once, before messages come.
@@ -53,7 +55,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         case .mutation: write(body, sender, reply)
         case .readRepair: repair(body, reply)
         case .forwardedMutation: forward(body, sender, reply)
-        case .readRange: read(body, reply)
+        case .readRange: read(body, sender, reply)
         case .findPlaces: search(body, reply)
         default: messages.fail(reply, code: 0, reason: "This node does not know the message")
         }
@@ -192,14 +194,19 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
     }
 
-    private func read(_ body: RawSpan, _ reply: ReplyPlace) {
+    private func read(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
+        // A trace is kept by the loop of the connection.
+        let token: Token? = reply.isTraced ? nil : PageRequest.token(ofDigest: body)
+        if let token, case let owner = node.slices.shard(of: token), owner != index {
+            return messages.pass(.readRange, from: sender, body: body, reply: reply, to: owner)
+        }
         let request: PageRequest
         do throws(DecodingError) {
             request = try PageRequest(decoding: body)
         } catch {
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
-        let node: NodeReplica = self.node
+        if token != nil { return digests.read(request, reply) }
         let trace: RequestTrace? = messages.trace(of: reply)
         host.background.run("read as a replica", on: replica.store.loop) { [self] in
             do {

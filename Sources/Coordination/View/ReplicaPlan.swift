@@ -24,6 +24,8 @@ public final class ReplicaPlan {
     /// The levels, as bits, of which it is known that they need no other node.
     private var levelsReadHere: UInt16 = 0
     private var levelsWrittenHere: UInt16 = 0
+    /// Those of which it is known that digests of others are enough.
+    private var levelsComparedHere: UInt16 = 0
 
     package init(_ set: ReplicaSet, _ counts: ReplicaCounts, local: NodeID, placement: UInt64 = 0) {
         self.placement = placement
@@ -68,6 +70,17 @@ public final class ReplicaPlan {
         // What was only proposed may have to be decided first, also where there is one replica.
         guard !level.isSerial, localBit != 0, readRule(level).isMet(by: localBit) else { return false }
         levelsReadHere |= bit
+        return true
+    }
+
+    /// Whether a read at a level may take this node's own answer and ask others whether they have the same. Hot: once per request.
+    public func isComparedHere(at level: Consistency) -> Bool {
+        let bit: UInt16 = 1 &<< level.rawValue
+        if levelsComparedHere & bit != 0 { return true }
+        guard !level.isSerial, case let rule = readRule(level), localBit & rule.members != 0, rule.others.isEmpty else {
+            return false
+        }
+        levelsComparedHere |= bit
         return true
     }
 

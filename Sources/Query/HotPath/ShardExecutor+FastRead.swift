@@ -61,9 +61,7 @@ extension ShardExecutor {
             throw error
         }
         pending.request.write(request.body)
-        coordination.rowReads.wait(
-            pending, for: position, plan, plan.readRule(request.parameters.consistency), observer: observer,
-            tag: request.tag)
+        coordination.rowReads.wait(pending, for: position, plan, observer: observer, tag: request.tag)
         return .pending
     }
 
@@ -74,8 +72,8 @@ extension ShardExecutor {
         _ observer: any FastObserver
     ) throws -> FastOutcome {
         let level: Consistency = request.parameters.consistency
+        guard plan.isComparedHere(at: level) else { return .notFast }
         let rule: AnswerRule = plan.readRule(level)
-        guard !level.isSerial, plan.localBit != 0, rule.others.isEmpty else { return .notFast }
         let alive: UInt64 = plan.alive(coordination.view.liveness)
         if let shortage = rule.shortage(alive: alive) {
             throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)

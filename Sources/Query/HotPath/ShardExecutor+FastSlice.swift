@@ -1,16 +1,20 @@
 import CQL
+import Cluster
 import Coordination
 import DataModel
 import Environment
 import Primitives
 import Storage
 
-/// The first page of rows of one partition, without a task: where this node's copy is enough and is in memory.
+/// The first page of rows of one partition, without a task: where this node's copy is in memory, and is enough or is to be held
+/// against the digests of others.
 ///
 /// It never fails. Whatever is wrong, takes long or deserves a warning is left to the general way, which reads it again.
 extension ShardExecutor {
-    /// Turns of a `SelectRun` that are made at once: 5,000 small rows, or 1,000 that have to be merged.
-    private static let sliceTurnLimit = 8
+    /// Turns of a `SelectRun` that are made at once: 5,000 small rows, or 1,000 that have to be merged. A quarter of it where
+    /// they are hashed too, in so many steps at most.
+    private static let sliceTurnLimit = (alone: 8, compared: 2)
+    private static let digestStepLimit = 2_048
 
     @inline(never)
     func readSlice(
@@ -24,14 +28,14 @@ extension ShardExecutor {
         else { return .notFast }
         let token = buffers.token
         let plan: ReplicaPlan = statement.ring.plan(of: token)
-        guard plan.isReadHere(at: level) else { return .notFast }
+        let isAlone: Bool = plan.isReadHere(at: level)
+        guard isAlone || plan.isComparedHere(at: level) else { return .notFast }
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
         guard let slice = slice(of: read, statement.table), let limit = limit(of: read) else { return .notFast }
-        let cursor: ReadCursor = statement.store.cursor(
-            ReadCommand(
-                partitions: .one(token: token, key: buffers.key.array()), slices: [slice],
-                isReversed: run.plan.isReversed,
-                columns: statement.wantedColumns))
+        let command = ReadCommand(
+            partitions: .one(token: token, key: buffers.key.array()), slices: [slice], isReversed: run.plan.isReversed,
+            columns: statement.wantedColumns)
+        let cursor: ReadCursor = statement.store.cursor(command)
         // All statements share the memory for rows.
         swap(&run.rows, &buffers.row)
         defer {
@@ -41,11 +45,11 @@ extension ShardExecutor {
         }
         run.restart(
             nowMicroseconds: time.wallMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
-        guard let hasMore = drive(run, cursor) else {
+        let turns: (alone: Int, compared: Int) = ShardExecutor.sliceTurnLimit
+        guard let hasMore = drive(run, cursor, turnLimit: isAlone ? turns.alone : turns.compared) else {
             cursor.abandon()
             return .notFast
         }
-        cursor.noteEnd(rows: run.rowCount, tombstones: run.tombstoneCount)
         func reply(_ output: inout ByteWriter) {
             output.writeRows(
                 statement.prepared.result, version: request.version,
@@ -53,16 +57,25 @@ extension ShardExecutor {
                 isSkipped: request.parameters.skipsMetadata, isChanged: request.hasOwnMetadata, rowCount: run.rowCount,
                 rows: run.rows)
         }
-        guard store.isDurable(cursor.lastPosition) else {
-            return replyWhenDurable(cursor.lastPosition, request, plan, observer, reply)
+        var outcome: FastOutcome = .replied
+        if !isAlone {
+            outcome = compare(run, of: statement, command, cursor.lastPosition, request, plan, observer, reply)
+        } else if store.isDurable(cursor.lastPosition) {
+            reply(&output)
+        } else {
+            outcome = replyWhenDurable(cursor.lastPosition, request, plan, observer, reply)
         }
-        reply(&output)
-        return .replied
+        if case .notFast = outcome {
+            cursor.abandon()
+        } else {
+            cursor.noteEnd(rows: run.rowCount, tombstones: run.tombstoneCount)
+        }
+        return outcome
     }
 
     /// Fills the page and says whether another may follow; nil when it cannot be done here.
-    private func drive(_ run: SelectRun, _ cursor: ReadCursor) -> Bool? {
-        for _ in 0..<ShardExecutor.sliceTurnLimit {
+    private func drive(_ run: SelectRun, _ cursor: ReadCursor, turnLimit: Int) -> Bool? {
+        for _ in 0..<turnLimit {
             guard let progress = try? run.drive(cursor), run.tombstoneCount <= node.limits.tombstoneWarnCount else {
                 break
             }
@@ -74,6 +87,46 @@ extension ShardExecutor {
             }
         }
         return nil
+    }
+
+    /// Keeps the reply back until other replicas have said that they have the same, as far as the run has come.
+    @inline(never)
+    private func compare(
+        _ run: SelectRun, of statement: FastStatement, _ command: ReadCommand, _ position: LogPosition,
+        _ request: FastRequest, _ plan: ReplicaPlan, _ observer: any FastObserver, _ reply: (inout ByteWriter) -> Void
+    ) -> FastOutcome {
+        let (rule, alive) = (plan.readRule(request.parameters.consistency), plan.alive(coordination.view.liveness))
+        guard rule.isMet(by: alive), store.log.failure == nil else { return .notFast }
+        let hasStopped: Bool = run.isDone || run.isPageFull
+        var asked = PageRequest(
+            table: statement.table.definition.id, command: command, nowSeconds: run.now,
+            graceStart: run.now - Int64(statement.table.definition.options.gcGraceSeconds),
+            rowLimit: hasStopped ? run.rowCount : run.rowCount + 1, isDigest: true,
+            tombstoneLimit: run.tombstones.left(after: 0))
+        // Replicas may find what decides some columns in different files, and would have different digests.
+        asked.command.columns = nil
+        asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
+        let (writer, cursor) = (PageWriter(asked), statement.store.unmeteredCursor(asked.command))
+        guard (try? writer.fill(from: cursor, stepCount: ShardExecutor.digestStepLimit)) == .finished,
+            !writer.hasTooManyTombstones
+        else { return .notFast }
+        let page: ReadPage = writer.page()
+        // The digest has to reach as far as the rows do. It does not where they are large, or where some are not shown.
+        if let covered = page.covered {
+            guard hasStopped, covered.clustering?.elementsEqual(run.lastMark.unsafeBytes) == true else {
+                return .notFast
+            }
+        }
+        guard let pending = coordination.rowReads.take() else { return .notFast }
+        reply(&pending.reply)
+        pending.request.write(request.body)
+        let question = RowReads.Question(
+            table: asked.table, token: command.partitions.start.token, plan: plan, rule: rule,
+            speculation: statement.speculation, timeoutMilliseconds: readTimeoutMilliseconds)
+        coordination.rowReads.begin(
+            pending, question, asked, page, position: max(position, cursor.lastPosition), alive: alive,
+            observer: observer, tag: request.tag)
+        return .pending
     }
 
     /// The rows that are asked for, behind the clustering columns that are in their buffer.

@@ -39,7 +39,7 @@ extension RowWorkload {
         let course: Course = course(client, isRead: true)
         let tickets = begin((0..<rowsOfPartition).map { key(partition, $0) }, .read, course, client)
         let answer = await client.send(
-            selectPartition + " LIMIT 1", [Int32(truncatingIfNeeded: partition)],
+            nextSelection() + " LIMIT 1", [Int32(truncatingIfNeeded: partition)],
             QueryOptions(consistency: course.level), to: course.node)
         guard case .done(let result) = answer, let found = try? rows(of: result) else {
             return recorder.forget(tickets, answer)

@@ -25,6 +25,9 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// For each operation, by its number, who is sure to see what it did, or who it looked for.
     private var domains: [Int: Set<ReadDomain>] = [:]
     private var nextValue: Int64 = 0
+    /// With which timestamp each value was written.
+    private var writeTimes: [Int64: Int64] = [:]
+    private var readCount = 0
     private var atTheEnd: [Int: [ReplicaReading]] = [:]
 
     package init(
@@ -114,6 +117,13 @@ package final class RowWorkload: Workload, @unchecked Sendable {
 
     /// What a replica is asked for a partition.
     package var selectPartition: String { selectAll + " WHERE p = ?" }
+
+    /// What a client asks for a partition: every second time plain columns alone, which the hot path serves.
+    func nextSelection() -> String {
+        readCount += 1
+        return readCount % 2 == 0
+            ? selectPartition : "SELECT p, c, v\(hasStatic ? ", s" : "") FROM \(table) WHERE p = ?"
+    }
 
     private var selectAll: String {
         "SELECT p, c, v, writetime(v)\(hasStatic ? ", s, writetime(s)" : "") FROM \(table)"
@@ -217,6 +227,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     ) async {
         let course: Course = course(client, isRead: false)
         let tickets = begin(keys, action, course, client)
+        if case .write(let value, _) = action { writeTimes[value] = timestamp }
         var options = QueryOptions(consistency: course.level)
         options.timestamp = timestamp
         let isPrepared: Bool = !client.generator.oneIn(8)
@@ -276,7 +287,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         let tickets = begin([key(partition, row)], .read, course, client)
         let values: [(any CQLEncodable)?] = [Int32(truncatingIfNeeded: partition), Int32(truncatingIfNeeded: row)]
         let answer = await client.send(
-            selectPartition + " AND c = ?", values, QueryOptions(consistency: course.level), to: course.node)
+            nextSelection() + " AND c = ?", values, QueryOptions(consistency: course.level), to: course.node)
         guard case .done(let result) = answer, let found = try? rows(of: result) else {
             return recorder.forget(tickets, answer)
         }
@@ -301,7 +312,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         let tickets = begin(keys, .read, course, client)
         var options = QueryOptions(consistency: course.level)
         options.pageSize = pageSize
-        let text: String = partition == nil ? selectAll : selectPartition
+        let text: String = partition == nil ? selectAll : nextSelection()
         let values: [(any CQLEncodable)?] = partition.map { [Int32(truncatingIfNeeded: $0)] } ?? []
         var found: [Int: RowResult] = [:]
         var failure: String?
@@ -330,11 +341,16 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     /// What an answer says of each row in it.
     func rows(of result: QueryResult) throws -> [Int: RowResult] {
         var found: [Int: RowResult] = [:]
+        let hasTimes: Bool = result.rows.columns.count > (hasStatic ? 4 : 3)
         for row in result.rows {
+            /// A value that nobody has written gets a time at which nobody has.
+            func time(of value: Int64, at place: Int) throws -> Int64? {
+                hasTimes ? try row[place, as: Int64.self] : writeTimes[value] ?? 0
+            }
             guard let p = try row["p", as: Int32.self] else {
                 throw ClientError.malformedResponse("a row without its key")
             }
-            if hasStatic, let value = try row["s", as: Int64.self], let timestamp = try row[5, as: Int64.self] {
+            if hasStatic, let value = try row["s", as: Int64.self], let timestamp = try time(of: value, at: 5) {
                 found[key(Int(p), rowsOfPartition)] = .found(value: value, timestamp: timestamp)
             }
             // The static row alone comes without a clustering key.
@@ -342,7 +358,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
                 if hasStatic { continue }
                 throw ClientError.malformedResponse("a row without its key")
             }
-            guard let value = try row["v", as: Int64.self], let timestamp = try row[3, as: Int64.self] else {
+            guard let value = try row["v", as: Int64.self], let timestamp = try time(of: value, at: 3) else {
                 throw ClientError.malformedResponse("a row without its values: \(row.literal(at: 2))")
             }
             found[key(Int(p), Int(c))] = .found(value: value, timestamp: timestamp)

@@ -181,8 +181,8 @@ public final class TableStore: @unchecked Sendable {
         cursor(command, noteCursor(command))
     }
 
-    /// The same for the table's own purposes, which statistics do not show.
-    func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil) }
+    /// The same for the node's own purposes, which statistics do not show.
+    package func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil) }
 
     private func cursor(_ command: ReadCommand, _ meter: ReadMeter?) -> ReadCursor {
         shard.mustBeOnLoop()

@@ -54,6 +54,24 @@ import Testing
         #expect(RandomReplicas.live(first) == RandomReplicas.live(all), "seed \(seed)")
     }
 
+    @Test(arguments: seeds) func aDigestIsThatOfThePageAndEndsWhereItEnds(seed: UInt64) async throws {
+        var random = SeededGenerator(seed: seed)
+        let memtable: Memtable = RandomReplicas(&random, replicaCount: 1, mutationCount: 60).everything
+        var request = PageRequest(
+            table: PageTests.table, command: ReadCommand(partitions: .all), nowSeconds: 100, graceStart: .min,
+            rowLimit: 1_000, byteLimit: 1 + random.below(800))
+        request.leavesOutDead = random.oneIn(2)
+        var pages: [ReadPage] = []
+        for isDigest in [false, true] {
+            request.isDigest = isDigest
+            let writer = PageWriter(request)
+            let cursor = ReadCursor(sources: [memtable.makeCursor(request.command)], isReversed: false)
+            while try writer.fill(from: cursor, stepCount: isDigest ? 1 : 1_000) != .finished {}
+            pages.append(writer.page())
+        }
+        #expect(pages[0].withoutData == pages[1], "seed \(seed)")
+    }
+
     @Test func repairingEqualReplicasSendsNothing() async throws {
         var random = SeededGenerator(seed: 3)
         let world = RandomReplicas(&random, replicaCount: 1, mutationCount: 50)

@@ -84,6 +84,10 @@ extension RunTests {
             plant: .writeOnAnyShard, work: [.rows], faults: [],
             rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns], layout: .single),
         Planted(
+            plant: .believeAnyPage, work: [.rows],
+            faults: [event(500, 5_500, .unreliableMessages(probability: 0.2))],
+            rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns]),
+        Planted(
             plant: .takeForeignTime, work: [.times],
             faults: [event(1_000, 5_000, .clockJump(node: 0, milliseconds: 30_000))], rules: [.laterWriteWins]),
         Planted(

@@ -1,0 +1,66 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Tells other nodes the digests of pages of one partition, on the shard that has it: at once where the rows are few, in memory
+/// and durable, and else from a task that goes on where that has stopped.
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+///
+/// Hot: one call for each read of a slice of which this node is a replica and not the coordinator.
+final class PageDigests: @unchecked Sendable {
+    /// A page that is being read. `Sendable` is unchecked because it stays on the loop.
+    private struct Reading: @unchecked Sendable {
+        let writer: PageWriter
+        let cursor: ReadCursor
+        let truncation: Int64
+        let reply: ReplyPlace
+    }
+
+    private let messages: ShardMessages
+    private let replica: ReplicaShard
+    private let truncations: TruncationTimes?
+    private var answer = ByteWriter(capacity: 256)
+
+    init(_ messages: ShardMessages, _ replica: ReplicaShard, _ truncations: TruncationTimes?) {
+        self.messages = messages
+        self.replica = replica
+        self.truncations = truncations
+    }
+
+    /// - Parameter reply: of any loop.
+    func read(_ request: PageRequest, _ reply: ReplyPlace) {
+        guard let table = replica.store.table(request.table) else { return fail(reply, .unknownTable(request.table)) }
+        // Known before anything is read: what is read is of after it.
+        let truncation: Int64 = truncations?.finished(request.table) ?? 0
+        let reading = Reading(
+            writer: PageWriter(request), cursor: table.cursor(request.command), truncation: truncation, reply: reply)
+        do throws(StorageError) {
+            let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsInATurn)
+            if progress == .finished, replica.store.isDurable(reading.cursor.lastPosition) { return end(reading) }
+        } catch { return fail(reply, .storage(error)) }
+        replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in
+            do throws(StorageError) {
+                try await reading.writer.fill(from: reading.cursor)
+                try await replica.waitUntilDurable(reading.cursor.lastPosition)
+                end(reading)
+            } catch { fail(reply, .storage(error)) }
+        }
+    }
+
+    private func end(_ reading: Reading) {
+        reading.cursor.noteEnd(rows: reading.writer.counts.rows, tombstones: reading.writer.counts.tombstones)
+        if reading.writer.hasTooManyTombstones { return fail(reading.reply, .tooManyTombstones) }
+        var page: ReadPage = reading.writer.page()
+        page.truncation = reading.truncation
+        answer.removeAll(keepingAtMost: RowRead.keptByteCount)
+        page.write(to: &answer)
+        answer.withUnsafeBytes { messages.reply(reading.reply, $0.bytes) }
+    }
+
+    private func fail(_ reply: ReplyPlace, _ error: ReplicaError) {
+        messages.fail(reply, code: ReplicaError.reason(error).rawValue, reason: "\(error)")
+    }
+}
