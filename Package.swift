@@ -180,7 +180,7 @@ let testTargets: [Target] = [
     tests(
         "ShellTests",
         imports: ["Shell", "Driver", "CQL", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
-    tests("BenchTests", imports: ["Bench"]),
+    tests("BenchTests", imports: ["Bench", "Primitives", histogram]),
     tests(
         "AdministrationTests",
         imports: ["Administration", "SimulatedHost", "Environment", "DataModel", "Primitives"]),

@@ -24,7 +24,8 @@ struct LoadGroup: Sendable {
         let loops: [any Loop] = Array(host.loops.prefix(plan.connections))
         let workers: [LoadWorker] = loops.map { LoadWorker($0, time: host.time) }
         var lanes: [(LoadLane, any Loop)] = []
-        for index in 0..<plan.connections {
+        // Loop after loop: a node gives connections to its shards in turn, so that each loop gets to all of them.
+        for index in loops.indices.flatMap({ stride(from: $0, to: plan.connections, by: loops.count) }) {
             let place: Int = index % loops.count
             let made = MadeLane()
             // Each loop gets connections to all nodes.
@@ -33,7 +34,7 @@ struct LoadGroup: Sendable {
                 to: targets[target].address, on: loops[place], network: host.network,
                 options: targets[target].options(options)
             ) { pipeline in
-                let lane = LoadLane(pipeline, target: target)
+                let lane = LoadLane(pipeline, target: target, wantsShard: plan.isTokenAware)
                 made.value.withLock { $0 = lane }
                 return lane
             }
@@ -102,7 +103,12 @@ struct LoadGroup: Sendable {
     }
 
     func close() {
-        for (lane, loop) in lanes { loop.execute { lane.pipeline.close() } }
+        for (lane, loop) in lanes {
+            loop.execute {
+                lane.worker = nil
+                lane.pipeline.close()
+            }
+        }
     }
 
     /// What was counted since the last time, over all loops.

@@ -1,6 +1,7 @@
 import CQL
 import Driver
 import Environment
+import Primitives
 
 /// One pipelined connection of a worker, and what is known of the requests that are under way on it.
 ///
@@ -30,11 +31,18 @@ final class LoadLane: ResponseHandler, @unchecked Sendable {
     private(set) var floors: [Int64] = []
     /// Whether the connection has ended.
     private(set) var isBroken = false
-    weak var worker: LoadWorker?
+    /// Until the connection is closed on purpose. Not weak, which would slow down every use of the worker.
+    var worker: LoadWorker?
+    /// Nil until the node has said it, and where nobody has asked.
+    private(set) var shard: ConnectionShard?
+    private let wantsShard: Bool
+    private var optionsStream: Int16?
 
-    init(_ pipeline: PipelinedConnection, target: Int) {
+    init(_ pipeline: PipelinedConnection, target: Int, wantsShard: Bool) {
         self.pipeline = pipeline
         self.target = target
+        self.wantsShard = wantsShard
+        askForShard()
     }
 
     /// Takes another connection in the place of one that has ended.
@@ -42,6 +50,12 @@ final class LoadLane: ResponseHandler, @unchecked Sendable {
         pipeline = other
         self.target = target
         isBroken = false
+        askForShard()
+    }
+
+    private func askForShard() {
+        shard = nil
+        optionsStream = wantsShard ? pipeline.send(.options) { _, _ in } : nil
     }
 
     var inFlightCount: Int { isBroken ? 0 : pipeline.inFlightCount }
@@ -61,9 +75,19 @@ final class LoadLane: ResponseHandler, @unchecked Sendable {
     // MARK: The connection's calls
 
     func completed(_ stream: Int16, _ envelope: Envelope) {
+        if stream == optionsStream { return takeOptions(envelope) }
         let index = Int(stream)
         guard index < slots.count else { return }
         worker?.completed(slots[index], stream, envelope, on: self)
+    }
+
+    private func takeOptions(_ envelope: Envelope) {
+        optionsStream = nil
+        if case .supported(let options)? = try? Response.decode(envelope.header, envelope.body.bytes).response {
+            shard = ConnectionShard(options)
+        }
+        // It has taken the place of a request.
+        worker?.proceed()
     }
 
     func receiveCompleted() {

@@ -303,13 +303,16 @@ final class LoadWorker: @unchecked Sendable {
         return true
     }
 
-    /// The least busy connection to a node that has the row; any when none of them is there.
+    /// The least busy connection to a node that has the row, to the row's shard if there is one; any when no such node is there.
     private func route(_ token: Token?, _ routes: RouteTable, _ lane: LoadLane) -> LoadLane {
         let holders: [Int] = token.map { routes.targets(of: $0) } ?? []
-        var best: LoadLane?
+        var (best, least): (LoadLane?, Int) = (nil, .max)
         for other in lanes where !other.isBroken && other.pipeline.inFlightCount < other.pipeline.inFlightLimit {
             guard holders.isEmpty || holders.contains(other.target) else { continue }
-            if other.inFlightCount < best?.inFlightCount ?? .max { best = other }
+            // A node without shards is as good as the right shard.
+            let isElsewhere: Bool = token.flatMap { other.shard?.owns($0) } == false
+            let cost: Int = other.inFlightCount + (isElsewhere ? other.pipeline.inFlightLimit : 0)
+            if cost < least { (best, least) = (other, cost) }
         }
         return best ?? freeLane(lane.pipeline.inFlightLimit) ?? lane
     }
@@ -324,9 +327,10 @@ final class LoadWorker: @unchecked Sendable {
         guard !isWakePlanned, let due = load?.pace?.nextNanoseconds else { return }
         isWakePlanned = true
         let delay: UInt64 = due > now ? due &- now : 0
-        _ = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [weak self] in
-            self?.isWakePlanned = false
-            self?.proceed()
+        // No weak reference: an object that has ever had one is slower to retain and release for ever.
+        _ = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [self] in
+            isWakePlanned = false
+            proceed()
         }
     }
 

@@ -365,12 +365,10 @@ extension BenchReport {
 extension BenchReport.Latencies {
     /// - Parameter latencies: in nanoseconds.
     init(_ latencies: Histogram<UInt64>) {
-        func microseconds(_ percentile: Double) -> Double {
-            latencies.totalCount == 0 ? 0 : Double(latencies.valueAtPercentile(percentile)) / 1e3
-        }
+        let summary: (mean: Double, values: [UInt64]) = latencies.summary(at: [50, 90, 99, 99.9, 100])
+        let microseconds: [Double] = summary.values.map { Double($0) / 1e3 }
         self.init(
-            mean: latencies.totalCount == 0 ? 0 : latencies.mean / 1e3, percentile50: microseconds(50),
-            percentile90: microseconds(90), percentile99: microseconds(99), percentile999: microseconds(99.9),
-            longest: microseconds(100))
+            mean: summary.mean / 1e3, percentile50: microseconds[0], percentile90: microseconds[1],
+            percentile99: microseconds[2], percentile999: microseconds[3], longest: microseconds[4])
     }
 }

@@ -24,19 +24,16 @@ package enum StressText {
         _ counts: LoadCounts, total: LoadCounts, seconds: Double, elapsed: Double, error: Double
     ) -> String {
         func rate(_ count: Int) -> String { DecimalText.of(Double(count) / max(1e-9, seconds), places: 0) }
-        let latencies: Histogram<UInt64> = counts.allLatencies
-        func milliseconds(_ percentile: Double) -> String {
-            DecimalText.of(
-                latencies.totalCount == 0 ? 0 : Double(latencies.valueAtPercentile(percentile)) / 1e6, places: 1)
-        }
-        return line(
-            "total,",
-            [
-                String(total.completedCount), rate(counts.completedCount), rate(counts.partitionCount),
-                rate(counts.rowCount), DecimalText.of(latencies.totalCount == 0 ? 0 : latencies.mean / 1e6, places: 1),
-                milliseconds(50), milliseconds(95), milliseconds(99), milliseconds(99.9), milliseconds(100),
-                DecimalText.of(elapsed, places: 1), DecimalText.of(error, places: 5), String(counts.errorCount),
-            ])
+        let summary: (mean: Double, values: [UInt64]) = counts.allLatencies.summary(at: [50, 95, 99, 99.9, 100])
+        let nanoseconds: [Double] = [summary.mean] + summary.values.map { Double($0) }
+        let amounts: [String] = [
+            String(total.completedCount), rate(counts.completedCount), rate(counts.partitionCount),
+            rate(counts.rowCount),
+        ]
+        let rest: [String] = [
+            DecimalText.of(elapsed, places: 1), DecimalText.of(error, places: 5), String(counts.errorCount),
+        ]
+        return line("total,", amounts + nanoseconds.map { DecimalText.of($0 / 1e6, places: 1) } + rest)
     }
 
     /// What stands at the end.

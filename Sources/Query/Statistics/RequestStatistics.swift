@@ -62,6 +62,8 @@ public struct RequestStatistics: Sendable {
     /// Statements that were sent as text, and prepared ones.
     public private(set) var textStatementCount: UInt64 = 0
     public private(set) var preparedStatementCount: UInt64 = 0
+    /// Simple statements that came over a connection of another shard than the one with their partition.
+    public var forwardedCount: UInt64 = 0
     /// Partitions of batches: logged, unlogged, of counters.
     public private(set) var batchPartitions: [LogHistogram] = [LogHistogram(), LogHistogram(), LogHistogram()]
 
@@ -137,6 +139,7 @@ public struct RequestStatistics: Sendable {
         copy.kinds = kinds
         copy.textStatementCount = textStatementCount
         copy.preparedStatementCount = preparedStatementCount
+        copy.forwardedCount = forwardedCount
         copy.batchPartitions = batchPartitions
         return copy
     }
@@ -147,6 +150,7 @@ public struct RequestStatistics: Sendable {
         for (table, counted) in other.byTable { tables[slot(of: table)].add(counted) }
         textStatementCount &+= other.textStatementCount
         preparedStatementCount &+= other.preparedStatementCount
+        forwardedCount &+= other.forwardedCount
         for place in batchPartitions.indices { batchPartitions[place].add(other.batchPartitions[place]) }
     }
 }

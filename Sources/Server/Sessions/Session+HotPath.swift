@@ -88,7 +88,9 @@ extension Session: DurabilityWaiter, FastObserver {
             if executor.replica.wait(for: position, self, tag: tag.bits) { return true }
             replyVoid(tag.stream)
             noteAnswer(.write, tag)
-        case .elsewhere(let shard): forward(statement, request, to: shard)
+        case .elsewhere(let shard):
+            executor.requests.forwardedCount &+= 1
+            forward(statement, request, to: shard)
         case .noRoom: forward(statement, request, to: executor.index)
         case .notFast:
             inFlightCount &-= 1

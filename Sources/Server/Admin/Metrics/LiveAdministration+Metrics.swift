@@ -106,6 +106,9 @@ extension LiveAdministration {
         writer.sample(MetricsWriter.Labels(["prepared": "true"]), requests.preparedStatementCount)
         writer.sample(MetricsWriter.Labels(["prepared": "false"]), requests.textStatementCount)
         writer.family(
+            "martlet_cross_shard_requests_total", .counter, "Simple statements that came to another shard than theirs.")
+        writer.sample(.none, requests.forwardedCount)
+        writer.family(
             "martlet_client_request_latency_seconds", .histogram, "How long requests took, as clients see it.")
         for kind in RequestKind.allCases {
             writer.histogram(
