@@ -24,7 +24,7 @@ compare() {
 
 # counted SYNC WHO STEP…: runs martlet-measure under callgrind, and prints a line for each step.
 counted() {
-    local sync=$1 who=$2 step number=0 place="" kind burst units budget name instructions mallocs portable
+    local sync=$1 who=$2 step number=0 place="" kind burst units reads budget name instructions mallocs portable
     shift 2
     rm -rf "$folder/data" "$folder"/callgrind*
     # Callgrind would count the one instruction that copies a long run once for each byte.
@@ -39,7 +39,7 @@ counted() {
         [ "$step" != flush ] || { place=", from files"; continue; }
         number=$((number + 1))
         awk -f "$root/Benchmarks/callgrind.awk" "$folder/callgrind.$number" >"$folder/counts.last"
-        IFS=: read -r kind burst units <<<"$step"
+        IFS=: read -r kind burst units reads <<<"$step"
         name="$kind, a row$place"
         case "$kind" in
             page) units=$((units * 100)) budget=500 ;;
@@ -47,7 +47,7 @@ counted() {
             count | filter) units=$((units * 8192)) budget=250 ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
-            *) name="$kind, $sync, $burst at once$place" budget=5000 ;;
+            *) name="$kind, $sync, $burst at once$place${reads:+, $reads in flight}" budget=5000 ;;
         esac
         instructions=$(figure total "$units") mallocs=$(figure calls "$units")
         portable=$(printf '%.0f' "$(figure portable "$units")")
@@ -70,7 +70,9 @@ measure_in_process() {
         "${rows[@]}" flush read:32:32768 "${rows[@]}" delete:32:32768
     counted periodic role read:32:40960 write:32:32768
     # What a write costs that has a sync of its own depends on how threads meet: it is shown, and not held against a count.
-    if [ -n "$checks" ]; then counted batch anybody write:32:32768; else counted batch anybody write:32:32768 write:1:4096; fi
+    local synced=(write:32:32768 write:1:32768:32)
+    [ -n "$checks" ] || synced+=(write:1:4096)
+    counted batch anybody "${synced[@]}"
 }
 
 # measure_shards: requests a second of one shard and of two, each with a client of its own that sends it only its own rows.

@@ -6,7 +6,7 @@ import SystemHost
 
 /// `martlet-measure SYNC FOLDER anybody|role|shards=N STEP…`: drives one connection's session inside the process; with `role` that of
 /// somebody who has logged in and may do nothing else; with `shards` one on each shard, at the same time and for
-/// the rows of that shard. A step is `KIND:BURST:COUNT`, or `flush`.
+/// the rows of that shard. A step is `KIND:BURST:COUNT[:READS]`, or `flush`.
 ///
 /// Bytes of requests go in and bytes of answers come out, without sockets, so that a counter of instructions sees the
 /// node's own work and nothing of the kernel's. What is measured of a step lies between a call of `getppid` and one of
@@ -16,7 +16,7 @@ import SystemHost
 enum Measure {
     static func main() {
         guard let order = MeasureOrder(CommandLine.arguments) else {
-            let usage = "periodic|batch|group FOLDER anybody|role|shards=N KIND:BURST:COUNT|flush…"
+            let usage = "periodic|batch|group FOLDER anybody|role|shards=N KIND:BURST:COUNT[:READS]|flush…"
             _ = Terminal.write("usage: martlet-measure \(usage)\n", to: .error)
             exit(64)
         }
@@ -80,7 +80,7 @@ enum Measure {
             _ = getppid()
             try await withThrowingDiscardingTaskGroup { group in
                 for (client, bursts) in loads {
-                    group.addTask { try await client.send(bursts, step.count, step.burst) }
+                    group.addTask { try await client.send(bursts, step.count, step.burst, together: step.readCount) }
                 }
             }
             _ = getpgrp()
@@ -98,6 +98,8 @@ struct MeasureOrder: Sendable {
         /// Requests that are in one read of the connection.
         let burst: Int
         let count: Int
+        /// Reads of the connection that come before the client waits for their answers.
+        let readCount: Int
     }
 
     let sync: String
@@ -120,10 +122,11 @@ struct MeasureOrder: Sendable {
                 continue
             }
             let parts: [String] = text.split(separator: ":").map { String($0) }
-            guard parts.count == 3, let kind = MeasuredKind(rawValue: parts[0]), let burst = Int(parts[1]),
-                let count = Int(parts[2]), (1...1_024).contains(burst), count >= burst
+            guard (3...4).contains(parts.count), let kind = MeasuredKind(rawValue: parts[0]), let burst = Int(parts[1]),
+                let count = Int(parts[2]), (1...1_024).contains(burst), count >= burst,
+                let readCount = Int(parts.dropFirst(3).first ?? "1"), readCount > 0
             else { return nil }
-            steps.append(Step(kind: kind, burst: burst, count: count))
+            steps.append(Step(kind: kind, burst: burst, count: count, readCount: readCount))
         }
     }
 }

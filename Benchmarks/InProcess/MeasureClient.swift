@@ -203,8 +203,8 @@ final class MeasureClient: @unchecked Sendable {
 
     private func isOwn(_ key: [UInt8]) -> Bool { slices.shard(of: Token(ofKey: key.span.bytes)) == loop.index }
 
-    /// Sends `count` requests, burst after burst, each when the one before is answered.
-    func send(_ bursts: [[UInt8]], _ count: Int, _ size: Int) async throws {
+    /// Sends `count` requests, burst after burst, so many together when those before are answered.
+    func send(_ bursts: [[UInt8]], _ count: Int, _ size: Int, together: Int = 1) async throws {
         let total: Int = (count + size - 1) / size
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             loop.execute { [self] in
@@ -220,7 +220,7 @@ final class MeasureClient: @unchecked Sendable {
                 turn = { [self] in
                     isInside = true
                     var left: Int = MeasureClient.burstsInTurn
-                    while left > 0, sent < total, answeredCount >= sent * size {
+                    while left > 0, sent < total, answeredCount >= sent * size || sent % together != 0 {
                         let burst: UnsafeRawBufferPointer = places[sent % places.count]
                         sent += 1
                         left -= 1

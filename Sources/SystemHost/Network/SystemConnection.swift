@@ -94,6 +94,8 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     }
 
     var unsentByteCount: Int {
+        // Asking the channel takes several casts, and each flush has done so.
+        guard needsFlush || awaitsDrain else { return 0 }
         let count: Int = queuedByteCount
         if count > 0 { owesDrained = true }
         return count
