@@ -33,6 +33,7 @@ stop_rivals() {
 load() {
     local options
     read -ra options <<<"${reach[$1]}"
+    [ "$2" != wide ] || options+=(--read-percent 100)
     "$binaries/martlet" bench "$2" "${options[@]}" --connections 8 --rows 50000 --format json "${@:3}" 2>"$folder/bench.log" ||
         die "martlet bench $2 failed against $1: $(tail -n 3 "$folder/bench.log")"
 }
@@ -113,6 +114,7 @@ measure_cluster() {
     for file in "$cluster"/node*/martlet.pid; do reach[three]+=" --server-pid $(<"$file")"; done
     rivals_heading "nodes, shards $1"
     in_turns "cluster_$1" read 32 1.6 one three
+    in_turns "cluster_$1" wide 32 1.6 one three
     wear_logs one three
     in_turns "cluster_$1" write 32 2.5 one three
     stop_rivals

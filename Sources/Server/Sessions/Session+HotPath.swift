@@ -10,6 +10,14 @@ import Storage
 ///
 /// Hot: most requests are these.
 extension Session: DurabilityWaiter, FastObserver {
+    /// Has memory fetched for the next requests; returns where in the bytes those end that were looked at.
+    @inline(never)
+    func expectRequests(behind used: Int, in bytes: UnsafeRawBufferPointer) -> Int {
+        var ahead = RequestsAhead(splitter.envelopes(behind: used, in: bytes), version: version)
+        if isReady { executor.expect(&ahead) }
+        return used &+ ahead.offset
+    }
+
     /// Runs an EXECUTE or a QUERY: at once if it is simple, else as a task.
     @inline(__always)
     func run(_ header: FrameHeader, _ body: UnsafeRawBufferPointer) throws {

@@ -20,7 +20,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     let time: any TimeSource
     let mayBeTooIdle: Bool
     private(set) var connection: (any Connection)?
-    private var splitter: FrameSplitter
+    private(set) var splitter: FrameSplitter
     var frames: FrameWriter
     var output = ByteWriter(capacity: 4096)
     private(set) var version: ProtocolVersion = .v4
@@ -96,9 +96,10 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         executor.loop.mustBeCurrent()
         isReading = true
         clockNanoseconds = time.monotonicNanoseconds
-        var used = 0
+        var (used, expected): (Int, Int) = (0, 0)
         while !isClosed, !isPaused, used < bytes.count || !splitter.isAtRest {
             if let envelope = splitter.nextUsual(bytes, &used) {
+                if used >= expected, used < bytes.count { expected = expectRequests(behind: used, in: bytes) }
                 handle(envelope)
             } else if !takeUnusual(bytes, &used) {
                 break
@@ -170,7 +171,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         flush(to: connection)
         noteActivity()
         // Most reads of a connection are answered at once, and leave nothing that could be too much.
-        if inFlightCount > 0 || connection.unsentByteCount > limits.unsentByteCount { pauseIfFull() }
+        if inFlightCount > 0 && isFull || connection.unsentByteCount > limits.unsentByteCount { pauseIfFull() }
         if isLeaving || isPaused || hasInputEnded { goOn() }
     }
 

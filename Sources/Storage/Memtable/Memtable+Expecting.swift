@@ -1,5 +1,5 @@
 import CPrefetch
-import DataModel
+public import DataModel
 
 /// The last tokens that were expected.
 struct ExpectedTokens {
@@ -14,12 +14,26 @@ extension Memtable {
     /// For a request that comes a few requests later. It would wait twice for memory, for the shortcut and for the partition:
     /// here the shortcut is asked for, and four calls later, when it is there, the partition, or the leaf where a new one goes.
     func expect(_ token: Token) {
-        guard let bucket = shortcuts.bucket(token.ordinal), let root else { return }
+        guard let bucket = shortcuts.bucket(token.ordinal) else { return }
         unsafe martlet_prefetch_line(bucket)
         let ordinal: UInt64 = expected.ordinals[expected.oldest]
         expected.ordinals[expected.oldest] = token.ordinal
         expected.oldest = (expected.oldest &+ 1) & 3
+        fetchPartition(ordinal)
+    }
+
+    /// The same for the next few requests together.
+    func expect(_ tokens: Span<Token>) {
+        for index in tokens.indices {
+            if let bucket = shortcuts.bucket(tokens[index].ordinal) { unsafe martlet_prefetch_line(bucket) }
+        }
+        for index in tokens.indices { fetchPartition(tokens[index].ordinal) }
+    }
+
+    @inline(__always)
+    private func fetchPartition(_ ordinal: UInt64) {
         if let partition = shortcuts.candidate(ordinal) { return unsafe martlet_prefetch(partition.address) }
+        guard let root else { return }
         var node = TreeNode(root)
         for _ in 0..<node.level {
             node = TreeNode(unsafe node.children[max(1, TreeNode.countBelow(ordinal, node.prefixes)) &- 1])
@@ -34,6 +48,17 @@ extension Memtable {
         guard mutation.byteCount >= 24 else { return }
         let token = Token(Int64(bigEndian: unsafe mutation.unsafeLoadUnaligned(fromByteOffset: 16, as: Int64.self)))
         if let bucket = shortcuts.bucket(token.ordinal) { unsafe martlet_prefetch_line(bucket) }
+    }
+}
+
+extension TableStore {
+    /// Whether the memtable is so large that requests wait for it longer than a look ahead takes: at 2.4 MiB that cost a tenth
+    /// more, at 6 MiB it saved a seventh.
+    public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > 4 << 20 }
+
+    /// Says that these partitions will be written or read next, which is faster then. Hot.
+    public func expect(_ tokens: Span<Token>) {
+        memtable?.expect(tokens)
     }
 }
 

@@ -78,24 +78,38 @@ package struct PartitionLane {
     }
 
     private mutating func take(from first: TreeNode, _ bound: UInt64, _ batch: RowBatch) {
-        let (rows, now): (UnsafeMutablePointer<RowBatch.Row>, Int64) = (batch.storage, batch.now)
-        var (index, count, position): (Int, Int, LogPosition) = (index, batch.count, lastPosition)
-        let items: UnsafeMutablePointer<UnsafeMutableRawPointer> = first.items
-        let last: Int = min(first.count, index &+ batch.limit &- count)
-        while index < last, unsafe first.prefixes[index] < bound {
-            let partition = MemtablePartition(unsafe items[index])
+        var last: Int = min(first.count, index &+ batch.limit &- batch.count)
+        if last > index, unsafe first.prefixes[last &- 1] >= bound {
+            last = index
+            while unsafe first.prefixes[last] < bound { last &+= 1 }
+        }
+        let items = unsafe UnsafeBufferPointer(start: first.items + index, count: last &- index)
+        let taken: (count: Int, position: LogPosition) = PartitionLane.takeRows(of: items, at: batch.now, batch.end)
+        var next = TreePosition(leaf: first.address, index: index &+ taken.count)
+        ordinal = ArenaTree.item(at: &next) == nil ? 0 : unsafe TreeNode(next.leaf).prefixes[next.index]
+        (leaf, index, lastPosition) = (next.leaf, next.index, max(lastPosition, taken.position))
+        batch.count &+= taken.count
+    }
+
+    /// The same for partitions of a memtable; also returns the last place in the log that they have.
+    @inline(never)
+    private static func takeRows(
+        of partitions: UnsafeBufferPointer<UnsafeMutableRawPointer>, at now: Int64,
+        _ first: UnsafeMutablePointer<RowBatch.Row>
+    ) -> (count: Int, position: LogPosition) {
+        var (next, position): (UnsafeMutablePointer<RowBatch.Row>, LogPosition) = (first, .start)
+        for address in partitions {
+            let partition = MemtablePartition(address)
             partition.prefetchRow()
             guard partition.rowCount == 1, partition.rest == nil, let only = partition.rows else { break }
             let version: RowVersion = MemtableRow(only).newest
             guard version.older == nil, RowBatch.admits(version.body, at: now) else { break }
-            unsafe rows[count] = RowBatch.Row(key: partition.key, clustering: MemtableRow(only).key, body: version.body)
+            unsafe next.pointee = RowBatch.Row(
+                key: partition.key, clustering: MemtableRow(only).key, body: version.body)
             position = max(position, partition.lastPosition)
-            count &+= 1
-            index &+= 1
+            unsafe next += 1
         }
-        var next = TreePosition(leaf: first.address, index: index)
-        ordinal = ArenaTree.item(at: &next) == nil ? 0 : unsafe TreeNode(next.leaf).prefixes[next.index]
-        (leaf, self.index, batch.count, lastPosition) = (next.leaf, next.index, count, position)
+        return (unsafe next - first, position)
     }
 }
 

@@ -41,7 +41,7 @@ public final class RowBatch {
         @inlinable public var body: UnsafeRawBufferPointer { .init(start: bodyStart, count: bodyByteCount) }
     }
 
-    public static var capacity: Int { 128 }
+    public static var capacity: Int { 256 }
     private static var keyCapacity: Int { 4_096 }
 
     /// Whether each row is a whole partition, without static row or deletions. If not they are the next of the current one.

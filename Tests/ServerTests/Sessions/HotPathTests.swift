@@ -30,6 +30,45 @@ import Testing
         }
     }
 
+    /// From some megabytes on, requests are looked at before their turn.
+    @Test(arguments: [ProtocolVersion.v4, .v5]) func aLookAheadChangesNoAnswer(version: ProtocolVersion) throws {
+        try NodeFixture.started(shardCount: 1).run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node, version: version)
+            let (insert, select) = (
+                try await client.prepare(NodeFixture.insert), try await client.prepare(NodeFixture.select)
+            )
+            let other = try await client.prepare("SELECT v FROM k.r WHERE p = ?")
+            let padding = String(repeating: "x", count: 4_000)
+            for start in stride(from: 0, to: 1_200, by: 20) {
+                client.send(
+                    client.executions(
+                        insert,
+                        (start..<(start + 20)).map { [NodeFixture.int($0), NodeFixture.text("\($0)" + padding)] }))
+                for answer in try await client.next(20) { #expect(answer.error == nil) }
+            }
+            let unusual: [Int: (PreparedResult, [BoundValue])] = [
+                3: (select, [.null]), 5: (select, []), 7: (insert, [.unset, .null]), 25: (other, [NodeFixture.int(1)]),
+            ]
+            client.send(
+                client.messages { write in
+                    for place in 0..<40 {
+                        let (statement, values) = unusual[place] ?? (select, [NodeFixture.int(place * 40)])
+                        write(.execute, Int16(place), []) {
+                            $0.writeExecute(
+                                statementID: statement.statementID, resultMetadataID: statement.resultMetadataID,
+                                options: QueryOptions(), values: values, version: version)
+                        }
+                    }
+                })
+            for answer in try await client.next(40) {
+                let place = Int(answer.stream)
+                #expect((answer.error != nil) == [3, 5, 7].contains(place))
+                let isThere: Bool = unusual[place] == nil && place < 30
+                #expect(try answer.rows() == (isThere ? [[Array(("\(place * 40)" + padding).utf8)]] : []))
+            }
+        }
+    }
+
     @Test(arguments: ["batch", "group", "periodic"]) func everyModeOfTheLogAcknowledges(mode: String) throws {
         let cluster = try NodeFixture.started(settings: ["commitlog_sync": mode])
         try cluster.run { cluster in

@@ -96,6 +96,11 @@ public struct FrameSplitter: ~Copyable {
         return Envelope(header: header, body: body)
     }
 
+    /// The envelopes behind the one that `nextUsual` has just given, as far as nothing stands between them.
+    public func envelopes(behind consumed: Int, in buffer: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(rebasing: buffer[consumed...].prefix(isSegmented ? max(0, segmentLeft) : .max))
+    }
+
     /// Whether `next` has nothing to give, and nothing to clear away, unless there are new bytes.
     public var isAtRest: Bool { !scratchHoldsSegment && !scratchIsHandedOut && !assemblyIsHandedOut }
 
