@@ -52,8 +52,8 @@ extension Memtable {
 }
 
 extension TableStore {
-    /// Whether the memtable is so large that requests wait for it longer than a look ahead takes: at 2.4 MiB that cost a tenth
-    /// more, at 6 MiB it saved a seventh.
+    /// Whether the memtable is so large that requests wait for it longer than a look ahead takes: at 2.4 MiB that saves nothing,
+    /// at 6 MiB a seventh.
     public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > 4 << 20 }
 
     /// Says that these partitions will be written or read next, which is faster then. Hot.
