@@ -1,7 +1,7 @@
 import DataModel
 
-/// The partitions of a source from the one that it stands on, as far as they are at hand: the rest of a block, or of a
-/// memtable. Going along it does not move the source, and it holds until that moves or is written to.
+/// The partitions of a source from the one that it stands on, as far as they are at hand: blocks that are in memory, or
+/// the rest of a memtable. Going along it does not move the source, and it holds until that moves or is written to.
 ///
 /// Hot: once per partition that is scanned. It is pointers and numbers, so nothing is retained.
 package struct PartitionLane {
@@ -16,6 +16,11 @@ package struct PartitionLane {
     private var block: Block.Directory?
     /// Partitions from this ordinal on may not be wanted.
     private var end: UInt64 = 0
+    /// Which of a read's sources it is of.
+    var source = 0
+
+    var isInBlock: Bool { block != nil }
+    var isAtEndOfBlock: Bool { index == block?.count }
 
     /// A lane of which nothing can be taken: it only keeps the others from passing a token.
     init(closedAt token: Token) {
@@ -35,6 +40,11 @@ package struct PartitionLane {
         self.index = position.index
         self.leaf = position.leaf
         self.end = end.ordinal
+    }
+
+    /// Goes on at the start of the next block; nil when that is not at hand.
+    mutating func enter(_ next: Block?) {
+        (block, index, ordinal) = (next?.directory, 0, next?.ordinal(0) ?? 0)
     }
 
     /// Takes partitions before an ordinal as long as they are one row each; false when there was none.
@@ -67,12 +77,13 @@ package struct PartitionLane {
         of block: Block.Directory, _ segments: Range<Int>, at now: Int64, _ first: UnsafeMutablePointer<RowBatch.Row>
     ) -> Int {
         var next: UnsafeMutablePointer<RowBatch.Row> = first
-        for index in segments {
-            guard let row = BlockSegment.onlyRow(at: block.start(index)), RowBatch.admits(row.body, at: now) else {
-                break
-            }
+        var index: Int = segments.lowerBound
+        while index < segments.upperBound, let row = BlockSegment.onlyRow(at: block.start(index)),
+            RowBatch.admits(row.body, at: now)
+        {
             unsafe next.pointee = row
             unsafe next += 1
+            index &+= 1
         }
         return unsafe next - first
     }
@@ -115,7 +126,10 @@ package struct PartitionLane {
 
 extension [PartitionLane] {
     /// Takes partitions from all lanes in the order of their tokens, until two have the same or one cannot go on.
-    mutating func merge(into batch: RowBatch) {
+    ///
+    /// - Parameter extend: leads a lane that has come to the end of its block into the next one, if it can.
+    @inline(__always)
+    mutating func merge(into batch: RowBatch, extend: (inout PartitionLane) -> Void) {
         withUnsafeMutableBufferPointer { lanes in
             while !lanes.isEmpty {
                 var (first, bound): (Int, UInt64) = (0, .max)
@@ -123,7 +137,8 @@ extension [PartitionLane] {
                     bound = Swift.min(bound, Swift.max(lanes[index].ordinal, lanes[first].ordinal))
                     if lanes[index].ordinal < lanes[first].ordinal { first = index }
                 }
-                guard lanes[first].take(before: bound, into: batch) else { return }
+                guard lanes[first].take(before: bound, into: batch), batch.count < batch.limit else { return }
+                if lanes[first].isAtEndOfBlock { extend(&lanes[first]) }
             }
         }
     }

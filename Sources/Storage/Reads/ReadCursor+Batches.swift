@@ -20,6 +20,14 @@ extension ReadCursor {
         if try movePartitions() { addPartitions(to: batch) }
     }
 
+    /// The same, but never beyond the current partition.
+    package func fillInPartition(_ batch: RowBatch, limit: Int, now: Int64) throws(StorageError) {
+        batch.begin(limit: limit, now: now)
+        guard later == nil, !letsSearchAhead, isInPartition, try moveRows() else { return }
+        findFirstRow()
+        if let first = onRow.first { addRows(of: first, to: batch) }
+    }
+
     private func addRows(of first: Int, to batch: RowBatch) {
         guard partitionDeletion.isNone, ranges.isEmpty else { return }
         var bound = RowBound(clustering: nil, isReversed: isReversed)
@@ -40,15 +48,17 @@ extension ReadCursor {
 
     private func addPartitions(to batch: RowBatch) {
         lanes.removeAll(keepingCapacity: true)
-        for index in sources.indices where sources[index].partition == .reached { lanes.append(cursors[index].lane) }
-        batch.arePartitions = true
-        lanes.merge(into: batch)
-        var place = 0
         for index in sources.indices where sources[index].partition == .reached {
-            defer { place += 1 }
-            guard lanes[place].hasMoved else { continue }
-            cursors[index].follow(lanes[place])
-            sources[index].partition = .wanted
+            var lane: PartitionLane = cursors[index].lane
+            lane.source = index
+            lanes.append(lane)
+        }
+        batch.arePartitions = true
+        let cursors = self.cursors
+        lanes.merge(into: batch) { cursors[$0.source].extend(&$0, for: batch) }
+        for lane in lanes where lane.hasMoved {
+            cursors[lane.source].follow(lane)
+            sources[lane.source].partition = .wanted
         }
     }
 }

@@ -41,7 +41,7 @@ public final class RowBatch {
         @inlinable public var body: UnsafeRawBufferPointer { .init(start: bodyStart, count: bodyByteCount) }
     }
 
-    public static var capacity: Int { 256 }
+    public static var capacity: Int { 512 }
     private static var keyCapacity: Int { 4_096 }
 
     /// Whether each row is a whole partition, without static row or deletions. If not they are the next of the current one.
@@ -54,6 +54,10 @@ public final class RowBatch {
     /// For clustering keys that their source has only one at a time.
     private let keys = UnsafeMutableRawPointer.allocate(byteCount: RowBatch.keyCapacity, alignment: 1)
     var keyByteCount = 0
+    /// Blocks that rows are in and cursors have left.
+    private var blocks: ContiguousArray<Block> = []
+    private var blockByteCount = 0
+    private static var blockCapacity: Int { 128 << 10 }
 
     public init() {}
 
@@ -76,6 +80,17 @@ public final class RowBatch {
         self.now = now
         count = 0
         keyByteCount = 0
+        guard blockByteCount > 0 else { return }
+        blocks.removeAll(keepingCapacity: true)
+        blockByteCount = 0
+    }
+
+    /// Keeps a block as long as the rows; false when there is no room.
+    func hold(_ block: Block) -> Bool {
+        guard block.byteCount <= RowBatch.blockCapacity &- blockByteCount else { return false }
+        blockByteCount &+= block.byteCount
+        blocks.append(block)
+        return true
     }
 
     /// Whether the head of a row says that it is neither deleted nor expired.

@@ -32,6 +32,8 @@ package protocol SourceCursor: AnyObject {
 
     /// What follows from the partition on that the cursor has just come to.
     var lane: PartitionLane { get }
+    /// Leads its lane from the end of a block into the next, as far as that is at hand and the batch can keep the one before.
+    func extend(_ lane: inout PartitionLane, for batch: RowBatch)
     /// Passes over what was taken from its lane: `nextPartition` goes on behind that.
     func follow(_ lane: PartitionLane)
     /// Adds the current row and those behind it to a batch, as far as they are at hand and the batch takes them.
@@ -70,6 +72,7 @@ extension SourceCursor {
     package var maximumTimestamp: Int64 { .max }
     package var hasOnlyRows: Bool { partitionDeletion.isNone && staticRow.isEmpty && rangeDeletions.isEmpty }
     package var lane: PartitionLane { PartitionLane(closedAt: token) }
+    package func extend(_ lane: inout PartitionLane, for batch: RowBatch) {}
     package func follow(_ lane: PartitionLane) {}
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool { true }
     package func passRows(before bound: [UInt8]) {}

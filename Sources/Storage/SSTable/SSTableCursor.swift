@@ -129,9 +129,22 @@ package final class SSTableCursor: SourceCursor {
         return PartitionLane(block, from: segmentIndex, before: min(wholeTokens.before, table.clip.upperBound))
     }
 
+    /// What goes wrong here is met again by `nextPartition`, if the read comes so far.
+    package func extend(_ lane: inout PartitionLane, for batch: RowBatch) {
+        guard !hasLeftBlock, let left = block, batch.hold(left) else { return }
+        stage = .advance
+        var next: Block?
+        if let movement = try? walk.next(&fetcher), take(movement, .first), case .fetch = stage {
+            next = try? fetcher.block(location)
+        }
+        lane.enter(next)
+        if let next { block = next }
+    }
+
     package func follow(_ lane: PartitionLane) {
-        segmentIndex = lane.index
         rowStage = .done
+        guard lane.isInBlock else { return }
+        segmentIndex = lane.index
         stage = .scan
     }
 
