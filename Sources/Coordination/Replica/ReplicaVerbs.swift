@@ -1,5 +1,5 @@
 public import Cluster
-public import DataModel
+import DataModel
 package import Environment
 import Primitives
 import Storage
@@ -218,15 +218,5 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
                 fail(reply, error)
             }
         }
-    }
-}
-
-extension Token {
-    /// The token that a mutation's head has; nil when the head is cut short.
-    @inlinable
-    public init?(ofMutation bytes: RawSpan) {
-        guard bytes.byteCount >= 24 else { return nil }
-        let stored = unsafe bytes.unsafeLoadUnaligned(fromByteOffset: 16, as: Int64.self)
-        self.init(Int64(bigEndian: stored))
     }
 }

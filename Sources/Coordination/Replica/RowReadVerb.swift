@@ -47,8 +47,8 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     }
 
     public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
-        guard body.byteCount >= 24 else { return refuse(reply, "The request is cut short") }
-        let token = Token(Int64(bigEndian: unsafe body.unsafeLoadUnaligned(fromByteOffset: 16, as: Int64.self)))
+        // A request begins as a mutation does.
+        guard let token = Token(ofMutation: body) else { return refuse(reply, "The request is cut short") }
         let shard: Int = slices.shard(of: token)
         guard shard == index else { return messages.pass(verb, from: sender, body: body, reply: reply, to: shard) }
         let outcome: Outcome = digest(body)
@@ -58,7 +58,6 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         answer(outcome, reply)
     }
 
-    /// A request begins as a mutation does.
     public func expect(_ verb: Verb, body: RawSpan) {
         guard let id = UUID(body), let token = Token(ofMutation: body), slices.shard(of: token) == index else { return }
         replica.store.expect(token, in: id)

@@ -107,3 +107,13 @@ public struct MutationReader: ~Escapable {
         while try row.next() != nil {}
     }
 }
+
+extension Token {
+    /// The token that a mutation's head has; nil when the head is cut short.
+    @inlinable
+    public init?(ofMutation bytes: RawSpan) {
+        guard bytes.byteCount >= 24 else { return nil }
+        let stored = unsafe bytes.unsafeLoadUnaligned(fromByteOffset: 16, as: Int64.self)
+        self.init(Int64(bigEndian: stored))
+    }
+}

@@ -45,16 +45,14 @@ extension Memtable {
     /// For a mutation that is applied as soon as the log has it.
     @inline(__always)
     func expect(mutation: RawSpan) {
-        guard mutation.byteCount >= 24 else { return }
-        let token = Token(Int64(bigEndian: unsafe mutation.unsafeLoadUnaligned(fromByteOffset: 16, as: Int64.self)))
+        guard let token = Token(ofMutation: mutation) else { return }
         if let bucket = shortcuts.bucket(token.ordinal) { unsafe martlet_prefetch_line(bucket) }
     }
 }
 
 extension TableStore {
-    /// Whether the memtable is so large that requests wait for it longer than a look ahead takes: at 2.4 MiB that saves nothing,
-    /// at 6 MiB a seventh.
-    public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > 4 << 20 }
+    /// Whether the memtable is so large that requests wait for it longer than a look ahead takes.
+    public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > PartitionShortcuts.least.expectingByteCount }
 
     /// Says that these partitions will be written or read next, which is faster then. Hot.
     public func expect(_ tokens: Span<Token>) {

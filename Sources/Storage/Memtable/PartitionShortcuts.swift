@@ -1,4 +1,5 @@
 import DataModel
+import Environment
 
 /// Where the partitions of a memtable are, by their tokens: one line of memory to wait for, where the tree has five and more.
 ///
@@ -16,8 +17,14 @@ struct PartitionShortcuts {
 
     typealias Bucket = UnsafeMutablePointer<Entry>
 
-    /// A smaller tree stays in the processor's caches.
-    static var leastPartitionCount: Int { 1_024 }
+    #if PLANTS
+    /// The memtables of the simulation are small.
+    static var least: (partitionCount: Int, expectingByteCount: Int) { (16, 0) }
+    #else
+    /// From where on a memtable has shortcuts: a smaller tree stays in the processor's caches. And from where on requests wait for
+    /// it longer than a look ahead takes: at 2.4 MiB that saves nothing, at 6 MiB a seventh.
+    static var least: (partitionCount: Int, expectingByteCount: Int) { (1_024, 4 << 20) }
+    #endif
     private static var bucketSize: Int { 4 }
     private static var pageSize: Int { 256 * bucketSize }
     private static var partitionsPerPage: Int { 640 }
@@ -48,6 +55,11 @@ struct PartitionShortcuts {
 
     @inline(__always)
     func find(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer) -> MemtablePartition? {
+        #if PLANTS
+        if Plant.isOn(.trustAnyShortcut), let first = unsafe bucket(ordinal)?.pointee.partition {
+            return MemtablePartition(first)
+        }
+        #endif
         guard let partition = candidate(ordinal) else { return nil }
         partition.prefetchRow()
         return ByteOrder.compare(partition.key, key) == 0 ? partition : nil
@@ -63,7 +75,7 @@ struct PartitionShortcuts {
     /// Called for each new partition.
     @inline(__always)
     mutating func makeRoom(forPartitionCount count: Int, arena: inout Arena) {
-        guard count >= PartitionShortcuts.leastPartitionCount else { return }
+        guard count >= PartitionShortcuts.least.partitionCount else { return }
         if count > pageCount &* PartitionShortcuts.partitionsPerPage { addPage(&arena) }
     }
 

@@ -87,6 +87,7 @@ extension RunTests {
             plant: .believeAnyPage, work: [.rows],
             faults: [event(500, 5_500, .unreliableMessages(probability: 0.2))],
             rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns]),
+        Planted(plant: .trustAnyShortcut, work: [.scans], faults: [], rules: [.scansAreComplete]),
         Planted(
             plant: .takeForeignTime, work: [.times],
             faults: [event(1_000, 5_000, .clockJump(node: 0, milliseconds: 30_000))], rules: [.laterWriteWins]),

@@ -22,7 +22,7 @@ import Testing
     @Test func mostPartitionsKeepTheirShortcutsWhilePagesAreAdded() throws {
         let memtable = Memtable(table: EngineChange.table)
         for number in 0..<7_000 { try write(number, to: memtable) }
-        let known: Int = (PartitionShortcuts.leastPartitionCount..<7_000).count { number in
+        let known: Int = (1_024..<7_000).count { number in
             let key: [UInt8] = key(number)
             return key.withUnsafeBytes { memtable.shortcuts.find(Token(ofKey: $0.bytes).ordinal, $0) != nil }
         }
