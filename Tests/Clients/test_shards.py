@@ -53,3 +53,14 @@ def test_the_load_tool_reaches_it_when_it_is_told_to(sharded, options, least, mo
         [binary(), "bench", "write", f"127.0.0.1:{sharded.port}", "--count", "3000", "--warmup", "0s", "--threads", "2",
          "--connections", "6", "--in-flight", "4", *options], check=True, capture_output=True)
     assert least <= crossed(sharded) - before <= most
+
+
+@pytest.mark.parametrize("count, words", [
+    (6, "routing by node and shard\n"),
+    (4, "routing by node and shard; only 4 of 6 pairs of thread and shard have a connection: raise --connections\n"),
+])
+def test_the_load_tool_says_whether_it_reaches_every_shard(sharded, count, words):
+    ended = subprocess.run(
+        [binary(), "bench", "write", f"127.0.0.1:{sharded.port}", "--count", "10", "--warmup", "0s", "--threads", "2",
+         "--connections", str(count), "--token-aware"], check=True, capture_output=True, text=True)
+    assert words in ended.stderr

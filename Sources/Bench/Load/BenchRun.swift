@@ -41,6 +41,7 @@ package struct BenchRun: Sendable {
     private func carryOut() async throws -> BenchReport {
         try plan.validate()
         let site: LoadSite = try await .open(plan, on: host)
+        if plan.isTokenAware { tell(try await site.group.routing(host.time)) }
         let phase = LoadPhase(site: site, plan: plan, host: host, clocks: clocks, stop: stop, tell: tell)
         let checkers: [RowChecker] = phase.makeCheckers()
         if site.workload.needsRows, plan.isPreloading, site.filling != nil { try await phase.fill(checkers) }

@@ -2,8 +2,8 @@ import DataModel
 
 /// The shard of its node that a connection has come to, as Martlet and ScyllaDB say it in the answer to OPTIONS.
 struct ConnectionShard {
-    private let index: UInt64
-    private let count: UInt64
+    let index: UInt64
+    let count: UInt64
     private let ignoredBitCount: UInt64
 
     /// Nil for a server that has no shards, or cuts them in an unknown way.

@@ -51,6 +51,20 @@ struct LoadGroup: Sendable {
         let value = Mutex<LoadLane?>(nil)
     }
 
+    /// Says what requests can be routed by, once the nodes have named the shards of the connections or had two seconds for it.
+    func routing(_ time: any TimeSource) async throws -> String {
+        let end: UInt64 = time.monotonicNanoseconds &+ 2_000_000_000
+        var reach = ShardReach(threadCount: workers.count)
+        for (lane, loop) in lanes {
+            while await loop.value({ lane.awaitsShard }), time.monotonicNanoseconds < end {
+                try await time.sleep(for: .milliseconds(1))
+            }
+            let (target, shard): (Int, ConnectionShard?) = await loop.value { (lane.target, lane.shard) }
+            reach.add(node: target, shard, thread: loop.index)
+        }
+        return reach.words
+    }
+
     /// The targets whose connections have ended, and how many.
     func brokenTargets() async -> [Int: Int] {
         var found: [Int: Int] = [:]

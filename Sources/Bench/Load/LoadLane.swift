@@ -58,6 +58,8 @@ final class LoadLane: ResponseHandler, @unchecked Sendable {
         optionsStream = wantsShard ? pipeline.send(.options) { _, _ in } : nil
     }
 
+    var awaitsShard: Bool { optionsStream != nil && !isBroken }
+
     var inFlightCount: Int { isBroken ? 0 : pipeline.inFlightCount }
 
     func note(_ slot: Slot, on stream: Int16) {

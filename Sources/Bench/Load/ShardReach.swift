@@ -1,0 +1,30 @@
+/// Which shards the connections of a load have come to.
+struct ShardReach {
+    private let threadCount: Int
+    /// By node; 0 for one that names none.
+    private var shardCounts: [Int: Int] = [:]
+    /// Thread, node and shard.
+    private var ways: Set<[Int]> = []
+
+    init(threadCount: Int) {
+        self.threadCount = threadCount
+    }
+
+    mutating func add(node: Int, _ shard: ConnectionShard?, thread: Int) {
+        shardCounts[node] = max(shardCounts[node] ?? 0, Int(min(shard?.count ?? 0, 1 << 16)))
+        if let shard { ways.insert([thread, node, Int(clamping: shard.index)]) }
+    }
+
+    /// What the one who runs the load is told.
+    var words: String {
+        let wanted: Int = shardCounts.values.reduce(0, +) * threadCount
+        guard wanted > 0 else { return "routing by node: no node names its shards" }
+        let silentCount: Int = shardCounts.values.count { $0 == 0 }
+        let words: String =
+            "routing by node and shard"
+            + (silentCount > 0 ? ", by node alone for \(silentCount) of \(shardCounts.count) nodes" : "")
+        guard ways.count < wanted else { return words }
+        return words
+            + "; only \(ways.count) of \(wanted) pairs of thread and shard have a connection: raise --connections"
+    }
+}
