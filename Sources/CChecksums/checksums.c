@@ -52,18 +52,31 @@ uint32_t martlet_crc32_portable(uint32_t seed, const void *bytes, size_t count) 
 #if defined(__x86_64__)
 #include <immintrin.h>
 
+static inline uint64_t word_at(const uint8_t *at) {
+    uint64_t word;
+    memcpy(&word, at, 8);
+    return word;
+}
+
 __attribute__((target("sse4.2"))) static uint32_t crc32c_hardware(uint32_t state, const uint8_t *at, size_t count) {
     uint64_t wide = state;
-    while (count >= 8) {
-        uint64_t word;
-        memcpy(&word, at, 8);
-        wide = _mm_crc32_u64(wide, word);
-        at += 8;
-        count -= 8;
-    }
+#define WORDS(n) \
+    _Pragma("unroll") for (int step = 0; step < n; step++, at += 8) wide = _mm_crc32_u64(wide, word_at(at))
+#pragma nounroll
+    for (size_t lines = count / 64; lines > 0; lines--) WORDS(8);
+    if (count & 32) WORDS(4);
+    if (count & 16) WORDS(2);
+    if (count & 8) WORDS(1);
+#undef WORDS
     state = (uint32_t)wide;
-    while (count--) state = _mm_crc32_u8(state, *at++);
-    return state;
+    if (count & 4) {
+        uint32_t half;
+        memcpy(&half, at, 4);
+        state = _mm_crc32_u32(state, half);
+        at += 4;
+    }
+    if (count & 2) state = _mm_crc32_u8(_mm_crc32_u8(state, at[0]), at[1]), at += 2;
+    return count & 1 ? _mm_crc32_u8(state, *at) : state;
 }
 
 // The instruction takes three cycles and can begin in each, so three runs of 128 bytes go side by side. The first two are then
@@ -74,9 +87,7 @@ __attribute__((target("sse4.2,pclmul"))) static uint32_t crc32c_interleaved(uint
         uint64_t runs[3] = {state, 0, 0};
 #pragma unroll
         for (int step = 0; step < 48; step++) {
-            uint64_t word;
-            memcpy(&word, at + step % 3 * 128 + step / 3 * 8, 8);
-            runs[step % 3] = _mm_crc32_u64(runs[step % 3], word);
+            runs[step % 3] = _mm_crc32_u64(runs[step % 3], word_at(at + step % 3 * 128 + step / 3 * 8));
         }
         const __m128i two = _mm_set_epi64x((long long)runs[1], (long long)runs[0]);
         const __m128i moved = _mm_xor_si128(_mm_clmulepi64_si128(two, distances, 0x00), _mm_clmulepi64_si128(two, distances, 0x11));
