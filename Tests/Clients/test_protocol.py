@@ -1,5 +1,6 @@
 """What drivers do not send or do not show, frame by frame."""
 
+import socket
 import struct
 import time
 import uuid
@@ -218,3 +219,20 @@ def test_a_large_request_in_several_segments(node, table):
         for start in range(0, len(data), 100_000):
             client.send_raw(wire.segment(data[start:start + 100_000], is_self_contained=False))
         assert result_kind(client.receive()) == 1
+
+
+def test_many_slices_are_all_answered_to_a_client_that_sends_no_more(client, new_table):
+    table = "tests." + new_table("k int, c int, PRIMARY KEY (k, c)")
+    for key in range(2):
+        inserts = "".join(f"INSERT INTO {table} (k, c) VALUES ({key}, {row});" for row in range(300))
+        client.query(f"BEGIN UNLOGGED BATCH {inserts} APPLY BATCH")
+    for stream in range(1_000):
+        # Those of the general way end between two turns.
+        text = f"SELECT c FROM {table} WHERE k " + (f"= {stream % 2}" if stream % 50 else "IN (0, 2)")
+        client.send(wire.QUERY, wire.long_string(text) + wire.parameters(client.version), stream)
+    client.socket.shutdown(socket.SHUT_WR)
+    answers = [client.receive() for _ in range(1_000)]
+    assert sorted(answer.stream for answer in answers) == list(range(1_000))
+    assert len({answer.body for answer in answers}) == 1 and len(cells(answers[0])) == 300
+    with pytest.raises(ConnectionError):
+        client.receive()

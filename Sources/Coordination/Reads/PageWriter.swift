@@ -26,7 +26,12 @@ package final class PageWriter: @unchecked Sendable {
     /// How others read the partition.
     private var comparison = DeadComparison(graceStart: 0, slices: [])
     private var scratch = ByteWriter.unallocated()
+    private var batch: RowBatch?
+    /// Rows that are taken one by one before the next batch is tried.
+    private var rowsUntilBatch: Int
     package private(set) var isFull = false
+    /// Of its cursors, so far.
+    package private(set) var stepCount = 0
     /// Whether the page was given up, because of all that is dead in it.
     package var hasTooManyTombstones: Bool { request.tombstoneLimit.map { tombstoneCount > $0 } ?? false }
 
@@ -42,8 +47,11 @@ package final class PageWriter: @unchecked Sendable {
     private static let maximumByteLimit = 16 << 20
     private let byteLimit: Int
 
-    package init(_ request: PageRequest) {
+    /// - Parameter batch: used only within calls of `fill`; without one it makes its own.
+    package init(_ request: PageRequest, batch: RowBatch? = nil) {
         self.request = request
+        self.batch = batch
+        self.rowsUntilBatch = batch == nil ? 2 : 0
         self.bytes = ByteWriter(capacity: request.isDigest ? 256 : 4_096)
         self.byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
     }
@@ -68,11 +76,13 @@ package final class PageWriter: @unchecked Sendable {
 
     /// The same as far as memory has it, in so many steps at most. It may be called again, also once it has finished.
     package func fill(from cursor: ReadCursor, stepCount: Int) throws(StorageError) -> Progress {
-        for _ in 0..<stepCount {
+        let end: Int = self.stepCount &+ stepCount
+        while self.stepCount < end {
             guard !isFull, !hasTooManyTombstones else {
                 endPartition()
                 return .finished
             }
+            self.stepCount &+= 1
             switch try cursor.step() {
             case .blocked: return .blocked
             case .end:
@@ -81,10 +91,23 @@ package final class PageWriter: @unchecked Sendable {
             case .partition:
                 endPartition()
                 if !isFull { try beginPartition(cursor) }
-            case .row: try add(cursor)
+            case .row:
+                try add(cursor.clustering, cursor.row, at: cursor)
+                rowsUntilBatch &-= 1
+                if rowsUntilBatch < 0, !isFull { try addBatch(from: cursor) }
             }
         }
         return .pausing
+    }
+
+    /// Takes the next rows of the partition, as far as they need no merging.
+    private func addBatch(from cursor: ReadCursor) throws(StorageError) {
+        let batch: RowBatch = self.batch ?? RowBatch()
+        self.batch = batch
+        try cursor.fillInPartition(batch, limit: min(request.rowLimit - liveRowCount, 256), now: request.nowSeconds)
+        rowsUntilBatch = batch.rows.count > 1 ? 0 : 8
+        for row in batch.rows where !isFull && !hasTooManyTombstones { try add(row.clustering, row.body, at: nil) }
+        stepCount &+= batch.rows.count / 2
     }
 
     package func page() -> ReadPage {
@@ -133,10 +156,13 @@ package final class PageWriter: @unchecked Sendable {
     }
 
     /// Hot: once per row of a read at a level of several replicas.
-    private func add(_ cursor: ReadCursor) throws(StorageError) {
-        let (clustering, row): (UnsafeRawBufferPointer, UnsafeRawBufferPointer) = (cursor.clustering, cursor.row)
+    ///
+    /// - Parameter cursor: the one that stands on the row; nil for a row of a batch.
+    private func add(
+        _ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, at cursor: ReadCursor?
+    ) throws(StorageError) {
         var isLive = true
-        if PageWriter.isAllAlive(row) {
+        if RowPurge.leavesAlive(row) {
             var room: ReservedRoom = hashed.room(for: 4 &+ clustering.count &+ row.count)
             room.put(UInt32(truncatingIfNeeded: clustering.count))
             room.put(clustering)
@@ -162,22 +188,15 @@ package final class PageWriter: @unchecked Sendable {
         }
     }
 
-    /// Whether a row is alive, has no tombstone, and is what a purge would make of it.
-    @inline(__always)
-    private static func isAllAlive(_ row: UnsafeRawBufferPointer) -> Bool {
-        guard var uniform = UniformRow(row) else { return false }
-        return uniform.countCells() != nil && uniform.column < Int(HiddenColumn.writtenValues)
-    }
-
     /// Leaves out the current row, and those behind it that are known to be dead too, unless something of it is alive.
     private func leaveOut(
-        _ cursor: ReadCursor, _ row: RawSpan, _ clustering: RawSpan
+        _ cursor: ReadCursor?, _ row: RawSpan, _ clustering: RawSpan
     ) throws(StorageError) -> Bool {
         do throws(DecodingError) {
             guard let count = try PageWriter.tombstoneCount(ofDead: row, now: request.nowSeconds) else { return false }
             tombstoneCount += count
             leftOut.tombstoneCount += count
-            if let passage = cursor.passDead(at: request.nowSeconds, comparison: comparison) {
+            if let passage = cursor?.passDead(at: request.nowSeconds, comparison: comparison) {
                 deadSum += passage.sum
                 addEdges(passage.edges)
                 return true
@@ -186,7 +205,7 @@ package final class PageWriter: @unchecked Sendable {
                 row, clustering: clustering, now: request.nowSeconds, graceStart: request.graceStart,
                 scratch: &scratch)
             deadSum += sum
-            if sum.isEdge { addEdges([[UInt8](cursor.clustering) + [0]]) }
+            if sum.isEdge { addEdges([[UInt8](copying: clustering) + [0]]) }
             return true
         } catch {
             throw .decoding(error)

@@ -44,6 +44,8 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     fileprivate var asked: UInt64 = 0
     fileprivate var generation: UInt64 = 0
     fileprivate var table = UUID(high: 0, low: 0)
+    /// Its place among the estimates of latency.
+    fileprivate var kind = 0
     fileprivate var startedNanoseconds: UInt64 = 0
     fileprivate var isActive = false
     fileprivate var speculation: SpeculativeRetry = .never
@@ -114,7 +116,8 @@ public final class RowReads: @unchecked Sendable {
     private let time: any TimeSource
     private var pool = RequestPool<RowRead>()
     private var scores = ReplicaScores()
-    private var latencies = LatencyEstimate()
+    /// Two for each table: of its rows, and of its pages.
+    private var latencies: ContiguousArray<LatencyEstimate> = []
     /// How often a read of a table asked one replica more because the others were slow.
     package private(set) var speculationCounts: [UUID: Int] = [:]
     private var scratch = ByteWriter(capacity: 1_024)
@@ -165,14 +168,18 @@ public final class RowReads: @unchecked Sendable {
         public let plan: ReplicaPlan
         public let group: AnswerRule.Group
         public let speculation: SpeculativeRetry
+        public let slot: Int
         public let timeoutMilliseconds: UInt32
 
-        /// - Parameter rule: of one group of replicas.
+        /// - Parameters:
+        ///   - rule: of one group of replicas.
+        ///   - slot: a small number that stands for the table.
         @inlinable
         public init(
             table: UUID, token: Token, plan: ReplicaPlan, rule: AnswerRule, speculation: SpeculativeRetry,
-            timeoutMilliseconds: UInt32
+            slot: Int, timeoutMilliseconds: UInt32
         ) {
+            self.slot = slot
             self.table = table
             self.token = token
             self.plan = plan
@@ -226,11 +233,13 @@ public final class RowReads: @unchecked Sendable {
     ) {
         start(read, question.plan, question.group, observer, tag)
         read.table = question.table
+        read.kind = 2 &* question.slot &+ (read.isPageWhole == nil ? 0 : 1)
+        while latencies.count <= read.kind { latencies.append(LatencyEstimate()) }
         read.speculation = question.speculation
         if case .never = question.speculation {} else { read.speculatesAt = 0 }
         if !awaitsLog(read, position, at: question.plan.localPosition) { read.agreed = read.asked }
         var missing: Int = question.group.needed &- 1
-        while missing > 0, read.isActive, let next = best(read, question.plan, alive) {
+        while missing > 0, read.isActive, let next = best(read, question.plan, alive, now: read.startedNanoseconds) {
             ask(read, question.plan, next, question.timeoutMilliseconds)
             missing &-= 1
         }
@@ -271,11 +280,22 @@ public final class RowReads: @unchecked Sendable {
         replica.wait(for: position, read, tag: read.generation << 6 | UInt64(place))
     }
 
-    /// The replica to ask next: one of this data centre if there is one, of these the fastest; last those that are silent.
-    private func best(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64) -> Int? {
+    /// The replica to ask next. Reads that have come together ask the same: nothing new is known in between.
+    @inline(__always)
+    private func best(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64, now: UInt64) -> Int? {
+        let candidates: UInt64 = alive & read.group.members & ~read.asked
+        if plan.choice.nanoseconds != now || plan.choice.candidates != candidates {
+            plan.choice = (now, candidates, best(of: candidates, plan))
+        }
+        return plan.choice.position
+    }
+
+    /// One of this data centre if there is one, of these the fastest; last those that are silent.
+    @inline(never)
+    private func best(of positions: UInt64, _ plan: ReplicaPlan) -> Int? {
         var best: Int?
         var bestKey: (Int, Int64) = (.max, .max)
-        var candidates: UInt64 = alive & read.group.members & ~read.asked
+        var candidates: UInt64 = positions
         while candidates != 0 {
             let position: Int = candidates.trailingZeroBitCount
             candidates &= candidates &- 1
@@ -330,7 +350,7 @@ public final class RowReads: @unchecked Sendable {
         var hasAnswers = true
         if case .timedOut = end { hasAnswers = false }
         if hasAnswers, read.asked & (read.asked &- 1) != 0 {
-            latencies.add(view.messages.now &- read.startedNanoseconds)
+            latencies[read.kind].add(view.messages.now &- read.startedNanoseconds)
         }
         let observer: (any RowReadObserver)? = read.observer.take()
         read.plan = nil
@@ -357,7 +377,7 @@ public final class RowReads: @unchecked Sendable {
         for read in pool.inUse where read.isActive && read.speculatesAt != .max {
             if read.speculatesAt == 0 {
                 // Before enough was seen nothing is slow, and it is asked again.
-                guard let delay = read.speculation.delay(&latencies) else {
+                guard let delay = read.speculation.delay(&latencies[read.kind]) else {
                     isSomeLeft = true
                     continue
                 }
@@ -368,7 +388,7 @@ public final class RowReads: @unchecked Sendable {
                 continue
             }
             read.speculatesAt = .max
-            if let next = best(read, plan, plan.alive(view.liveness)) {
+            if let next = best(read, plan, plan.alive(view.liveness), now: now) {
                 speculationCounts[read.table, default: 0] += 1
                 ask(read, plan, next, RowReads.speculationTimeout)
             }

@@ -1,12 +1,12 @@
 /// When a read asks one more replica than its level needs (the table option `speculative_retry`).
-public indirect enum SpeculativeRetry: Sendable, Hashable {
+public enum SpeculativeRetry: Sendable, Hashable {
     case never
     /// At once.
     case always
     case percentile(Double)
     case milliseconds(Double)
-    case earlier(SpeculativeRetry, SpeculativeRetry)
-    case later(SpeculativeRetry, SpeculativeRetry)
+    indirect case earlier(SpeculativeRetry, SpeculativeRetry)
+    indirect case later(SpeculativeRetry, SpeculativeRetry)
 
     /// Reads the option as Cassandra writes it: `99p`, `99PERCENTILE`, `50ms`, `MIN(99p,50ms)`, `ALWAYS`, `NEVER`.
     /// What is none of these counts as `99p`, the option's default: the schema has checked it.

@@ -5,7 +5,7 @@ import Primitives
 import Storage
 
 /// Tells other nodes the digests of pages of one partition, on the shard that has it: at once where the rows are few, in memory
-/// and durable, and else from a task that goes on where that has stopped.
+/// and durable and what has come together has not taken long yet, and else from a task that goes on where that has stopped.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
@@ -22,7 +22,13 @@ final class PageDigests: @unchecked Sendable {
     private let messages: ShardMessages
     private let replica: ReplicaShard
     private let truncations: TruncationTimes?
+    private let batch = RowBatch()
     private var answer = ByteWriter(capacity: 256)
+    /// When the requests came that are being answered, and the steps of cursors that they have taken.
+    private var turn: (nanoseconds: UInt64, stepCount: Int) = (0, 0)
+
+    /// About a millisecond.
+    private static let turnStepLimit = 4_096
 
     init(_ messages: ShardMessages, _ replica: ReplicaShard, _ truncations: TruncationTimes?) {
         self.messages = messages
@@ -36,11 +42,16 @@ final class PageDigests: @unchecked Sendable {
         // Known before anything is read: what is read is of after it.
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
         let reading = Reading(
-            writer: PageWriter(request), cursor: table.cursor(request.command), truncation: truncation, reply: reply)
-        do throws(StorageError) {
-            let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsInATurn)
-            if progress == .finished, replica.store.isDurable(reading.cursor.lastPosition) { return end(reading) }
-        } catch { return fail(reply, .storage(error)) }
+            writer: PageWriter(request, batch: batch), cursor: table.cursor(request.command), truncation: truncation,
+            reply: reply)
+        if turn.nanoseconds != messages.now { turn = (messages.now, 0) }
+        if turn.stepCount < PageDigests.turnStepLimit {
+            do throws(StorageError) {
+                let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsInATurn)
+                turn.stepCount += reading.writer.stepCount
+                if progress == .finished, replica.store.isDurable(reading.cursor.lastPosition) { return end(reading) }
+            } catch { return fail(reply, .storage(error)) }
+        }
         replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in
             do throws(StorageError) {
                 try await reading.writer.fill(from: reading.cursor)

@@ -26,6 +26,8 @@ public final class ReplicaPlan {
     private var levelsWrittenHere: UInt16 = 0
     /// Those of which it is known that digests of others are enough.
     private var levelsComparedHere: UInt16 = 0
+    /// Whom `RowReads` has chosen last, of which positions and in which turn of the loop.
+    var choice: (nanoseconds: UInt64, candidates: UInt64, position: Int?) = (0, 0, nil)
 
     package init(_ set: ReplicaSet, _ counts: ReplicaCounts, local: NodeID, placement: UInt64 = 0) {
         self.placement = placement

@@ -2,6 +2,14 @@ public import Primitives
 
 /// Takes out of a row what nobody needs any more: tombstones past their grace, and values whose time is up.
 public enum RowPurge {
+    /// Whether a row is seen at a glance to be alive, to have no tombstone, and to be what a purge would make of it.
+    @inlinable
+    @inline(__always)
+    public static func leavesAlive(_ row: UnsafeRawBufferPointer) -> Bool {
+        guard var uniform = UniformRow(row) else { return false }
+        return uniform.countCells() != nil && uniform.column < Int(HiddenColumn.writtenValues)
+    }
+
     /// Appends what stays of a row at a compaction. Returns false, and appends nothing, when nothing stays.
     ///
     /// - Parameters:
@@ -13,9 +21,7 @@ public enum RowPurge {
     public static func purge(
         _ row: RawSpan, now: Int64, graceStart: Int64, purgeableBefore: Int64, to writer: inout ByteWriter
     ) throws(DecodingError) -> Bool {
-        if var uniform = UniformRow(row.unsafeBytes), uniform.countCells() != nil,
-            uniform.column < Int(HiddenColumn.writtenValues)
-        {
+        if leavesAlive(row.unsafeBytes) {
             writer.write(row)
             return true
         }

@@ -70,7 +70,7 @@ package final class SelectRun: @unchecked Sendable {
     /// The largest result of one page, in bytes.
     static let maximumByteCount = 256 << 20
     /// Steps of a cursor before others on the loop have their turn: well below 0.1 ms of work for small rows.
-    private static let stepsInATurn = 128
+    static let stepsInATurn = 128
 
     package init(
         plan: SelectPlan, bindings: Bindings, nearest: NearVector? = nil, limit: Int, perPartitionLimit: Int,

@@ -36,6 +36,8 @@ public final class ShardExecutor: @unchecked Sendable {
     package internal(set) var traceThreshold: UInt64 = 0
     // Kept between requests so that the hot paths allocate nothing.
     var fastStatements = FastStatements()
+    /// What slices have cost since requests that came together began to run, in steps of a cursor.
+    @usableFromInline var turnStepCount = 0
     let buffers = FastBuffers()
     let texts = TextStatements()
     let slices: ShardSlices

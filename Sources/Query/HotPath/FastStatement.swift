@@ -40,6 +40,7 @@ public final class FastStatement {
     let speculation: SpeculativeRetry
     let run: SelectRun?
     let projection: RowProjection?
+    var pages = PageForecast()
 
     /// Nil when the statement is not simple, or the general way has something to say about its table.
     init?(_ prepared: PreparedStatement, on executor: ShardExecutor) {

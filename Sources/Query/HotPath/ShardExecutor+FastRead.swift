@@ -88,8 +88,7 @@ extension ShardExecutor {
             graceStart: now - Int64(statement.table.definition.options.gcGraceSeconds))
         let question = RowReads.Question(
             table: statement.table.definition.id, token: token, plan: plan, rule: rule,
-            speculation: statement.speculation,
-            timeoutMilliseconds: readTimeoutMilliseconds)
+            speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         do {
             try respond(answer, statement, request, now: now, into: &pending.reply)
             pending.request.write(request.body)

@@ -16,6 +16,14 @@ extension ShardExecutor {
     private static let sliceTurnLimit = (alone: 8, compared: 2)
     private static let digestStepLimit = 2_048
 
+    /// Requests that have come together begin to run.
+    @inlinable
+    package func beginTurn() { turnStepCount = 0 }
+
+    /// Whether their slices have taken about a millisecond, so that the rest of them is for later.
+    @inlinable
+    package var isTurnOver: Bool { turnStepCount >= 4_096 }
+
     @inline(never)
     func readSlice(
         _ statement: FastStatement, _ request: FastRequest, _ observer: any FastObserver,
@@ -31,6 +39,8 @@ extension ShardExecutor {
         let isAlone: Bool = plan.isReadHere(at: level)
         guard isAlone || plan.isComparedHere(at: level) else { return .notFast }
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
+        guard statement.pages.isWorthTrying() else { return .notFast }
+        turnStepCount &+= 16
         guard let slice = slice(of: read, statement.table), let limit = limit(of: read) else { return .notFast }
         let command = ReadCommand(
             partitions: .one(token: token, key: buffers.key.array()), slices: [slice], isReversed: run.plan.isReversed,
@@ -48,6 +58,7 @@ extension ShardExecutor {
         let turns: (alone: Int, compared: Int) = ShardExecutor.sliceTurnLimit
         guard let hasMore = drive(run, cursor, turnLimit: isAlone ? turns.alone : turns.compared) else {
             cursor.abandon()
+            statement.pages.missed()
             return .notFast
         }
         func reply(_ output: inout ByteWriter) {
@@ -67,7 +78,9 @@ extension ShardExecutor {
         }
         if case .notFast = outcome {
             cursor.abandon()
+            statement.pages.missed()
         } else {
+            statement.pages.fitted()
             cursor.noteEnd(rows: run.rowCount, tombstones: run.tombstoneCount)
         }
         return outcome
@@ -75,6 +88,7 @@ extension ShardExecutor {
 
     /// Fills the page and says whether another may follow; nil when it cannot be done here.
     private func drive(_ run: SelectRun, _ cursor: ReadCursor, turnLimit: Int) -> Bool? {
+        defer { turnStepCount &+= run.rowCount / 4 &+ run.rows.count >> 10 &+ run.tombstoneCount }
         for _ in 0..<turnLimit {
             guard let progress = try? run.drive(cursor), run.tombstoneCount <= node.limits.tombstoneWarnCount else {
                 break
@@ -82,7 +96,7 @@ extension ShardExecutor {
             switch progress {
             case .finished: return false
             case .pageIsFull: return !run.isDone
-            case .pausing where run.rows.count < 2 << 20: continue
+            case .pausing where run.rows.count < 2 << 20: turnStepCount &+= SelectRun.stepsInATurn
             case .pausing, .blocked: return nil
             }
         }
@@ -106,10 +120,10 @@ extension ShardExecutor {
         // Replicas may find what decides some columns in different files, and would have different digests.
         asked.command.columns = nil
         asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
-        let (writer, cursor) = (PageWriter(asked), statement.store.unmeteredCursor(asked.command))
-        guard (try? writer.fill(from: cursor, stepCount: ShardExecutor.digestStepLimit)) == .finished,
-            !writer.hasTooManyTombstones
-        else { return .notFast }
+        let (writer, cursor) = (PageWriter(asked, batch: buffers.batch), statement.store.unmeteredCursor(asked.command))
+        let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepCount: ShardExecutor.digestStepLimit)
+        turnStepCount &+= writer.stepCount
+        guard progress == .finished, !writer.hasTooManyTombstones else { return .notFast }
         let page: ReadPage = writer.page()
         // The digest has to reach as far as the rows do. It does not where they are large, or where some are not shown.
         if let covered = page.covered {
@@ -122,7 +136,7 @@ extension ShardExecutor {
         pending.request.write(request.body)
         let question = RowReads.Question(
             table: asked.table, token: command.partitions.start.token, plan: plan, rule: rule,
-            speculation: statement.speculation, timeoutMilliseconds: readTimeoutMilliseconds)
+            speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         coordination.rowReads.begin(
             pending, question, asked, page, position: max(position, cursor.lastPosition), alive: alive,
             observer: observer, tag: request.tag)

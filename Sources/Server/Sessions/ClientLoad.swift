@@ -92,15 +92,16 @@ final class SessionLoad: @unchecked Sendable {
 
     /// Whether no more should be taken on. A connection that has nothing under way may always have one request, so that
     /// a request larger than a limit is served when nothing else is.
-    var isFull: Bool { exceeds(1) }
+    @inline(__always) var isFull: Bool { exceeds(addressLimit, nodeLimit) }
 
     /// Whether a connection that was slowed down should still be.
-    var isStillFull: Bool { exceeds(2) }
+    var isStillFull: Bool { exceeds(addressLimit / 2, nodeLimit / 2) }
 
-    private func exceeds(_ divisor: Int) -> Bool {
-        let hidden: Int = byteCount - shown
-        return address.count.load(ordering: .relaxed) + hidden > addressLimit / divisor
-            || node.count.load(ordering: .relaxed) + hidden > nodeLimit / divisor
+    @inline(__always)
+    private func exceeds(_ ofAddress: Int, _ ofNode: Int) -> Bool {
+        let hidden: Int = byteCount &- shown
+        return address.count.load(ordering: .relaxed) &+ hidden > ofAddress
+            || node.count.load(ordering: .relaxed) &+ hidden > ofNode
     }
 
     /// Takes what is under way out of the sums of the others: the connection is gone.

@@ -112,9 +112,16 @@ private final class ForwardedTrip: @unchecked Sendable {
         self.patienceNanoseconds = session.throwsOnOverload ? 0 : ReplicaShard.patienceNanoseconds
     }
 
-    func run(_ requests: [ForwardedRequest]) {
-        done.reserveCapacity(requests.count)
-        for request in requests { request.run(self) }
+    func run(_ requests: [ForwardedRequest], from first: Int = 0) {
+        done.reserveCapacity(requests.count - first)
+        executor.beginTurn()
+        for index in first..<requests.count {
+            if executor.isTurnOver {
+                executor.loop.execute { self.run(requests, from: index) }
+                break
+            }
+            requests[index].run(self)
+        }
         leave()
     }
 

@@ -38,7 +38,7 @@ extension Session {
         } else if isPaused {
             // What was left is shown again first.
             resumeIfPossible()
-        } else if hasInputEnded, inFlightCount == 0 {
+        } else if hasInputEnded, inFlightCount == 0, !hasLeftBytes {
             close()
         }
     }
@@ -46,7 +46,7 @@ extension Session {
     /// The client sends no more. It may still want the answers to what it has asked, as `nc -N` does.
     package func inputEnded() -> Bool {
         hasInputEnded = true
-        return isPaused || inFlightCount > 0 || !output.isEmpty
+        return isPaused || hasLeftBytes || inFlightCount > 0 || !output.isEmpty || connection?.unsentByteCount ?? 0 > 0
     }
 
     func begin(_ byteCount: Int) {
@@ -78,6 +78,17 @@ extension Session {
         scheduleRetry()
     }
 
+    /// Leaves the rest of what the client has sent for when others on the loop have had their turn.
+    @inline(never)
+    func yield() {
+        (isPaused, isYielding) = (true, true)
+        connection?.pauseReading()
+        executor.loop.execute { [self] in
+            isYielding = false
+            goOn()
+        }
+    }
+
     /// Takes nothing more from the client: the node stops.
     func pauseForGood() {
         isEnding = true
@@ -95,7 +106,7 @@ extension Session {
 
     /// Reads on when there is room again. Called only when nothing of the client is being worked through.
     func resumeIfPossible() {
-        guard isPaused, !isEnding, !isClosed, let connection else { return }
+        guard isPaused, !isYielding, !isEnding, !isClosed, let connection else { return }
         let isStillFull: Bool = !throwsOnOverload && load?.isStillFull ?? false
         guard !mustWait, !isStillFull, connection.unsentByteCount <= limits.unsentByteCount else {
             return scheduleRetry()

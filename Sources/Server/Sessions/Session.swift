@@ -33,6 +33,10 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     var isReading = false
     /// Whether nothing more is taken from the client for now.
     var isPaused = false
+    /// Whether it is paused until others on the loop have had their turn.
+    var isYielding = false
+    /// Whether it has paused with bytes left, which the connection is still to show again.
+    private(set) var hasLeftBytes = false
     /// Whether nothing will be taken from the client ever again.
     var isEnding = false
     /// Whether it ends once everything is answered.
@@ -96,8 +100,13 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         executor.loop.mustBeCurrent()
         isReading = true
         clockNanoseconds = time.monotonicNanoseconds
+        executor.beginTurn()
         var (used, expected): (Int, Int) = (0, 0)
         while !isClosed, !isPaused, used < bytes.count || !splitter.isAtRest {
+            if executor.isTurnOver {
+                yield()
+                break
+            }
             if let envelope = splitter.nextUsual(bytes, &used) {
                 if used >= expected, used < bytes.count { expected = expectRequests(behind: used, in: bytes) }
                 handle(envelope)
@@ -109,6 +118,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
                 pauseIfFull()
             }
         }
+        if !bytes.isEmpty { hasLeftBytes = isPaused && used < bytes.count }
         if hasOutgoing { sendOutgoing() }
         return isClosed ? bytes.count : used
     }

@@ -237,7 +237,10 @@ final class SimulatedConnection: Connection, @unchecked Sendable {
         guard hasOtherSideEnded, !isToldOfEnd, arrived.isEmpty || isPaused, !hasEnded else { return }
         isToldOfEnd = true
         let staysOpen: Bool = isClosing ? peer?.hasEnded == false : handler?.inputEnded() ?? false
-        if !staysOpen { end(nil) }
+        guard !staysOpen else { return }
+        // Whoever has only ended his sending still listens.
+        if let peer, peer.isSendingOver, !hasSentEnd { deliver(to: peer) { $0.otherSideEnded() } }
+        end(nil)
     }
 
     private func show() {

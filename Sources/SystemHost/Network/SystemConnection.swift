@@ -220,9 +220,13 @@ final class SystemConnection: ChannelInboundHandler, Connection, @unchecked Send
     func resumeReading() {
         guard isPaused else { return }
         isPaused = false
-        setAutomaticReading(true)
-        // After the owner's call has returned, what it left is shown again: nothing else may ever arrive.
-        systemLoop.eventLoop.assumeIsolated().execute { [self] in showAgain() }
+        // After the owner's call has returned, what it left is shown again: nothing else may ever arrive. As a job of the loop,
+        // so that an owner who pauses again and again does not keep it from its sockets.
+        systemLoop.execute { [self] in
+            showAgain()
+            // Not before: what is held would grow faster than such an owner takes it.
+            if !isPaused { setAutomaticReading(true) }
+        }
     }
 
     private func showAgain() {

@@ -153,7 +153,7 @@ extension ReplicaNode {
             let observer = AwaitedRow()
             let question = RowReads.Question(
                 table: ReplicaWorld.table, token: token, plan: plan, rule: plan.readRule(level), speculation: .never,
-                timeoutMilliseconds: 2_000)
+                slot: 1, timeoutMilliseconds: 2_000)
             let frame = RowDigest.Frame(
                 columns: [ReplicaWorld.column], nowSeconds: host.time.wallSeconds, graceStart: 0)
             try rowReads[index].begin(

@@ -72,6 +72,33 @@ import Testing
         #expect(pages[0].withoutData == pages[1], "seed \(seed)")
     }
 
+    /// Rows that two sources have are merged one by one; those of one source come by the batch.
+    @Test(arguments: 1...12 as ClosedRange<UInt64>) func aPageIsTheSameHoweverItsRowsCome(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        let memtable = Memtable(table: PageTests.table)
+        for row: UInt8 in 0..<200 {
+            let mutation: [UInt8] =
+                random.oneIn(15)
+                ? RandomReplicas.rowTombstone(key: 1 + row / 120, row: row, timestamp: 5, seconds: 50)
+                : RandomReplicas.cell(key: 1 + row / 120, row: row, timestamp: 5, value: row)
+            try memtable.apply(mutation.span.bytes)
+        }
+        let command = ReadCommand(partitions: .all, isReversed: seed % 2 == 0)
+        var request = PageRequest(
+            table: PageTests.table, command: command, nowSeconds: 100, graceStart: 0, rowLimit: 60 + random.below(200),
+            byteLimit: 2_000 + random.below(6_000))
+        request.leavesOutDead = seed % 4 < 2
+        let writers: [PageWriter] = try [1, 2].map { count in
+            let writer = PageWriter(request)
+            let cursor = ReadCursor(
+                sources: (0..<count).map { _ in memtable.makeCursor(command) }, isReversed: command.isReversed)
+            while try writer.fill(from: cursor, stepCount: 10) != .finished {}
+            return writer
+        }
+        #expect(writers[0].page() == writers[1].page(), "seed \(seed)")
+        #expect(writers[0].stepCount < writers[1].stepCount)
+    }
+
     @Test func repairingEqualReplicasSendsNothing() async throws {
         var random = SeededGenerator(seed: 3)
         let world = RandomReplicas(&random, replicaCount: 1, mutationCount: 50)

@@ -69,6 +69,54 @@ import Testing
         }
     }
 
+    /// Others are a statement of the general way, whose task waits for the loop. The client has said at once that this is all.
+    @Test(arguments: Dialect.all, [1, 2]) func slicesThatComeTogetherLetOthersIn(dialect: Dialect, shards: Int) throws {
+        try NodeFixture.started(shardCount: shards).run { cluster in
+            let client = try await cluster.clients.start(
+                on: cluster.node, version: dialect.version, compression: dialect.compression)
+            let insert = try await client.prepare("INSERT INTO k.r (p, c) VALUES (?, ?)")
+            let select = try await client.prepare("SELECT c FROM k.r WHERE p = ?")
+            client.send(client.executions(insert, (0..<800).map { [NodeFixture.int($0 % 4), NodeFixture.int($0)] }))
+            for answer in try await client.next(800) { #expect(answer.error == nil) }
+            client.send(
+                client.messages { write in
+                    for stream in Int16(0)..<200 {
+                        write(.execute, stream, []) {
+                            $0.writeExecute(
+                                statementID: select.statementID, resultMetadataID: select.resultMetadataID,
+                                options: QueryOptions(), values: [NodeFixture.int(Int(stream) % 4)],
+                                version: dialect.version)
+                        }
+                        guard stream == 0 else { continue }
+                        write(.query, 200, []) {
+                            $0.writeQuery("USE k", options: QueryOptions(), version: dialect.version)
+                        }
+                    }
+                })
+            client.endSending()
+            let answers = try await client.next(201)
+            #expect(try answers.filter { $0.stream < 200 }.allSatisfy { try $0.rows().count == 200 })
+            #expect(try #require(answers.firstIndex { $0.stream == 200 }) < 190)
+            await client.waitUntilClosed()
+        }
+    }
+
+    @Test func whoSendsNoMoreAndReadsLateGetsAllAnswers() throws {
+        try NodeFixture.started(shardCount: 1).run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node, version: .v4)
+            let select = try await client.prepare(NodeFixture.select)
+            _ = try await client.query("INSERT INTO k.t (id, v) VALUES (1, '\(String(repeating: "x", count: 20_000))')")
+            client.pause(true)
+            client.send(client.executions(select, Array(repeating: [NodeFixture.int(1)], count: 100)))
+            try await cluster.clients.sleep(for: .milliseconds(100))
+            client.endSending()
+            try await cluster.clients.sleep(for: .milliseconds(100))
+            client.pause(false)
+            #expect(try await client.next(100).allSatisfy { try $0.rows().count == 1 })
+            await client.waitUntilClosed()
+        }
+    }
+
     @Test(arguments: ["batch", "group", "periodic"]) func everyModeOfTheLogAcknowledges(mode: String) throws {
         let cluster = try NodeFixture.started(settings: ["commitlog_sync": mode])
         try cluster.run { cluster in
