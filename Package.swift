@@ -44,8 +44,8 @@ let settings: [SwiftSetting] = [
 ]
 
 /// One layer of the architecture: a target, and the targets and packages it may import.
-func layer(_ name: String, imports: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: imports, swiftSettings: settings)
+func layer(_ name: String, imports: [Target.Dependency] = [], _ own: [SwiftSetting] = []) -> Target {
+    .target(name: name, dependencies: imports, swiftSettings: settings + own)
 }
 
 func program(_ name: String, imports: [Target.Dependency]) -> Target {
@@ -120,7 +120,8 @@ let layers: [Target] = [
         "MartletClient",
         imports: ["SystemHost", "Driver", "CQL", "Environment", "DataModel", "Primitives", logging, metrics, tracing]
             + clientSecurity),
-    layer("SimulatedHost", imports: ["Environment", "Primitives"]),
+    // Optimised in debug builds too, where the tests would spend a quarter of their time in it.
+    layer("SimulatedHost", imports: ["Environment", "Primitives"], [.unsafeFlags(["-O"])]),
     layer(
         "Simulation",
         imports: [

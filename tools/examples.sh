@@ -1,6 +1,8 @@
 # The part `examples` of tools/test, which sources this: Examples/ as a package of somebody else's, that depends on this one
 # by a git URL, against a node. It compiles what the client stands on and nothing else.
 
+examples_folder="$root/.build-examples"
+
 # swift_blocks PAGE: the blocks of a page that are Swift, one behind the other with an empty line between them.
 swift_blocks() {
     awk '/^```swift$/ { if (count++) print ""; inside = 1; next } /^```$/ { inside = 0 } inside' "$1"
@@ -20,7 +22,14 @@ build_examples() {
     # The second time only what has changed is compiled again.
     export MARTLET_URL="file://$url"
     [ ! -d "$1/build/checkouts" ] || tidied swift package "${flags[@]}" update >&2 || return 1
-    tidied limited 900 swift build "${flags[@]}" >&2
+    tidied limited 900 swift build "${flags[@]}" -debug-info-format none --disable-index-store >&2
+}
+
+# build_examples_idly: the same with the time that nothing else wants.
+build_examples_idly() {
+    renice -n 19 -p "$BASHPID"
+    mkdir -p "$examples_folder"
+    build_examples "$examples_folder"
 }
 
 # check_examples FOLDER MARTLET: runs them against a node of their own and compares what they print.
@@ -55,7 +64,8 @@ check_version() {
 }
 
 run_examples() {
-    local folder="$root/.build-examples" martlet="${MARTLET_BINARY:-$release_binaries/martlet}" failed=0
+    local folder=$examples_folder martlet="${MARTLET_BINARY:-$release_binaries/martlet}" failed=0
+    catch_up
     need_build_tools
     need_packages unicode-data
     [ -n "${MARTLET_BINARY:-}" ] || (build_release martlet) || failed=1

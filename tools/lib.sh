@@ -10,10 +10,11 @@ release_binaries="$release_folder/release"
 build_flags=(--explicit-target-dependency-import-check error)
 # Flags of release builds: debug builds and tests keep the check of exclusive access. Swift's libraries and those of
 # link_archives are linked in, so that what is tested is what people install. Functions have sections of their own, so that the
-# linker leaves out what nothing calls and keeps one of several that are the same.
+# linker leaves out what nothing calls and keeps one of several that are the same. Profiles need only the names of functions, and
+# packages have not even these: no time is spent on information for debuggers.
 release_libraries="$release_folder/libraries"
 release_flags=(
-    -c release --scratch-path "$release_folder" --static-swift-stdlib --disable-local-rpath
+    -c release --scratch-path "$release_folder" --static-swift-stdlib --disable-local-rpath -debug-info-format none
     --pkg-config-path "$release_libraries"
     -Xswiftc -enforce-exclusivity=unchecked -Xswiftc -use-ld=lld -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections

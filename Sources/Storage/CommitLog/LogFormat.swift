@@ -107,6 +107,8 @@ struct ChunkHead: Equatable {
     init?(_ bytes: RawSpan, segment wanted: UInt64) {
         guard bytes.byteCount >= ChunkHead.byteCount else { return nil }
         let head: RawSpan = bytes.extracting(0..<ChunkHead.byteCount)
+        // Behind the end of a log this is asked of every sector.
+        guard UInt32(bigEndian: unsafe head.unsafeLoadUnaligned(as: UInt32.self)) == ChunkHead.magic else { return nil }
         guard let read = try? ChunkHead(checking: head), read.segment == wanted else { return nil }
         guard read.extent >= ChunkHead.byteCount, read.extent % LogFormat.chunkAlignment == 0 else { return nil }
         guard read.byteCount >= ChunkHead.byteCount, read.byteCount <= read.extent else { return nil }

@@ -207,7 +207,7 @@ import Testing
             func distance(_ key: Int) -> Double {
                 zip(vectors[key], wanted).reduce(0) { $0 + ($1.0 - $1.1) * ($1.0 - $1.1) }
             }
-            return Array(keys.sorted { distance($0) < distance($1) }.prefix(10))
+            return Array(keys.map { (distance($0), $0) }.sorted(by: <).prefix(10).map(\.1))
         }
         var foundCount = 0
         for round in 0..<10 {
