@@ -1,7 +1,8 @@
 import DataModel
 
 /// The partitions of a source from the one that it stands on, as far as they are at hand: blocks that are in memory, or
-/// the rest of a memtable. Going along it does not move the source, and it holds until that moves or is written to.
+/// the rest of a memtable. Taking from it does not move the source; `SourceCursor.extend` does, from block to block. It holds
+/// until the source moves in another way or is written to.
 ///
 /// Hot: once per partition that is scanned. It is pointers and numbers, so nothing is retained.
 package struct PartitionLane {
