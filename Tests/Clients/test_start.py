@@ -141,6 +141,16 @@ def test_timestamps_without_a_zone(make_node, monkeypatch, setting, hours):
     assert str(1719792000000 + hours * 3600000) in done.stdout, done.stdout + done.stderr
 
 
+def test_a_node_gets_through_any_number_of_timestamps_in_its_zone(make_node, monkeypatch):
+    monkeypatch.setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")
+    node = make_node(timestamps_without_zone="local").start()
+    times = ", ".join(["'2024-07-01 12:00'"] * 10_000)
+    with wire.WireClient(node.port) as client:
+        for number in range(30):
+            answer = client.query(f"SELECT (list<timestamp>)[{times}], (int){number} FROM system.local")
+            assert answer.opcode == wire.RESULT, answer
+
+
 def test_an_argument_that_is_not_utf8_is_refused(node):
     done = subprocess.run(
         [binary(), "cql", f"127.0.0.1:{node.port}", "-e", b"SELECT 'Zo\xeb' FROM system.local"], capture_output=True,

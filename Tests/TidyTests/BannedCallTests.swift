@@ -53,6 +53,9 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
             instead: "draw from Entropy or a SeededGenerator",
             allowed: ["Sources/SystemHost/", "Tests/TidyTests/"], places: everywhere),
         BannedCall(
+            needle: "Mutex<", pattern: #"Mutex<[^\[]*->"#,
+            instead: "keep a function in a Hook: in a Mutex it grows with each look"),
+        BannedCall(
             needle: ".shuffled()", pattern: #"\.shuffled\(\)"#, instead: "draw from Entropy or a SeededGenerator",
             places: everywhere),
         BannedCall(

@@ -99,7 +99,7 @@ package actor RingOperations {
     var arrivalsSince: [UUID: UInt64] = [:]
     private var isCleaning = false
     private var goneNodes: Set<NodeID> = []
-    private nonisolated let whenGoneBody = Mutex<(@Sendable () async -> Void)?>(nil)
+    private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
 
     package init(_ parts: Parts, settings: Settings = Settings()) {
         let log: MetadataLog = parts.log
@@ -138,7 +138,7 @@ package actor RingOperations {
 
     /// Names what is done once this node is no member any more: when it has left, or others have taken it out.
     package nonisolated func whenGone(_ body: @escaping @Sendable () async -> Void) {
-        whenGoneBody.withLock { $0 = body }
+        whenGoneBody.set(body)
     }
 
     package func stop() async {
@@ -170,15 +170,8 @@ package actor RingOperations {
         for change in metadata.changes where change.driver == local { drive(change.id) }
         let gone: [NodeID] = metadata.members.filter { $0.state == .left && $0.id != local }.map(\.id)
         for node in gone where goneNodes.insert(node).inserted { await parts.forget(node) }
-        if metadata.member(local)?.state == .left, let body = takeWhenGone() { return await body() }
+        if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
         cleanUpLater()
-    }
-
-    private nonisolated func takeWhenGone() -> (@Sendable () async -> Void)? {
-        whenGoneBody.withLock { body in
-            defer { body = nil }
-            return body
-        }
     }
 
     private func drive(_ id: UUID) {

@@ -2,7 +2,6 @@ package import Cluster
 package import Environment
 package import Primitives
 package import Storage
-import Synchronization
 
 /// Why a table was not truncated on all nodes. What it was on stays so; truncating again is harmless.
 package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConvertible {
@@ -48,7 +47,7 @@ package final class TruncationCoordinator: Sendable {
     private let messenger: any Messenger
     private let liveness: Liveness
     private let host: Host
-    private let emptied = Mutex<(@Sendable (UUID) async throws -> Void)?>(nil)
+    private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
 
     package init(
         local: NodeID, engine: StorageEngine, times: TruncationTimes, clock: HybridClock, messenger: any Messenger,
@@ -88,7 +87,7 @@ package final class TruncationCoordinator: Sendable {
     /// Names who is told of each table that was emptied here, before that is acknowledged: those who have taken rows of it
     /// elsewhere. Called once, at start.
     package func whenEmptied(_ body: @escaping @Sendable (UUID) async throws -> Void) {
-        emptied.withLock { $0 = body }
+        emptied.set(body)
     }
 
     /// Empties a table of this node alone, for a node that has given rows of it to this one and has emptied it. A table
@@ -201,7 +200,7 @@ package final class TruncationCoordinator: Sendable {
     /// This node's part. On loop 0.
     private func truncateHere(_ table: UUID, _ stamp: Int64) async throws(LocalFailure) -> Int64? {
         if let known = try await emptyHere(table, stamp) { return known }
-        guard let tell = emptied.withLock({ $0 }) else { return nil }
+        guard let tell = emptied.function else { return nil }
         do {
             try await tell(table)
         } catch { throw .notTold("\(error)") }

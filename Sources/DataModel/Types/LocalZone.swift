@@ -1,4 +1,4 @@
-import Synchronization
+import Primitives
 
 /// The zone that timestamps without one are in: UTC, or that of the process, as in Cassandra.
 ///
@@ -7,14 +7,14 @@ package enum LocalZone {
     /// How many seconds its clocks are ahead of UTC when they show a time, as seconds since 1970.
     package typealias Difference = @Sendable (_ shown: Int64) -> Int
 
-    private static let difference = Mutex<Difference?>(nil)
+    private static let difference = Hook<Difference>()
 
     /// Takes timestamps without a zone to be in another one than UTC from now on; nil goes back to UTC.
     package static func use(_ difference: Difference?) {
-        LocalZone.difference.withLock { $0 = difference }
+        LocalZone.difference.set(difference)
     }
 
     static func secondsAheadOfUTC(whenShowing shown: Int64) -> Int {
-        difference.withLock { $0 }?(shown) ?? 0
+        difference.function?(shown) ?? 0
     }
 }

@@ -1,7 +1,6 @@
 package import DataModel
 import Environment
 package import Primitives
-import Synchronization
 
 /// Copies of a table's files by hard links: made in no time, and kept until somebody removes them.
 ///
@@ -61,7 +60,7 @@ extension StorageEngine {
 
     /// Says how tables are written as statements, for what snapshots keep of the schema.
     package func describeTables(_ describe: @escaping @Sendable (TableDefinition) -> String) {
-        tableText.withLock { $0 = describe }
+        tableText.set(describe)
     }
 
     /// All snapshots, by name, keyspace and table.
@@ -175,7 +174,7 @@ extension StorageEngine {
         let manifest = SnapshotManifest(
             files: try await names(in: directory).filter { $0.hasSuffix(".sst") }, createdMilliseconds: now,
             expiresMilliseconds: lasting.map { now + $0 })
-        let describe = tableText.withLock { $0 }
+        let describe = tableText.function
         do throws(DiskError) {
             if let describe {
                 try await write(describe(definition) + "\n", to: "\(directory)/\(SnapshotManifest.schemaName)")

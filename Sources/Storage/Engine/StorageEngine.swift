@@ -24,7 +24,7 @@ public final class StorageEngine: Sendable {
     /// How many files of snapshots are linked each second; 0 for no limit.
     private let linksPerSecond = Atomic<Int>(0)
     /// How tables are written as statements.
-    let tableText = Mutex<(@Sendable (TableDefinition) -> String)?>(nil)
+    let tableText = Hook<@Sendable (TableDefinition) -> String>()
 
     init(
         _ anchors: [ShardAnchor], options: StorageOptions, host: Host, commitLog: CommitLog, openingNotes: [String],

@@ -29,8 +29,8 @@ public final class SSTable: Sendable {
     /// The ordinals between which the file has partitions that are seen; low > high when there are none.
     private let lowOrdinal: UInt64
     private let highOrdinal: UInt64
-    private let whenUnused = Mutex<(@Sendable (String) -> Void)?>(nil)
-    private let whenDamaged = Mutex<(@Sendable (StorageError) -> Void)?>(nil)
+    private let whenUnused = Hook<@Sendable (String) -> Void>()
+    private let whenDamaged = Hook<@Sendable (StorageError) -> Void>()
     /// What was damaged when the file was opened and can be done without: writing the file anew mends it.
     package let flaw: StorageError?
 
@@ -62,7 +62,7 @@ public final class SSTable: Sendable {
     }
 
     deinit {
-        let handler: (@Sendable (String) -> Void)? = whenUnused.withLock { $0 }
+        let handler: (@Sendable (String) -> Void)? = whenUnused.function
         handler?(path)
     }
 
@@ -153,13 +153,13 @@ public final class SSTable: Sendable {
 
     /// Has `hear` told of the first damage that a read finds, on any thread.
     func watch(_ hear: @escaping @Sendable (StorageError) -> Void) {
-        whenDamaged.withLock { $0 = hear }
+        whenDamaged.set(hear)
     }
 
     /// Says that the file is in no set of live files any more. Once the last reference has gone, `whenUnused` is called
     /// with the path, from wherever that was; it should remove the file.
     package func retire(_ whenUnused: @escaping @Sendable (_ path: String) -> Void) {
-        self.whenUnused.withLock { $0 = whenUnused }
+        self.whenUnused.set(whenUnused)
     }
 
     /// Lets the file go. Cursors that still read fail with `.closed`.
@@ -170,10 +170,7 @@ public final class SSTable: Sendable {
     /// The error for damage that a read has found; whoever watches the file hears of it.
     func damaged(_ damage: BlockDamage) -> StorageError {
         let error: StorageError = .damaged(file: path, offset: damage.offset, reason: damage.reason)
-        let hear: (@Sendable (StorageError) -> Void)? = whenDamaged.withLock { hear in
-            defer { hear = nil }
-            return hear
-        }
+        let hear: (@Sendable (StorageError) -> Void)? = whenDamaged.take()
         hear?(error)
         return error
     }

@@ -1,15 +1,15 @@
 import Environment
-import Synchronization
+import Primitives
 
 /// Notices work that kept a loop from everything else for too long.
 final class StallWatch: Sendable {
     /// Beyond what work may take between two looks at the sockets, and what a busy machine takes a thread's processor away.
     private static let limitNanoseconds: UInt64 = 10_000_000
 
-    private let report = Mutex<(@Sendable (StaticString, Duration) -> Void)?>(nil)
+    private let report = Hook<@Sendable (StaticString, Duration) -> Void>()
 
     func start(_ report: @escaping @Sendable (StaticString, Duration) -> Void) {
-        self.report.withLock { $0 = report }
+        self.report.set(report)
     }
 
     /// Hot: after each job.
@@ -20,6 +20,6 @@ final class StallWatch: Sendable {
 
     @inline(never)
     private func tell(_ name: StaticString, _ nanoseconds: UInt64) {
-        report.withLock { $0 }?(name, .nanoseconds(Int64(clamping: nanoseconds)))
+        report.function?(name, .nanoseconds(Int64(clamping: nanoseconds)))
     }
 }
