@@ -27,9 +27,6 @@ final class PageDigests: @unchecked Sendable {
     /// When the requests came that are being answered, and the steps of cursors that they have taken.
     private var turn: (nanoseconds: UInt64, stepCount: Int) = (0, 0)
 
-    /// About a millisecond.
-    private static let turnStepLimit = 4_096
-
     init(_ messages: ShardMessages, _ replica: ReplicaShard, _ truncations: TruncationTimes?) {
         self.messages = messages
         self.replica = replica
@@ -45,7 +42,7 @@ final class PageDigests: @unchecked Sendable {
             writer: PageWriter(request, batch: batch), cursor: table.cursor(request.command), truncation: truncation,
             reply: reply)
         if turn.nanoseconds != messages.now { turn = (messages.now, 0) }
-        if turn.stepCount < PageDigests.turnStepLimit {
+        if turn.stepCount < ReadCursor.stepsInAMillisecond {
             do throws(StorageError) {
                 let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsInATurn)
                 turn.stepCount += reading.writer.stepCount

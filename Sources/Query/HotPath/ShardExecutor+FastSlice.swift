@@ -4,7 +4,7 @@ import Coordination
 import DataModel
 import Environment
 import Primitives
-import Storage
+public import Storage
 
 /// The first page of rows of one partition, without a task: where this node's copy is in memory, and is enough or is to be held
 /// against the digests of others.
@@ -22,7 +22,7 @@ extension ShardExecutor {
 
     /// Whether their slices have taken about a millisecond, so that the rest of them is for later.
     @inlinable
-    package var isTurnOver: Bool { turnStepCount >= 4_096 }
+    package var isTurnOver: Bool { turnStepCount >= ReadCursor.stepsInAMillisecond }
 
     @inline(never)
     func readSlice(

@@ -79,16 +79,23 @@ struct BlockSegment {
         self.rows = place
     }
 
-    /// The row of a segment that is a whole partition with nothing else; nil for all others.
+    /// The row of a segment that is a whole partition with nothing else; nil for all others, and for a row with a long
+    /// clustering key or of 16 KiB and more, where the way to it hardly counts.
     @inline(__always)
     static func onlyRow(at start: UnsafeRawPointer) -> RowBatch.Row? {
+        guard start.load(as: UInt8.self) == 0 else { return nil }
         let keyCount = Int(UInt16(bigEndian: start.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
         let afterKey: UnsafeRawPointer = start + (3 &+ keyCount)
-        guard start.load(as: UInt8.self) == 0, afterKey.load(as: UInt8.self) == 1 else { return nil }
+        guard afterKey.load(as: UInt8.self) == 1 else { return nil }
         // The first row shares nothing.
-        var place: UnsafeRawPointer = afterKey + 2
-        let clusteringCount: Int = loadVint(&place)
-        let bodyCount: Int = loadVint(&place)
+        let clusteringCount = Int(afterKey.load(fromByteOffset: 2, as: Int8.self))
+        var bodyCount = Int(afterKey.load(fromByteOffset: 3, as: UInt8.self))
+        guard clusteringCount >= 0, bodyCount < 0xC0 else { return nil }
+        var place: UnsafeRawPointer = afterKey + 4
+        if _fastPath(bodyCount >= 0x80) {
+            bodyCount = (bodyCount << 8 &+ Int(place.load(as: UInt8.self))) &- 0x8000
+            place += 1
+        }
         return RowBatch.Row(
             key: (start + 3, keyCount), clustering: (place, clusteringCount), body: (place + clusteringCount, bodyCount)
         )

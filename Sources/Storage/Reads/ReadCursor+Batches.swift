@@ -3,6 +3,10 @@ import Environment
 
 /// Many rows in one call, where steps would do nothing to them but hand them through.
 extension ReadCursor {
+    /// Roughly: what reads that have come together may take before others on their loop have a turn.
+    @inlinable
+    package static var stepsInAMillisecond: Int { 4_096 }
+
     /// Moves over what comes next, as far as a batch can hold it. Where it stays empty `step` says what there is.
     ///
     /// - Parameters:
@@ -12,9 +16,7 @@ extension ReadCursor {
         batch.begin(limit: limit, now: now)
         guard later == nil, !letsSearchAhead else { return }
         if isInPartition {
-            guard try moveRows() else { return }
-            findFirstRow()
-            if let first = onRow.first { return addRows(of: first, to: batch) }
+            guard try addRowsOfPartition(to: batch) == .ended else { return }
             leavePartition()
         }
         if try movePartitions() { addPartitions(to: batch) }
@@ -23,9 +25,17 @@ extension ReadCursor {
     /// The same, but never beyond the current partition.
     package func fillInPartition(_ batch: RowBatch, limit: Int, now: Int64) throws(StorageError) {
         batch.begin(limit: limit, now: now)
-        guard later == nil, !letsSearchAhead, isInPartition, try moveRows() else { return }
+        if later == nil, !letsSearchAhead, isInPartition { _ = try addRowsOfPartition(to: batch) }
+    }
+
+    private enum Rest { case unknown, ended }
+
+    private func addRowsOfPartition(to batch: RowBatch) throws(StorageError) -> Rest {
+        guard try moveRows() else { return .unknown }
         findFirstRow()
-        if let first = onRow.first { addRows(of: first, to: batch) }
+        guard let first = onRow.first else { return .ended }
+        addRows(of: first, to: batch)
+        return .unknown
     }
 
     private func addRows(of first: Int, to batch: RowBatch) {
