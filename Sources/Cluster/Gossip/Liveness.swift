@@ -14,6 +14,7 @@ public final class Liveness: @unchecked Sendable {
 
     private let local: NodeID
     private let table: Atomic<LivenessTable.Address>
+    private let changes = Atomic<UInt64>(1)
     private struct Shared {
         /// The table in use is the last. Readers may still be in those before it, so they live as long as this does;
         /// each is half as large as its follower.
@@ -48,6 +49,9 @@ public final class Liveness: @unchecked Sendable {
         LivenessTable.state(of: id, in: table.load(ordering: .acquiring)) == LivenessTable.up
     }
 
+    /// Grows after each change. What is found out after asking for it holds while it stays.
+    package var version: UInt64 { changes.load(ordering: .acquiring) }
+
     /// Notes whether a node says that it stores nothing now.
     package func set(_ id: NodeID, takesWrites: Bool) {
         shared.withLock { shared in
@@ -55,6 +59,7 @@ public final class Liveness: @unchecked Sendable {
             guard let current = shared.tables.last, LivenessTable.isAlive(id, in: current.address) else { return }
             // The node has a slot already, so the table need not grow.
             _ = current.set(id, to: takesWrites ? LivenessTable.up : LivenessTable.impaired)
+            changes.wrappingAdd(1, ordering: .releasing)
         }
     }
 
@@ -81,6 +86,7 @@ public final class Liveness: @unchecked Sendable {
                 _ = larger.set(id, to: state)
                 table.store(larger.address, ordering: .releasing)
             }
+            changes.wrappingAdd(1, ordering: .releasing)
             return shared.listeners
         }
         for listener in listeners ?? [] { listener(id, alive) }

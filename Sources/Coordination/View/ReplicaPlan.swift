@@ -24,8 +24,12 @@ public final class ReplicaPlan {
     /// The levels, as bits, of which it is known that they need no other node.
     private var levelsReadHere: UInt16 = 0
     private var levelsWrittenHere: UInt16 = 0
+    /// Those of which it is known that reads do need others.
+    private var levelsReadElsewhere: UInt16 = 0
     /// Those of which it is known that digests of others are enough.
     private var levelsComparedHere: UInt16 = 0
+    /// Who is up, as the node's `Liveness` had it at a version.
+    private var up: (version: UInt64, alive: UInt64, writable: UInt64) = (0, 0, 0)
     /// Whom `RowReads` has chosen last, of which positions and in which turn of the loop.
     var choice: (nanoseconds: UInt64, candidates: UInt64, position: Int?) = (0, 0, nil)
 
@@ -69,8 +73,12 @@ public final class ReplicaPlan {
     public func isReadHere(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
         if levelsReadHere & bit != 0 { return true }
+        if levelsReadElsewhere & bit != 0 { return false }
         // What was only proposed may have to be decided first, also where there is one replica.
-        guard !level.isSerial, localBit != 0, readRule(level).isMet(by: localBit) else { return false }
+        guard !level.isSerial, localBit != 0, readRule(level).isMet(by: localBit) else {
+            levelsReadElsewhere |= bit
+            return false
+        }
         levelsReadHere |= bit
         return true
     }
@@ -124,21 +132,23 @@ public final class ReplicaPlan {
 
     /// The positions of the replicas that are up and store what they are sent. Hot: once per write.
     public func writable(_ liveness: Liveness) -> UInt64 {
-        var mask: UInt64 = 0
-        for position in 0..<min(set.count, AnswerRule.maximumReplicaCount)
-        where position == localPosition || liveness.takesWrites(set.node(at: position)) {
-            mask |= 1 << UInt64(position)
-        }
-        return mask
+        if up.version != liveness.version { look(at: liveness) }
+        return up.writable
     }
 
     /// The positions of the replicas that are up. Hot: once per request.
     public func alive(_ liveness: Liveness) -> UInt64 {
-        var mask: UInt64 = 0
-        for position in 0..<min(set.count, AnswerRule.maximumReplicaCount)
-        where position == localPosition || liveness.isAlive(set.node(at: position)) {
-            mask |= 1 << UInt64(position)
+        if up.version != liveness.version { look(at: liveness) }
+        return up.alive
+    }
+
+    @inline(never)
+    private func look(at liveness: Liveness) {
+        up = (liveness.version, 0, 0)
+        for position in 0..<min(set.count, AnswerRule.maximumReplicaCount) {
+            let (bit, node): (UInt64, NodeID) = (1 << UInt64(position), set.node(at: position))
+            if position == localPosition || liveness.isAlive(node) { up.alive |= bit }
+            if position == localPosition || liveness.takesWrites(node) { up.writable |= bit }
         }
-        return mask
     }
 }
