@@ -138,6 +138,7 @@ package final class ContinuousRepair: Sendable {
         let jitter: Double = Double(parts.host.entropy.next() >> 11) * 0x1p-53
         var wait: Duration = tick * (0.5 + jitter)
         var round = Round()
+        var plans = Plans()
         while true {
             do throws(CancellationError) {
                 try await parts.host.time.sleep(for: wait)
@@ -148,7 +149,7 @@ package final class ContinuousRepair: Sendable {
             let now: UInt64 = parts.host.time.monotonicNanoseconds
             let seconds: Int64 = parts.host.time.wallSeconds
             let schedule = RepairSchedule(windowSeconds: windowSeconds)
-            let missed: [RepairSchedule.Candidate] = missedCandidates(topology)
+            let missed: [RepairSchedule.Candidate] = missedCandidates(topology, &plans)
             if let index = schedule.next(missed, nowSeconds: seconds, isPaced: false) {
                 await verify(missed[index].target, cuts)
                 wait = .milliseconds(100)
@@ -226,8 +227,18 @@ package final class ContinuousRepair: Sendable {
         return round
     }
 
+    /// The ranges of the tables in which writes were missed, which are looked through ten times a second while that is mended.
+    private struct Plans {
+        static let tableLimit = 64
+
+        var topology: Topology?
+        var targets: [RepairTable: [RepairTarget]] = [:]
+    }
+
     /// The parts of ranges in which this node knows that writes were missed.
-    private func missedCandidates(_ topology: Topology) -> [RepairSchedule.Candidate] {
+    private func missedCandidates(_ topology: Topology, _ plans: inout Plans) -> [RepairSchedule.Candidate] {
+        let known: [RepairTable: [RepairTarget]] = plans.topology === topology ? plans.targets : [:]
+        plans = Plans(topology: topology)
         if parts.missed.isEmpty { return [] }
         let tables: [RepairTable] = parts.tables()
         parts.missed.spread(over: tables.map(\.id))
@@ -235,7 +246,9 @@ package final class ContinuousRepair: Sendable {
         for table in tables {
             let missed: [ClosedRange<Token>] = parts.missed.tokens(of: table.id)
             if missed.isEmpty { continue }
-            for target in ContinuousRepair.ranges(of: table, topology) {
+            let targets: [RepairTarget] = known[table] ?? ContinuousRepair.ranges(of: table, topology)
+            if plans.targets.count < Plans.tableLimit { plans.targets[table] = targets }
+            for target in targets {
                 guard let tokens = target.range.tokens else { continue }
                 for run in missed where run.overlaps(tokens) {
                     found.append(candidate(target.part(RingRange(run.clamped(to: tokens))), isMissed: true))
