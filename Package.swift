@@ -43,9 +43,14 @@ let settings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
 ]
 
+/// Debug builds of whole modules take a quarter less time from nothing, and much more after a small change.
+let wholeModules: [SwiftSetting] =
+    Context.environment["MARTLET_WHOLE_MODULES"] == nil
+    ? [] : [.unsafeFlags(["-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2"])]
+
 /// One layer of the architecture: a target, and the targets and packages it may import.
 func layer(_ name: String, imports: [Target.Dependency] = [], _ own: [SwiftSetting] = []) -> Target {
-    .target(name: name, dependencies: imports, swiftSettings: settings + own)
+    .target(name: name, dependencies: imports, swiftSettings: settings + wholeModules + own)
 }
 
 func program(_ name: String, imports: [Target.Dependency]) -> Target {

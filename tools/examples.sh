@@ -11,6 +11,7 @@ swift_blocks() {
 # build_examples FOLDER: builds them from the present state of the files that git knows.
 build_examples() {
     local url="$1/martlet.git" commit
+    mkdir -p "$1"
     # A commit of what is there, which no branch knows; empty when nothing was changed.
     commit=$(git -C "$root" stash create)
     [ -d "$url" ] || git init --quiet --bare "$url"
@@ -23,13 +24,6 @@ build_examples() {
     export MARTLET_URL="file://$url"
     [ ! -d "$1/build/checkouts" ] || tidied swift package "${flags[@]}" update >&2 || return 1
     tidied limited 900 swift build "${flags[@]}" -debug-info-format none --disable-index-store >&2
-}
-
-# build_examples_idly: the same with the time that nothing else wants.
-build_examples_idly() {
-    renice -n 19 -p "$BASHPID"
-    mkdir -p "$examples_folder"
-    build_examples "$examples_folder"
 }
 
 # check_examples FOLDER MARTLET: runs them against a node of their own and compares what they print.
@@ -76,7 +70,6 @@ run_examples() {
     }
     check_version || failed=1
     if [ "$failed" -eq 0 ]; then
-        mkdir -p "$folder"
         { (build_examples "$folder") && check_examples "$folder" "$martlet"; } || failed=1
     fi
     part examples "$((1 - failed))" "$failed"

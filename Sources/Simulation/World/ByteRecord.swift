@@ -20,7 +20,12 @@ package final class ByteRecord: @unchecked Sendable {
         mix(connection)
         mix(nanoseconds)
         byteCount += bytes.count
-        for byte in bytes { mix(UInt64(byte)) }
+        var offset = 0
+        while offset + 8 <= bytes.count {
+            mix(bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
+            offset += 8
+        }
+        for byte in bytes[offset...] { mix(UInt64(byte)) }
     }
 
     private func mix(_ number: UInt64) {
