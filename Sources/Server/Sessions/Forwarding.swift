@@ -112,17 +112,16 @@ private final class ForwardedTrip: @unchecked Sendable {
         self.patienceNanoseconds = session.throwsOnOverload ? 0 : ReplicaShard.patienceNanoseconds
     }
 
-    func run(_ requests: [ForwardedRequest], from first: Int = 0) {
-        done.reserveCapacity(requests.count - first)
+    /// Reads for which the shard's turn is too short go back undone: the session knows whether its client takes more answers.
+    /// Writes keep their order.
+    func run(_ requests: [ForwardedRequest]) {
+        done.reserveCapacity(requests.count)
         executor.beginTurn()
-        for index in first..<requests.count {
-            if executor.isTurnOver {
-                executor.loop.execute { self.run(requests, from: index) }
-                break
-            }
-            requests[index].run(self)
+        var putOff: [ForwardedRequest] = []
+        for request in requests {
+            if executor.isTurnOver, request.kind == .read { putOff.append(request) } else { request.run(self) }
         }
-        leave()
+        leave(with: putOff)
     }
 
     func add(_ request: ForwardedRequest) {
@@ -132,10 +131,13 @@ private final class ForwardedTrip: @unchecked Sendable {
         executor.loop.execute { self.leave() }
     }
 
-    private func leave() {
+    private func leave(with putOff: [ForwardedRequest] = []) {
         isLeaving = false
-        guard !done.isEmpty else { return }
-        session.executor.loop.execute { [session, done] in session.take(done) }
+        guard !done.isEmpty || !putOff.isEmpty else { return }
+        session.executor.loop.execute { [session, done, shard = executor.index] in
+            if !putOff.isEmpty { session.keep(putOff, for: shard) }
+            session.take(done)
+        }
         done = []
     }
 }
@@ -165,6 +167,13 @@ extension Session {
             outgoing[shard].reserveCapacity(min(requests.count, 64))
             if shard == executor.index { trip.run(requests) } else { trip.executor.loop.execute { trip.run(requests) } }
         }
+    }
+
+    /// They leave again once the answers so far have, or nearly.
+    fileprivate func keep(_ requests: [ForwardedRequest], for shard: Int) {
+        guard !isClosed else { return }
+        outgoing[shard] += requests
+        hasOutgoing = true
     }
 
     /// The requests are back.

@@ -33,6 +33,7 @@ extension Session {
 
     /// Reads on, or ends with a client that has been answered and sends no more.
     func goOn() {
+        if hasOutgoing, let connection, connection.unsentByteCount <= limits.unsentByteCount { sendOutgoing() }
         if isLeaving, inFlightCount == 0 {
             close()
         } else if isPaused {
@@ -148,8 +149,8 @@ extension Session {
             guard !isClosed else { return }
             let now: UInt64 = executor.host.time.monotonicNanoseconds
             let silent = Duration.nanoseconds(Int64(clamping: now &- lastActiveNanoseconds))
-            // Whoever waits for an answer is not idle, however long that takes.
-            if inFlightCount > 0 { return waitForIdleness(limits.idleTimeout) }
+            // Whoever waits for an answer is not idle, however long that takes; unless answers wait for the client.
+            if inFlightCount > 0, !hasOutgoing { return waitForIdleness(limits.idleTimeout) }
             if silent < limits.idleTimeout { return waitForIdleness(limits.idleTimeout - silent) }
             sessions.log.debug("A connection was idle for too long and is closed")
             close()

@@ -1,4 +1,6 @@
+import Administration
 import CQL
+import DataModel
 import Driver
 import Environment
 import Primitives
@@ -197,6 +199,27 @@ import Testing
             let answers = try await client.next(count)
             #expect(Set(answers.map(\.stream)).count == count)
             for answer in answers { #expect(answer.body.count > 12_000) }
+        }
+    }
+
+    /// Some of these partitions are another shard's. All requests come in one piece.
+    @Test(arguments: [1, 2, 3]) func slicesAreNotReadForAClientThatTakesNoAnswers(partition: Int) throws {
+        try NodeFixture.started().run { cluster in
+            let client = try await cluster.clients.start(on: cluster.node, version: .v4)
+            let select = try await client.prepare("SELECT v FROM k.r WHERE p = ?")
+            let value = String(repeating: "x", count: 100_000)
+            for row in 0..<2 {
+                _ = try await client.query("INSERT INTO k.r (p, c, v) VALUES (\(partition), \(row), '\(value)')")
+            }
+            client.pause(true)
+            client.send(client.executions(select, Array(repeating: [NodeFixture.int(partition)], count: 200)))
+            try await cluster.clients.sleep(for: .seconds(1))
+            let admin = AdminClient("127.0.0.1", port: 7_199, host: cluster.node.machine.host)
+            let stats = try await admin.get("/tablestats", [HTTPRequest.Parameter("name", "k.r")], as: Document.self)
+                .json
+            #expect((30...100).contains(stats["k"]["tables"]["r"]["local_read_count"].integerValue))
+            client.pause(false)
+            #expect(try await client.next(200).allSatisfy { try $0.rows().count == 2 })
         }
     }
 
