@@ -20,6 +20,21 @@ import Testing
         #expect(token([0, 1, 0x61, 0, 0, 4, 0, 0, 0, 1, 0]) == 8_247_712_171_917_364_652)
     }
 
+    /// The sum is that of the tokens which the Python driver gives these keys.
+    @Test func murmurAgreesForEveryLengthOfTheTail() {
+        var (sum, state): (Int64, UInt32) = (0, 1)
+        for count in 1...50 {
+            for _ in 0..<20 {
+                let key: [UInt8] = (0..<count).map { _ in
+                    state = state &* 1_664_525 &+ 1_013_904_223
+                    return UInt8(state >> 24)
+                }
+                sum &+= token(key)
+            }
+        }
+        #expect(sum == -4_130_424_917_594_496_115)
+    }
+
     @Test func md5AgreesWithTheRFC() {
         func hex(_ text: String) -> String {
             MD5.digest(Array(text.utf8)).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()

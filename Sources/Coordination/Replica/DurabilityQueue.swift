@@ -65,8 +65,13 @@ public struct DurabilityQueue {
     /// Tells everyone whose write is covered by `position`.
     package mutating func advance(to position: LogPosition) {
         while first < entries.count, entries[first].position <= position {
-            first &+= 1
-            entries[first &- 1].waiter.writeEnded(entries[first &- 1].tag, .durable)
+            // Those that follow each other are mostly of one connection.
+            let waiter: any DurabilityWaiter = entries[first].waiter
+            repeat {
+                first &+= 1
+                waiter.writeEnded(entries[first &- 1].tag, .durable)
+            } while first < entries.count && entries[first].position <= position
+                && ObjectIdentifier(entries[first].waiter) == ObjectIdentifier(waiter)
         }
         compact()
     }

@@ -16,10 +16,9 @@ public enum Murmur3 {
         var h2: UInt64 = 0
         var offset = 0
         while offset &+ 16 <= count {
-            let k1 = UInt64(
-                littleEndian: unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt64.self))
-            let k2 = UInt64(
-                littleEndian: unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset &+ 8, as: UInt64.self))
+            let (k1, k2): (UInt64, UInt64) = (
+                load(bytes, offset, as: UInt64.self), load(bytes, offset &+ 8, as: UInt64.self)
+            )
             h1 ^= mix1(k1)
             h1 = (rotate(h1, 27) &+ h2) &* 5 &+ 0x52dc_e729
             h2 ^= mix2(k2)
@@ -27,19 +26,11 @@ public enum Murmur3 {
             offset &+= 16
         }
         let tail: Int = count &- offset
-        if tail > 8 {
-            var k2: UInt64 = 0
-            for index in 8..<tail {
-                k2 ^= signExtended(bytes, offset &+ index) &<< UInt64(truncatingIfNeeded: (index &- 8) &* 8)
-            }
-            h2 ^= mix2(k2)
-        }
-        if tail > 0 {
-            var k1: UInt64 = 0
-            for index in 0..<min(tail, 8) {
-                k1 ^= signExtended(bytes, offset &+ index) &<< UInt64(truncatingIfNeeded: index &* 8)
-            }
-            h1 ^= mix1(k1)
+        if tail > 8 { h2 ^= mix2(signExtended(last(tail &- 8, of: bytes))) }
+        if tail >= 8 {
+            h1 ^= mix1(signExtended(load(bytes, offset, as: UInt64.self)))
+        } else if tail > 0 {
+            h1 ^= mix1(signExtended(last(tail, of: bytes)))
         }
         h1 ^= UInt64(count)
         h2 ^= UInt64(count)
@@ -53,9 +44,35 @@ public enum Murmur3 {
     }
 
     @inlinable
-    static func signExtended(_ bytes: RawSpan, _ offset: Int) -> UInt64 {
-        let byte = unsafe bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: Int8.self)
-        return UInt64(bitPattern: Int64(byte))
+    @inline(__always)
+    static func load<Word: FixedWidthInteger & BitwiseCopyable>(_ bytes: RawSpan, _ offset: Int, as _: Word.Type)
+        -> UInt64
+    {
+        let word: Word = unsafe bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: Word.self)
+        return UInt64(truncatingIfNeeded: Word(littleEndian: word))
+    }
+
+    /// The last one to seven bytes as a number, the first of them lowest; they are all bytes where there are fewer than eight.
+    @inlinable
+    @inline(__always)
+    static func last(_ count: Int, of bytes: RawSpan) -> UInt64 {
+        let end: Int = bytes.byteCount
+        if end >= 8 { return load(bytes, end &- 8, as: UInt64.self) &>> (64 &- 8 &* count) }
+        if end >= 4 {
+            return load(bytes, 0, as: UInt32.self) | load(bytes, end &- 4, as: UInt32.self) &<< (8 &* (end &- 4))
+        }
+        let (middle, last): (Int, Int) = (end >> 1, end &- 1)
+        return load(bytes, 0, as: UInt8.self) | load(bytes, middle, as: UInt8.self) &<< (8 &* middle)
+            | load(bytes, last, as: UInt8.self) &<< (8 &* last)
+    }
+
+    /// What comes of taking each byte with its sign: one that is negative inverts all above it.
+    @inlinable
+    @inline(__always)
+    static func signExtended(_ word: UInt64) -> UInt64 {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        let negativesBelow: UInt64 = ((word >> 7 & ones) &* ones) << 8
+        return word ^ ((negativesBelow & ones) &* 0xFF)
     }
 
     @inlinable static func rotate(_ value: UInt64, _ by: UInt64) -> UInt64 { value << by | value >> (64 &- by) }

@@ -44,7 +44,18 @@ public struct LogHistogram: Sendable, Hashable {
 
     /// Counts a value. Hot: once per request or per sample.
     public mutating func record(_ value: UInt64, times: UInt64 = 1) {
+        record(value, in: LogHistogram.bucket(of: value), times: times)
+    }
+
+    /// Counts a value here and in another one, for little more than the cost of one.
+    package mutating func record(_ value: UInt64, alsoIn other: inout LogHistogram) {
         let bucket: Int = LogHistogram.bucket(of: value)
+        record(value, in: bucket, times: 1)
+        other.record(value, in: bucket, times: 1)
+    }
+
+    @inline(__always)
+    private mutating func record(_ value: UInt64, in bucket: Int, times: UInt64) {
         if bucket >= counts.count { grow(to: bucket) }
         counts[bucket] &+= times
         if count == 0 || value < minimum { minimum = value }

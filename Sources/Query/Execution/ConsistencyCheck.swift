@@ -10,8 +10,19 @@ package enum ConsistencyCheck {
     }
 
     /// - Parameter isConditional: whether the level is that at which a decision is written.
+    @inline(__always)
     package static func validateWrite(
         _ consistency: Consistency, _ table: CompiledTable, isConditional: Bool = false
+    ) throws(CQLError) {
+        switch consistency {
+        case .any, .serial, .localSerial, .nodeLocal: try validateUnusualWrite(consistency, table, isConditional)
+        default: break
+        }
+    }
+
+    @inline(never)
+    private static func validateUnusualWrite(
+        _ consistency: Consistency, _ table: CompiledTable, _ isConditional: Bool
     ) throws(CQLError) {
         switch consistency {
         case .serial where isConditional, .localSerial where isConditional:

@@ -23,14 +23,15 @@ public struct RequestCounts: Sendable, Hashable {
     public var unavailables: UInt64 = 0
     public var failures: UInt64 = 0
     /// By the code of their consistency level.
-    public var byLevel: [UInt64] = [UInt64](repeating: 0, count: 12)
+    public var byLevel: [UInt64] { (0..<12).map { levels[$0] } }
+    fileprivate var levels = SIMD16<UInt64>()
 
     mutating func add(_ other: RequestCounts) {
         nanoseconds.add(other.nanoseconds)
         timeouts &+= other.timeouts
         unavailables &+= other.unavailables
         failures &+= other.failures
-        for level in byLevel.indices { byLevel[level] &+= other.byLevel[level] }
+        levels &+= other.levels
     }
 }
 
@@ -41,6 +42,15 @@ public struct TableRequests: Sendable, Hashable {
     public var rangeNanoseconds = LogHistogram()
 
     public init() {}
+
+    @inline(__always)
+    fileprivate mutating func record(_ nanoseconds: UInt64, _ kind: RequestKind, alsoIn all: inout LogHistogram) {
+        switch kind {
+        case .read, .conditionalRead: readNanoseconds.record(nanoseconds, alsoIn: &all)
+        case .write, .conditionalWrite: writeNanoseconds.record(nanoseconds, alsoIn: &all)
+        case .range: rangeNanoseconds.record(nanoseconds, alsoIn: &all)
+        }
+    }
 
     mutating func add(_ other: TableRequests) {
         readNanoseconds.add(other.readNanoseconds)
@@ -99,14 +109,9 @@ public struct RequestStatistics: Sendable {
 
     /// Counts a request that was answered well. Hot: once per request.
     public mutating func note(_ kind: RequestKind, level: Int, slot: Int, nanoseconds: UInt64) {
-        kinds[kind.rawValue].nanoseconds.record(nanoseconds)
-        if level < 12 { kinds[kind.rawValue].byLevel[level] &+= 1 }
-        guard slot < tables.count else { return }
-        switch kind {
-        case .read, .conditionalRead: tables[slot].readNanoseconds.record(nanoseconds)
-        case .write, .conditionalWrite: tables[slot].writeNanoseconds.record(nanoseconds)
-        case .range: tables[slot].rangeNanoseconds.record(nanoseconds)
-        }
+        if level < 12 { kinds[kind.rawValue].levels[level] &+= 1 }
+        guard slot < tables.count else { return kinds[kind.rawValue].nanoseconds.record(nanoseconds) }
+        tables[slot].record(nanoseconds, kind, alsoIn: &kinds[kind.rawValue].nanoseconds)
     }
 
     /// What went wrong with a request.

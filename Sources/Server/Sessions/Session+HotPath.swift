@@ -93,7 +93,7 @@ extension Session: DurabilityWaiter, FastObserver {
         case .pending: return true
         case .replied: noteAnswer(.read, tag)
         case .written(let position):
-            if executor.replica.wait(for: position, self, tag: tag.bits) { return true }
+            if replica.wait(for: position, self, tag: tag.bits) { return true }
             replyVoid(tag.stream)
             noteAnswer(.write, tag)
         case .elsewhere(let shard):

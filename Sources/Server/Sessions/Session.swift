@@ -1,4 +1,5 @@
 import CQL
+import Coordination
 import DataModel
 package import Environment
 import Logging
@@ -15,6 +16,7 @@ package import Query
 /// is touched on the loop only, and tasks of the session run there.
 package final class Session: ConnectionHandler, @unchecked Sendable {
     let executor: ShardExecutor
+    let replica: ReplicaShard
     let sessions: ShardSessions
     let limits: SessionLimits
     let time: any TimeSource
@@ -59,7 +61,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     var inFlightCount = 0
     /// Requests whose tasks have not begun.
     private(set) var unbegunCount = 0
-    /// Requests of this read of the connection that are for other shards, by shard.
+    /// Requests that are for other shards, by shard: those of this read of the connection, and reads that a shard has put off.
     var outgoing: [[ForwardedRequest]] = []
     var hasOutgoing = false
     /// When the request at hand began, on the monotonic clock: at the end of the one before it, or when its bytes came.
@@ -73,6 +75,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
 
     package init(executor: ShardExecutor, sessions: ShardSessions, limits: SessionLimits) {
         self.executor = executor
+        self.replica = executor.replica
         self.sessions = sessions
         self.limits = limits
         self.time = executor.host.time
@@ -177,11 +180,14 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
 
     package func receiveCompleted() {
         isReading = false
-        guard let connection else { return }
-        flush(to: connection)
         noteActivity()
-        // Most reads of a connection are answered at once, and leave nothing that could be too much.
-        if inFlightCount > 0 && isFull || connection.unsentByteCount > limits.unsentByteCount { pauseIfFull() }
+        // Requests whose bytes count as in flight have looked at the limits for those themselves.
+        var isTooMuch: Bool = inFlightCount > SessionLimits.streamLimit
+        if !output.isEmpty, let connection {
+            flush(to: connection)
+            if connection.unsentByteCount > limits.unsentByteCount { isTooMuch = true }
+        }
+        if isTooMuch { pauseIfFull() }
         if isLeaving || isPaused || hasInputEnded { goOn() }
     }
 
@@ -199,6 +205,7 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
         idleTimer = nil
         load?.leave()
         load = nil
+        (outgoing, hasOutgoing) = ([], false)
         sessions.remove(self)
     }
 
