@@ -75,20 +75,25 @@ measure_in_process() {
     counted batch anybody "${synced[@]}"
 }
 
-# measure_shards: requests a second of one shard and of two, each with a client of its own that sends it only its own rows.
+# fastest SHARDS STEP FOLDER: nanoseconds for a request of each shard. The best of four: the first fills the log, and others on the
+# machine can only make it slower.
+fastest() {
+    rm -rf "$3"
+    "$binaries/martlet-measure" periodic "$3" "shards=$1" "$2" "$2" "$2" "$2" | awk '{ print $(NF - 2) }' | sort -n | sed -n 1p
+}
+
+# measure_shards: requests a second of one shard and of two, each with a client of its own that sends it only its own rows; and of
+# two processes with one each, which share nothing: that is what the machine allows.
 measure_shards() {
-    printf '\n%-16s %14s %12s %8s %8s\n' "shards" "one, a second" "two" "ratio" "budget"
-    local kind count times ratio
+    printf '\n%-16s %14s %12s %8s %8s %14s\n' "shards" "one, a second" "two" "ratio" "budget" "two processes"
+    local kind one two apart ratio
     for kind in read:32:4000000 write:32:3000000; do
-        times=()
-        for count in 1 2; do
-            # The best of four: the first fills the log, and others on the machine can only make it slower.
-            rm -rf "$folder/data"
-            times+=("$("$binaries/martlet-measure" periodic "$folder/data" "shards=$count" "$kind" "$kind" "$kind" "$kind" |
-                awk '{ print $(NF - 2) }' | sort -n | sed -n 1p)")
-        done
-        ratio=$(awk -v one="${times[0]}" -v two="${times[1]}" 'BEGIN { printf "%.2f", 2 * one / two }')
-        printf '%-16s %14d %12d %8s %8s\n' "${kind%%:*}" $((1000000000 / times[0])) $((2000000000 / times[1])) "$ratio" 1.8
-        note "{\"figure\":\"shards\",\"kind\":\"${kind%%:*}\",\"ratio\":$ratio}"
+        one=$(fastest 1 "$kind" "$folder/data")
+        two=$(fastest 2 "$kind" "$folder/data")
+        apart=$({ fastest 1 "$kind" "$folder/data" & fastest 1 "$kind" "$folder/other"; wait; } |
+            awk -v one="$one" '{ sum += one / $1 } END { printf "%.2f", sum }')
+        ratio=$(awk -v one="$one" -v two="$two" 'BEGIN { printf "%.2f", 2 * one / two }')
+        printf '%-16s %14d %12d %8s %8s %14s\n' "${kind%%:*}" $((1000000000 / one)) $((2000000000 / two)) "$ratio" 1.8 "$apart"
+        note "{\"figure\":\"shards\",\"kind\":\"${kind%%:*}\",\"ratio\":$ratio,\"two_processes\":$apart}"
     done
 }

@@ -152,3 +152,12 @@ public final class ReplicaPlan {
         }
     }
 }
+
+/// Hot: once per request. Callers that pass the liveness themselves retain it, and all shards share it.
+extension ClusterView {
+    @inline(never)
+    package func alive(of plan: ReplicaPlan) -> UInt64 { plan.alive(liveness) }
+
+    @inline(never)
+    func writable(of plan: ReplicaPlan) -> UInt64 { plan.writable(liveness) }
+}

@@ -61,7 +61,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         replica.store.loop.mustBeCurrent()
         let plan: ReplicaPlan = plan.placement == view.placementEpoch ? plan : renewed(plan, mutation)
         let rule: AnswerRule = plan.writeRule(level)
-        let alive: UInt64 = plan.writable(view.liveness)
+        let alive: UInt64 = view.writable(of: plan)
         if level != .any, let shortage = rule.shortage(alive: alive) {
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
@@ -89,7 +89,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         } else if !replica.wait(for: position, operation, tag: operation.generation, isCounter: kind == .counter) {
             operation.confirm(plan.localPosition)
         }
-        writeElsewhere(mutation, plan, plan.writable(view.liveness), operation, timeoutMilliseconds)
+        writeElsewhere(mutation, plan, view.writable(of: plan), operation, timeoutMilliseconds)
     }
 
     /// The plan of a request that waited while data moved: no write may begin by an old placement after the node has said

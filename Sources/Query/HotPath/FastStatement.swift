@@ -33,6 +33,8 @@ public final class FastStatement {
 
     // Of a read.
     let isOneRow: Bool
+    /// A copy, since each answer retains it.
+    let result: ResultMetadata
     /// The ids of the columns that have to be read, ascending; nil for all.
     let wantedColumns: [UInt16]?
     /// The same, never nil.
@@ -79,6 +81,7 @@ public final class FastStatement {
         }
         self.run = run
         self.projection = run?.projection
+        self.result = read == nil ? .empty : ResultMetadata(columns: prepared.result.columns.map(\.self))
         self.isOneRow = read?.isOneRow ?? false
         self.wantedColumns = run?.plan.wantedColumns?.map(\.self)
         self.comparedColumns = wantedColumns ?? table.regulars.map(\.definition.id).sorted()

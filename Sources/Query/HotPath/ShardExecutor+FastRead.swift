@@ -74,7 +74,7 @@ extension ShardExecutor {
         let level: Consistency = request.parameters.consistency
         guard plan.isComparedHere(at: level) else { return .notFast }
         let rule: AnswerRule = plan.readRule(level)
-        let alive: UInt64 = plan.alive(coordination.view.liveness)
+        let alive: UInt64 = coordination.view.alive(of: plan)
         if let shortage = rule.shortage(alive: alive) {
             throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
@@ -114,7 +114,7 @@ extension ShardExecutor {
         into output: inout ByteWriter
     ) throws {
         let count = output.beginRows(
-            statement.prepared.result, version: request.version, isSkipped: request.parameters.skipsMetadata,
+            statement.result, version: request.version, isSkipped: request.parameters.skipsMetadata,
             isChanged: request.hasOwnMetadata)
         guard case .row(let row) = answer else { return output.endRows(count, rowCount: 0) }
         let isLive: Bool =

@@ -63,7 +63,7 @@ extension ShardExecutor {
         }
         func reply(_ output: inout ByteWriter) {
             output.writeRows(
-                statement.prepared.result, version: request.version,
+                statement.result, version: request.version,
                 pagingState: hasMore ? run.pagingState.encoded : nil,
                 isSkipped: request.parameters.skipsMetadata, isChanged: request.hasOwnMetadata, rowCount: run.rowCount,
                 rows: run.rows)
@@ -109,7 +109,7 @@ extension ShardExecutor {
         _ run: SelectRun, of statement: FastStatement, _ command: ReadCommand, _ position: LogPosition,
         _ request: FastRequest, _ plan: ReplicaPlan, _ observer: any FastObserver, _ reply: (inout ByteWriter) -> Void
     ) -> FastOutcome {
-        let (rule, alive) = (plan.readRule(request.parameters.consistency), plan.alive(coordination.view.liveness))
+        let (rule, alive) = (plan.readRule(request.parameters.consistency), coordination.view.alive(of: plan))
         guard rule.isMet(by: alive), store.log.failure == nil else { return .notFast }
         let hasStopped: Bool = run.isDone || run.isPageFull
         var asked = PageRequest(

@@ -32,7 +32,9 @@ final class TextStatements {
     func forget() { entries = [:] }
 
     /// The statement of a text; nil while it is not known to be a simple one.
-    fileprivate func statement(_ text: UnsafeRawBufferPointer, keyspace: String?, _ catalog: Catalog)
+    ///
+    /// - Parameter catalog: shards share it, so it is retained only where it is needed.
+    fileprivate func statement(_ text: UnsafeRawBufferPointer, keyspace: String?, _ catalog: @autoclosure () -> Catalog)
         -> PreparedStatement?
     {
         guard outline.take(text) else { return nil }
@@ -50,7 +52,7 @@ final class TextStatements {
         if entry.isPrepared { return entry.statement }
         entry.isPrepared = true
         if let text = String(validating: entry.outline, as: UTF8.self),
-            let prepared = try? StatementPreparer(catalog, keyspace: keyspace).prepare(text),
+            let prepared = try? StatementPreparer(catalog(), keyspace: keyspace).prepare(text),
             prepared.fastRead != nil || prepared.fastWrite != nil, prepared.markerNames.count == outline.gaps.count
         {
             entry.statement = prepared

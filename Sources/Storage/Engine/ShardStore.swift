@@ -14,6 +14,8 @@ public final class ShardStore: @unchecked Sendable {
     public let index: Int
     package let loop: any Loop
     let host: Host
+    /// That of the host, which all shards share: whoever goes through it retains it.
+    let time: any TimeSource
     let options: StorageOptions
     /// Where the shard's files are.
     let folder: String
@@ -140,6 +142,7 @@ public final class ShardStore: @unchecked Sendable {
         self.index = index
         self.loop = host.loops[index]
         self.host = host
+        self.time = host.time
         self.options = options
         self.fileForm = options.fileForm
         self.folder = folder

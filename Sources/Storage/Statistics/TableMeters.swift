@@ -51,7 +51,7 @@ final class ReadMeter {
         self.table = table
         self.isRange = isRange
         self.memtableCount = memtableCount
-        self.startNanoseconds = table.shard.host.time.monotonicNanoseconds
+        self.startNanoseconds = table.shard.time.monotonicNanoseconds
     }
 
     /// The read has passed many rows that are dead, the last of them this one: others around it may be as well.
@@ -70,7 +70,7 @@ final class ReadMeter {
     func end(sources: Int, absent: Int, rows: Int, tombstones: Int) {
         if isDone { return }
         isDone = true
-        let taken: UInt64 = table.shard.host.time.monotonicNanoseconds &- startNanoseconds
+        let taken: UInt64 = table.shard.time.monotonicNanoseconds &- startNanoseconds
         if isRange {
             table.meters.rangeNanoseconds.record(taken)
         } else {
