@@ -8,6 +8,7 @@ final class SystemLoop: Loop {
     let eventLoop: any EventLoop
     let watch = StallWatch()
     let queue: LoopQueue
+    private let timers: LoopTimers
     private let executor: LoopExecutor
     /// One for each name of work, kept as long as the loop: tasks hold them without owning them.
     private let executors = Mutex<[UInt: LoopExecutor]>([:])
@@ -17,6 +18,7 @@ final class SystemLoop: Loop {
         self.eventLoop = eventLoop
         let queue = LoopQueue(eventLoop: eventLoop, watch: watch)
         self.queue = queue
+        self.timers = LoopTimers(eventLoop: eventLoop, watch: watch)
         self.executor = LoopExecutor("task", queue)
     }
 
@@ -41,9 +43,7 @@ final class SystemLoop: Loop {
     }
 
     func schedule(after delay: Duration, _ job: @escaping @Sendable () -> Void) -> any LoopTimer {
-        let timer = SystemTimer(job: job, watch: watch)
-        timer.start(on: eventLoop, after: TimeAmount.nanoseconds(delay.wholeNanoseconds))
-        return timer
+        timers.add(after: .nanoseconds(delay.wholeNanoseconds), job)
     }
 
     func watchStalls(_ report: @escaping @Sendable (StaticString, Duration) -> Void) {

@@ -41,11 +41,3 @@ struct SystemTime: TimeSource {
         }
     }
 }
-
-/// Random bits of the system.
-struct SystemEntropy: Entropy {
-    func next() -> UInt64 {
-        var generator = SystemRandomNumberGenerator()
-        return generator.next()
-    }
-}

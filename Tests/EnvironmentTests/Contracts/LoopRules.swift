@@ -52,6 +52,29 @@ let loopRules: [Rule] = [
         let numbers: [Int] = await notes.all
         #expect(numbers == [2])
     },
+    Rule("of many timers those run that are not cancelled, each once and none before its time") { host, _ in
+        let loop = host.loops[0]
+        let notes = Notes(loop)
+        let distant = loop.schedule(after: .seconds(3_600)) { notes.add(-1) }
+        await on(loop) {
+            let start: UInt64 = host.time.monotonicNanoseconds
+            let timers: [any LoopTimer] = (0..<600).map { number in
+                loop.schedule(after: .microseconds(number * 7_919 % 9_000)) {
+                    #expect(host.time.monotonicNanoseconds - start >= number * 7_919 % 9_000 * 1_000)
+                    notes.add(number)
+                }
+            }
+            for number in 0..<600 where number % 3 != 0 { timers[number * 7 % 600].cancel() }
+        }
+        await notes.wait(count: 200)
+        distant.cancel()
+        _ = loop.schedule(after: .milliseconds(10)) {
+            _ = loop.schedule(after: .zero) { notes.add(600) }
+        }
+        await notes.wait(count: 201)
+        let numbers: [Int] = await notes.all
+        #expect(numbers.sorted() == Array(stride(from: 0, through: 600, by: 3)))
+    },
     Rule("a task with a loop's preference stays on the loop") { host, folder in
         let loop = host.loops[1]
         let notes = Notes(loop)

@@ -1,0 +1,134 @@
+import Environment
+import NIOCore
+import Synchronization
+
+/// The jobs that a loop is to run later, in a heap in which each knows its place. The event loop only hears of the earliest.
+///
+/// Nearly all timers are the deadlines of requests, and are cancelled. NIO searches all of its timers for one that is, so that a
+/// request would cost the more, the more of them are under way.
+final class LoopTimers: NIOScheduledCallbackHandler, Sendable {
+    /// `Sendable` is unchecked because what changes does so under the lock of its owner, or once it has left the heap.
+    private final class Timer: LoopTimer, @unchecked Sendable {
+        let owner: LoopTimers
+        var job: (@Sendable () -> Void)?
+        /// In the heap; negative once it has left it.
+        var place = -1
+
+        init(_ owner: LoopTimers, _ job: @escaping @Sendable () -> Void) {
+            self.owner = owner
+            self.job = job
+        }
+
+        func cancel() {
+            // What the job holds goes outside of the lock: that may cancel others.
+            if owner.state.withLock({ $0.remove(at: place) }) != nil { job = nil }
+        }
+    }
+
+    private struct Entry {
+        /// Those of the same moment run in the order in which they came.
+        let order: (due: NIODeadline, number: UInt64)
+        let timer: Timer
+    }
+
+    private struct State {
+        var heap: ContiguousArray<Entry> = []
+        var addedCount: UInt64 = 0
+        /// When the event loop is going to call, the earliest last. No call is taken back: one may find nothing to do.
+        var calls: [NIODeadline] = []
+
+        mutating func add(_ timer: Timer, due: NIODeadline) {
+            addedCount += 1
+            timer.place = heap.count
+            heap.append(Entry(order: (due, addedCount), timer: timer))
+            settle(heap.count - 1)
+        }
+
+        mutating func remove(at place: Int) -> Timer? {
+            guard heap.indices.contains(place) else { return nil }
+            exchange(place, heap.count - 1)
+            let timer: Timer = heap.removeLast().timer
+            timer.place = -1
+            if place < heap.count { settle(place) }
+            return timer
+        }
+
+        /// When the event loop has to call besides; nil when it does so early enough.
+        mutating func takeMissingCall() -> NIODeadline? {
+            guard !heap.isEmpty, heap[0].order.due < calls.last ?? .distantFuture else { return nil }
+            calls.append(heap[0].order.due)
+            return calls.last
+        }
+
+        private mutating func settle(_ start: Int) {
+            var place: Int = start
+            while place > 0, heap[place].order < heap[(place - 1) / 2].order {
+                exchange(place, (place - 1) / 2)
+                place = (place - 1) / 2
+            }
+            while 2 * place + 1 < heap.count {
+                var child: Int = 2 * place + 1
+                if child + 1 < heap.count, heap[child + 1].order < heap[child].order { child += 1 }
+                guard heap[child].order < heap[place].order else { return }
+                exchange(place, child)
+                place = child
+            }
+        }
+
+        private mutating func exchange(_ one: Int, _ other: Int) {
+            guard one != other else { return }
+            heap.swapAt(one, other)
+            heap[one].timer.place = one
+            heap[other].timer.place = other
+        }
+    }
+
+    private let eventLoop: any EventLoop
+    private let watch: StallWatch
+    private let state = Mutex(State())
+
+    init(eventLoop: any EventLoop, watch: StallWatch) {
+        self.eventLoop = eventLoop
+        self.watch = watch
+    }
+
+    /// May be called from anywhere.
+    func add(after delay: TimeAmount, _ job: @escaping @Sendable () -> Void) -> any LoopTimer {
+        let (timer, due): (Timer, NIODeadline) = (Timer(self, job), .now() + delay)
+        askForCall(
+            at: state.withLock { state in
+                state.add(timer, due: due)
+                return state.takeMissingCall()
+            })
+        return timer
+    }
+
+    private func askForCall(at due: NIODeadline?) {
+        guard let due, (try? eventLoop.scheduleCallback(at: due, handler: self)) == nil else { return }
+        didCancelScheduledCallback(eventLoop: eventLoop)
+    }
+
+    func handleScheduledCallback(eventLoop: some EventLoop) {
+        let now: NIODeadline = .now()
+        while let timer = takeFirst(dueAt: now) {
+            let began: UInt64 = SystemTime.coarseNanoseconds
+            timer.job.take()?()
+            watch.look("timer", SystemTime.coarseNanoseconds &- began)
+        }
+        askForCall(
+            at: state.withLock { state in
+                state.calls.removeAll { $0 <= now }
+                return state.takeMissingCall()
+            })
+    }
+
+    private func takeFirst(dueAt now: NIODeadline) -> Timer? {
+        state.withLock { $0.heap.isEmpty || $0.heap[0].order.due > now ? nil : $0.remove(at: 0) }
+    }
+
+    /// The loop is shutting down: no job runs any more.
+    func didCancelScheduledCallback(eventLoop: some EventLoop) {
+        state.withLock { $0.calls = [] }
+        while let timer = takeFirst(dueAt: .distantFuture) { timer.job = nil }
+    }
+}
