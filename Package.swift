@@ -46,7 +46,12 @@ let settings: [SwiftSetting] = [
 /// Debug builds of whole modules take a quarter less time from nothing, and much more after a small change.
 let wholeModules: [SwiftSetting] =
     Context.environment["MARTLET_WHOLE_MODULES"] == nil
-    ? [] : [.unsafeFlags(["-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2"])]
+    ? []
+    : [
+        .unsafeFlags([
+            "-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2", "-no-emit-module-separately-wmo",
+        ])
+    ]
 
 /// One layer of the architecture: a target, and the targets and packages it may import.
 func layer(_ name: String, imports: [Target.Dependency] = [], _ own: [SwiftSetting] = []) -> Target {
@@ -58,7 +63,7 @@ func program(_ name: String, imports: [Target.Dependency]) -> Target {
 }
 
 func tests(_ name: String, imports: [Target.Dependency], excluding: [String] = []) -> Target {
-    .testTarget(name: name, dependencies: imports, exclude: excluding, swiftSettings: settings)
+    .testTarget(name: name, dependencies: imports, exclude: excluding, swiftSettings: settings + wholeModules)
 }
 
 let cLibraries: [Target] = [
