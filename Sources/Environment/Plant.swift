@@ -23,6 +23,7 @@ package enum Plant: String, CaseIterable, Sendable {
     case batchOverlooksVersions = "batch-overlooks-versions"
     case writeOnAnyShard = "write-on-any-shard"
     case believeAnyPage = "believe-any-page"
+    case believeFetchedRow = "believe-fetched-row"
     case trustAnyShortcut = "trust-any-shortcut"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
@@ -50,6 +51,8 @@ package enum Plant: String, CaseIterable, Sendable {
             "a read takes rows of one file by the batch without a look at what other files have"
         case .writeOnAnyShard: "a replica keeps a write on the shard that has the connection, whoever has the partition"
         case .believeAnyPage: "a coordinator shows its own rows of a slice, whatever digest another replica has"
+        case .believeFetchedRow:
+            "a coordinator that is no replica shows what one of them has sent, whatever the others say"
         case .trustAnyShortcut: "a memtable takes the partition that a shortcut leads to, whatever its key"
         case .forgetSilentNodes: "a change of access is confirmed without a word of the nodes that have not heard of it"
         case .forgetRestOfMerge: "a merge removes its inputs when the first piece of the result is written"

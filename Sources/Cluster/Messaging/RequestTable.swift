@@ -1,3 +1,5 @@
+import Primitives
+
 /// The requests of one loop that wait for an answer.
 ///
 /// A request has one slot for each node that it was sent to. The number of the slot, the loop's and a generation make the
@@ -9,7 +11,8 @@
 /// Deadlines are in a wheel of buckets, each a tick wide, which slots enter and leave in constant time: nearly all
 /// requests are answered long before their deadline. A pure structure; the owner has the clock and the timer.
 ///
-/// Hot: once in and once out for every request. Nothing is allocated when it has once held as many.
+/// Hot: once in and once out for every request. Nothing is allocated when it has once held as many. Its memory is its own,
+/// because an array is asked at each of the dozen writes of a request whether it is shared; `place(of:)` checks what comes from outside.
 package final class RequestTable {
     /// What a slot held.
     package struct Taken {
@@ -47,9 +50,11 @@ package final class RequestTable {
     private let loopIndex: Int
     private let limit: Int
     private let limitPerLink: Int
-    private var slots: ContiguousArray<Slot> = []
-    private var links: ContiguousArray<LinkRequests> = []
-    private var buckets: ContiguousArray<Int32>
+    private var slots: UnsafeMutableBufferPointer<Slot> = .allocate(capacity: 0)
+    /// Slots that have been used.
+    private var slotCount = 0
+    private var links: UnsafeMutableBufferPointer<LinkRequests> = .allocate(capacity: 0)
+    private let buckets: UnsafeMutableBufferPointer<Int32> = .allocate(capacity: RequestTable.bucketCount)
     private var firstFree: Int32 = -1
     /// The first tick whose deadlines have not all been looked at.
     private var tick: UInt64 = 0
@@ -59,7 +64,14 @@ package final class RequestTable {
         self.loopIndex = loopIndex & 0xFF
         self.limit = min(limit, 1 << 24 - 1)
         self.limitPerLink = limitPerLink
-        self.buckets = ContiguousArray(repeating: -1, count: RequestTable.bucketCount)
+        buckets.initialize(repeating: -1)
+    }
+
+    deinit {
+        slots.deinitialize()
+        slots.deallocate()
+        links.deallocate()
+        buckets.deallocate()
     }
 
     /// The loop that gave out an id.
@@ -75,7 +87,7 @@ package final class RequestTable {
     package func add(
         _ receiver: any ReplyReceiver, tag: UInt64, link: Int32, now: UInt64, deadline: UInt64
     ) -> UInt64 {
-        while links.count <= Int(link) { links.append(LinkRequests()) }
+        if UInt(bitPattern: Int(link)) >= UInt(links.count) { makeRoom(for: link) }
         guard count < limit, Int(links[Int(link)].count) < limitPerLink else { return 0 }
         if count == 0 { tick = now >> RequestTable.tickShift }
         let index: Int32 = takeFree()
@@ -110,7 +122,7 @@ package final class RequestTable {
     /// Counts a request among those of another link, because it goes that way.
     package func move(_ id: UInt64, to link: Int32) {
         guard let place = place(of: id) else { return }
-        while links.count <= Int(link) { links.append(LinkRequests()) }
+        if UInt(bitPattern: Int(link)) >= UInt(links.count) { makeRoom(for: link) }
         let index = Int32(truncatingIfNeeded: place)
         leaveLink(index)
         enter(index, link)
@@ -147,7 +159,7 @@ package final class RequestTable {
 
     private func place(of id: UInt64) -> Int? {
         let place = Int(id & 0xFF_FFFF)
-        guard place < slots.count, slots[place].generation == UInt32(truncatingIfNeeded: id >> 32),
+        guard place < slotCount, slots[place].generation == UInt32(truncatingIfNeeded: id >> 32),
             slots[place].link >= 0, RequestTable.loopIndex(of: id) == loopIndex
         else { return nil }
         return place
@@ -159,8 +171,25 @@ package final class RequestTable {
             firstFree = slots[Int(index)].next
             return index
         }
-        slots.append(Slot())
-        return Int32(truncatingIfNeeded: slots.count - 1)
+        if slotCount == slots.count { RequestTable.grow(&slots, to: max(64, 2 * slotCount), with: Slot()) }
+        slotCount &+= 1
+        return Int32(truncatingIfNeeded: slotCount &- 1)
+    }
+
+    private func makeRoom(for link: Int32) {
+        require(link >= 0, "a request goes over a link")
+        RequestTable.grow(&links, to: 2 * Int(link) + 8, with: LinkRequests())
+    }
+
+    @inline(never)
+    private static func grow<Element>(
+        _ buffer: inout UnsafeMutableBufferPointer<Element>, to count: Int, with element: Element
+    ) {
+        let larger = UnsafeMutableBufferPointer<Element>.allocate(capacity: count)
+        let end: Int = larger.moveInitialize(fromContentsOf: buffer)
+        larger[end...].initialize(repeating: element)
+        buffer.deallocate()
+        buffer = larger
     }
 
     private func free(_ index: Int32) -> Taken? {

@@ -15,6 +15,9 @@ public final class AnswerRule: Sendable {
             self.members = members
             self.needed = needed
         }
+
+        @inlinable
+        public func isMet(by answered: UInt64) -> Bool { (answered & members).nonzeroBitCount >= needed }
     }
 
     public let first: Group
@@ -38,13 +41,13 @@ public final class AnswerRule: Sendable {
     /// Whether enough have answered.
     @inlinable
     public func isMet(by answered: UInt64) -> Bool {
-        guard (answered & first.members).nonzeroBitCount >= first.needed else { return false }
+        guard first.isMet(by: answered) else { return false }
         return others.isEmpty || areOthersMet(answered)
     }
 
     @usableFromInline
     func areOthersMet(_ answered: UInt64) -> Bool {
-        others.allSatisfy { (answered & $0.members).nonzeroBitCount >= $0.needed }
+        others.allSatisfy { $0.isMet(by: answered) }
     }
 
     /// How many of the answers count, as errors tell it: in no data centre more than it needs.

@@ -58,7 +58,7 @@ package final class FragmentCursor: SourceCursor {
         } catch {
             throw .decoding(error)
         }
-        guard let limit else { return .ready }
+        guard let limit, token >= limit.token else { return .ready }
         let order: Int = limit.key.withUnsafeBytes { ByteOrder.compare(key, $0) }
         if token > limit.token || token == limit.token && order > 0 {
             offset = end
@@ -114,6 +114,17 @@ package final class FragmentCursor: SourceCursor {
     /// What a span of `memory` points to, which lives as long as the cursor.
     private static func pointer(_ span: RawSpan) -> UnsafeRawBufferPointer {
         span.withUnsafeBytes { $0 }
+    }
+
+    /// Never the last one: the next page may have more of it.
+    package func addPartitions(to batch: RowBatch) throws(StorageError) -> Bool {
+        let last: Token = limit?.token ?? .maximum
+        while offset < end, token < last, rows.count == 1, hasOnlyRows,
+            batch.add(key: key, clustering: rows[0].clustering, body: rows[0].body)
+        {
+            guard try nextPartition() == .ready else { return false }
+        }
+        return true
     }
 
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool {

@@ -41,11 +41,17 @@ extension PageRequest {
         }
     }
 
-    /// The token of a request for the digest of a page of one partition; nil for all others.
-    static func token(ofDigest bytes: RawSpan) -> Token? {
-        guard bytes.byteCount >= 53, unsafe bytes.unsafeLoad(fromByteOffset: 44, as: UInt8.self) & 17 == 17 else {
-            return nil
-        }
+    private static var flagsOffset: Int { 44 }
+
+    /// Makes a request that was written one for a digest, or for the data.
+    static func overwrite(isDigest: Bool, in writer: inout ByteWriter) {
+        writer.overwrite(writer.unsafeBytes[flagsOffset] & ~1 | (isDigest ? 1 : 0), at: flagsOffset)
+    }
+
+    /// The token of a request for a page of one partition; nil for all others.
+    static func token(ofPartition bytes: RawSpan) -> Token? {
+        guard bytes.byteCount >= 53, unsafe bytes.unsafeLoad(fromByteOffset: flagsOffset, as: UInt8.self) & 16 != 0
+        else { return nil }
         return Token(Int64(bigEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: 45, as: Int64.self)))
     }
 

@@ -11,7 +11,7 @@ package import Storage
 ///
 /// `Sendable` is unchecked because the one task that reads a page hands it from shard to shard.
 package final class PageWriter: @unchecked Sendable {
-    private let request: PageRequest
+    private var request: PageRequest
     private var bytes: ByteWriter
     /// What rows would have added to `bytes` if more than a digest were wanted.
     private var unwrittenByteCount = 0
@@ -23,8 +23,6 @@ package final class PageWriter: @unchecked Sendable {
     private var leftOut = ReadPage.LeftOut()
     /// What digests see of the rows of the partition that were left out.
     private var deadSum = DeadRowSum()
-    /// How others read the partition.
-    private var comparison = DeadComparison(graceStart: 0, slices: [])
     private var scratch = ByteWriter.unallocated()
     private var batch: RowBatch?
     /// Rows that are taken one by one before the next batch is tried.
@@ -36,7 +34,9 @@ package final class PageWriter: @unchecked Sendable {
     package var hasTooManyTombstones: Bool { request.tombstoneLimit.map { tombstoneCount > $0 } ?? false }
 
     // The partition that is being written.
-    private var fragment: (start: Int, mutation: MutationWriter, token: Token, key: [UInt8])?
+    private var fragment: (start: Int, mutation: MutationWriter, token: Token)?
+    /// Where its key is in `bytes`.
+    private var keyPlace: Range<Int> = 0..<0
     private var ranges: [RangeDeletion] = []
     private var hasLiveRow = false
     private var hasLiveStatic = false
@@ -45,7 +45,7 @@ package final class PageWriter: @unchecked Sendable {
 
     /// Larger pages are not made, whoever asks for them.
     private static let maximumByteLimit = 16 << 20
-    private let byteLimit: Int
+    private var byteLimit: Int
 
     /// - Parameter batch: used only within calls of `fill`; without one it makes its own.
     package init(_ request: PageRequest, batch: RowBatch? = nil) {
@@ -54,6 +54,17 @@ package final class PageWriter: @unchecked Sendable {
         self.rowsUntilBatch = batch == nil ? 2 : 0
         self.bytes = ByteWriter(capacity: request.isDigest ? 256 : 4_096)
         self.byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
+    }
+
+    /// Begins another page with the same memory.
+    package func restart(_ request: PageRequest) {
+        self.request = request
+        byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
+        bytes.removeAll(keepingAtMost: RowRead.keptByteCount)
+        hashed.removeAll(keepingAtMost: RowRead.keptByteCount)
+        (unwrittenByteCount, liveRowCount, tombstoneCount, rowsUntilBatch, stepCount) = (0, 0, 0, 0, 0)
+        (digest, leftOut, deadSum) = (PageDigest(), ReadPage.LeftOut(), DeadRowSum())
+        (covered, fragment, isFull) = (nil, nil, false)
     }
 
     /// Steps of a cursor before others on the loop have their turn: well below 0.1 ms of work for small rows.
@@ -100,14 +111,29 @@ package final class PageWriter: @unchecked Sendable {
         return .pausing
     }
 
-    /// Takes the next rows of the partition, as far as they need no merging.
+    /// Takes the next rows or partitions, as far as they need no merging.
     private func addBatch(from cursor: ReadCursor) throws(StorageError) {
         let batch: RowBatch = self.batch ?? RowBatch()
         self.batch = batch
-        try cursor.fillInPartition(batch, limit: min(request.rowLimit - liveRowCount, 256), now: request.nowSeconds)
+        let limit: Int = min(request.rowLimit - liveRowCount, 256)
+        if case .one = request.command.partitions {
+            try cursor.fillInPartition(batch, limit: limit, now: request.nowSeconds)
+        } else {
+            try cursor.fill(batch, limit: limit, now: request.nowSeconds)
+        }
         rowsUntilBatch = batch.rows.count > 1 ? 0 : 8
-        for row in batch.rows where !isFull && !hasTooManyTombstones { try add(row.clustering, row.body, at: nil) }
-        stepCount &+= batch.rows.count / 2
+        let arePartitions: Bool = batch.arePartitions
+        for row in batch.rows where !isFull && !hasTooManyTombstones {
+            if arePartitions {
+                endPartition()
+                if isFull { break }
+                var mutation: MutationWriter = beginFragment(Token(ofKey: row.key.bytes), row.key)
+                mutation.beginRows(&bytes)
+                fragment?.mutation = mutation
+            }
+            try add(row.clustering, row.body, at: nil)
+        }
+        stepCount &+= arePartitions ? batch.rows.count : batch.rows.count / 2
     }
 
     package func page() -> ReadPage {
@@ -123,24 +149,31 @@ package final class PageWriter: @unchecked Sendable {
 
     private var isAtLimit: Bool { liveRowCount >= request.rowLimit || bytes.count &+ unwrittenByteCount >= byteLimit }
 
-    private func beginPartition(_ cursor: ReadCursor) throws(StorageError) {
+    /// Opens a partition; what is returned has written no more than its key.
+    private func beginFragment(_ token: Token, _ key: UnsafeRawBufferPointer) -> MutationWriter {
         let start: Int = bytes.count
         bytes.write(UInt32(0))
-        let key = [UInt8](cursor.key)
-        if request.leavesOutDead {
-            comparison = DeadComparison(
-                graceStart: request.graceStart, slices: request.command.slices(of: cursor.token, cursor.key))
-        }
-        var mutation = MutationWriter(table: request.table, token: cursor.token, key: key.span.bytes, to: &bytes)
-        hashed.write(cursor.token.value)
+        let mutation = MutationWriter(table: request.table, token: token, key: key.bytes, to: &bytes)
+        // The flags of the mutation are behind it.
+        keyPlace = (bytes.count - 1 - key.count)..<(bytes.count - 1)
+        hashed.write(token.value)
         hashed.write(key)
         hashedHeadByteCount = hashed.count
+        (hasLiveRow, hasLiveStatic) = (false, false)
+        if !ranges.isEmpty { ranges = [] }
+        fragment = (start, mutation, token)
+        return mutation
+    }
+
+    private var openKey: [UInt8] { [UInt8](bytes.unsafeBytes[keyPlace]) }
+
+    private func beginPartition(_ cursor: ReadCursor) throws(StorageError) {
+        var mutation: MutationWriter = beginFragment(cursor.token, cursor.key)
         let deletion: Deletion = cursor.partitionDeletion
         if !deletion.isNone {
             mutation.partitionDeletion(deletion, to: &bytes)
             hash(deletion)
         }
-        hasLiveStatic = false
         if !cursor.staticRow.isEmpty {
             let row = unsafe RawSpan(_unsafeBytes: cursor.staticRow)
             let body: Int = mutation.beginStaticRow(&bytes)
@@ -151,8 +184,7 @@ package final class PageWriter: @unchecked Sendable {
         mutation.beginRows(&bytes)
         // What the partition's deletion covers says nothing, and not every replica still has it.
         ranges = cursor.rangeDeletions.filter { !deletion.covers($0.deletion.timestamp) }
-        hasLiveRow = false
-        fragment = (start, mutation, cursor.token, key)
+        fragment?.mutation = mutation
     }
 
     /// Hot: once per row of a read at a level of several replicas.
@@ -183,7 +215,7 @@ package final class PageWriter: @unchecked Sendable {
             liveRowCount += 1
         }
         if isAtLimit, let open = fragment {
-            covered = ReadMark(token: open.token, key: open.key, clustering: [UInt8](clustering))
+            covered = ReadMark(token: open.token, key: openKey, clustering: [UInt8](clustering))
             isFull = true
         }
     }
@@ -196,7 +228,7 @@ package final class PageWriter: @unchecked Sendable {
             guard let count = try PageWriter.tombstoneCount(ofDead: row, now: request.nowSeconds) else { return false }
             tombstoneCount += count
             leftOut.tombstoneCount += count
-            if let passage = cursor?.passDead(at: request.nowSeconds, comparison: comparison) {
+            if let cursor, let passage = cursor.passDead(at: request.nowSeconds, comparison: comparison(cursor)) {
                 deadSum += passage.sum
                 addEdges(passage.edges)
                 return true
@@ -210,6 +242,11 @@ package final class PageWriter: @unchecked Sendable {
         } catch {
             throw .decoding(error)
         }
+    }
+
+    /// How others read the partition that a cursor is in.
+    private func comparison(_ cursor: ReadCursor) -> DeadComparison {
+        DeadComparison(graceStart: request.graceStart, slices: request.command.slices(of: cursor.token, cursor.key))
     }
 
     /// Most edges of a page.
@@ -254,7 +291,9 @@ package final class PageWriter: @unchecked Sendable {
         tombstoneCount += ranges.count
         open.mutation.finish(&bytes)
         bytes.overwrite(UInt32(truncatingIfNeeded: bytes.count - open.start - 4), at: open.start)
-        if request.leavesOutDead, !hasLiveRow, !hasLiveStatic {
+        let isLeftOut: Bool = request.leavesOutDead && !hasLiveRow && !hasLiveStatic
+        let leftOutKey: [UInt8]? = isLeftOut ? openKey : nil
+        if isLeftOut {
             bytes.truncate(to: open.start)
             leftOut.tombstoneCount += max(1, ranges.count)
         }
@@ -267,7 +306,7 @@ package final class PageWriter: @unchecked Sendable {
         foldDigest()
         // Where the partition ended by itself, what follows starts with the next one.
         if !isFull, isAtLimit {
-            covered = ReadMark(token: open.token, key: open.key, clustering: nil)
+            covered = ReadMark(token: open.token, key: leftOutKey ?? openKey, clustering: nil)
             isFull = true
         }
     }

@@ -141,9 +141,14 @@ package struct ReadPage: Sendable, Hashable {
 
     /// Whether a page in its bytes has this digest, and has all that was asked for or has not.
     static func page(_ bytes: RawSpan, has digest: RowDigest, isWhole: Bool) -> Bool {
-        guard bytes.byteCount >= 25, (unsafe bytes.unsafeLoad(as: UInt8.self) & 1 != 0) == isWhole else { return false }
-        return digest.isSaid(by: bytes.extracting(9..<25))
+        guard bytes.byteCount >= digestOffset + 16, self.isWhole(bytes) == isWhole else { return false }
+        return digest.isSaid(by: bytes.extracting(digestOffset..<(digestOffset + 16)))
     }
+
+    static var digestOffset: Int { 9 }
+
+    /// - Parameter bytes: not empty.
+    static func isWhole(_ bytes: RawSpan) -> Bool { unsafe bytes.unsafeLoad(as: UInt8.self) & 1 != 0 }
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)

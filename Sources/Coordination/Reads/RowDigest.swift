@@ -20,13 +20,16 @@ public struct RowDigest: Hashable, Sendable {
         self.high = high
     }
 
+    /// - Parameter bytes: 16.
+    @inline(__always)
+    init(_ bytes: RawSpan) {
+        let said: (UInt64, UInt64) = unsafe bytes.unsafeLoadUnaligned(as: (UInt64, UInt64).self)
+        self.init(low: UInt64(bigEndian: said.0), high: UInt64(bigEndian: said.1))
+    }
+
     /// Whether these are its bytes.
     @inline(__always)
-    func isSaid(by bytes: RawSpan) -> Bool {
-        guard bytes.byteCount == 16 else { return false }
-        let said: (UInt64, UInt64) = unsafe bytes.unsafeLoadUnaligned(as: (UInt64, UInt64).self)
-        return UInt64(bigEndian: said.0) == low && UInt64(bigEndian: said.1) == high
-    }
+    func isSaid(by bytes: RawSpan) -> Bool { bytes.byteCount == 16 && RowDigest(bytes) == self }
 
     /// The columns that a request wants, and by which clock.
     public struct Frame: Sendable {
@@ -144,12 +147,23 @@ public struct RowDigest: Hashable, Sendable {
     }
 }
 
-/// A request for the digest of one row, as it goes to a replica.
+/// A request for the digest of one row, or for the row too, as it goes to a replica.
 ///
 ///     request := table (16) · token i64 · now i64 · grace start i64 · key (u16 length · bytes)
-///                · clustering (u32 length · bytes) · columns (u16 count · u16 each, ascending)
-///     answer := low u64 · high u64
+///                · clustering (u32 length · bytes) · columns (u16 count · u16 each, ascending) · [flags u8 (1: the row too)]
+///     answer := low u64 · high u64 · [has a row u8 · row]
 public enum RowRequest {
+    static var wantsRow: UInt8 { 1 }
+
+    /// The keys in a request that `write` has made.
+    static func keys(ofOwn bytes: UnsafeRawBufferPointer) -> (
+        key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer
+    ) {
+        let end: Int = 42 + Int(UInt16(bigEndian: bytes.loadUnaligned(fromByteOffset: 40, as: UInt16.self)))
+        let byteCount = Int(UInt32(bigEndian: bytes.loadUnaligned(fromByteOffset: end, as: UInt32.self)))
+        return (.init(rebasing: bytes[42..<end]), .init(rebasing: bytes[(end + 4)..<(end + 4 + byteCount)]))
+    }
+
     /// Appends a request.
     public static func write(
         table: UUID, token: Token, key: RawSpan, clustering: RawSpan, _ frame: RowDigest.Frame,

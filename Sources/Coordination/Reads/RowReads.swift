@@ -1,107 +1,12 @@
-public import Cluster
+import Cluster
 public import DataModel
 import Environment
 public import Primitives
 public import Storage
 
-/// How the replicas' versions of a row, or of a page of one partition, compare.
-public enum RowReadEnd: Sendable, Equatable {
-    /// As many as the level needs have what this node has.
-    case agreed
-    /// They differ, or one of them could not say: the row is to be read in the general way.
-    case unsettled
-    /// Too few have answered in time; so many have, this node included, of so many.
-    case timedOut(received: Int, required: Int)
-}
-
-/// Who waits for a row. On the loop that reads it, once.
-public protocol RowReadObserver: AnyObject {
-    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd)
-}
-
-/// One read of a row or a page that this node has, while other replicas say whether they have the same.
-///
-/// Owned by a `RowReads`, used again and again. Confined to its loop.
-public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
-    private unowned let reads: RowReads
-    var place = 0
-    /// What the observer knows it by.
-    public fileprivate(set) var tag: UInt64 = 0
-    /// What the client is told if the others agree.
-    public var reply = ByteWriter(capacity: 512)
-    /// The client's request, for the general way.
-    public var request = ByteWriter(capacity: 256)
-    /// What goes to the replicas.
-    fileprivate var question = ByteWriter(capacity: 256)
-    fileprivate var observer: (any RowReadObserver)?
-    fileprivate var plan: ReplicaPlan?
-    /// Whose answers count, and how many there must be.
-    fileprivate var group = AnswerRule.Group(members: 0, needed: 0)
-    fileprivate var digest = RowDigest(low: 0, high: 0)
-    /// Of a page, whether it has all that was asked for; nil for a row.
-    fileprivate var isPageWhole: Bool?
-    fileprivate var agreed: UInt64 = 0
-    fileprivate var asked: UInt64 = 0
-    fileprivate var generation: UInt64 = 0
-    fileprivate var table = UUID(high: 0, low: 0)
-    /// Its place among the estimates of latency.
-    fileprivate var kind = 0
-    fileprivate var startedNanoseconds: UInt64 = 0
-    fileprivate var isActive = false
-    fileprivate var speculation: SpeculativeRetry = .never
-    /// When one replica more is asked; 0 when that is still to be found out, `.max` for never.
-    fileprivate var speculatesAt: UInt64 = .max
-
-    static let keptByteCount = 64 << 10
-
-    fileprivate init(_ reads: RowReads) {
-        self.reads = reads
-    }
-
-    private func position(_ tag: UInt64) -> Int? {
-        isActive && tag >> 6 == generation & (1 << 58 - 1) ? Int(tag & 63) : nil
-    }
-
-    public func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        guard let position = position(tag) else { return }
-        reads.answered(self, at: position, by: node, isSame: isSame(body))
-    }
-
-    private func isSame(_ body: RawSpan) -> Bool {
-        guard let isPageWhole else { return digest.isSaid(by: body) }
-        #if PLANTS
-        if Plant.isOn(.believeAnyPage) { return true }
-        #endif
-        return ReadPage.page(body, has: digest, isWhole: isPageWhole)
-    }
-
-    private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
-
-    /// Counts a replica that has the same; true when that is enough.
-    fileprivate func agree(_ position: Int) -> Bool {
-        agreed |= 1 &<< UInt64(truncatingIfNeeded: position)
-        return agreedCount >= group.needed
-    }
-
-    /// What this node has read is durable, or never will be.
-    public func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
-        guard let position = position(tag) else { return }
-        switch end {
-        case .durable: if agree(position) { reads.end(self, .agreed) }
-        case .failed: reads.end(self, .unsettled)
-        case .timedOut: reads.end(self, .timedOut(received: agreedCount, required: group.needed))
-        }
-    }
-
-    public func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
-        guard position(tag) != nil else { return }
-        guard case .timedOut = failure else { return reads.end(self, .unsettled) }
-        reads.end(self, .timedOut(received: agreedCount, required: group.needed))
-    }
-}
-
 /// Reads single rows, and pages of one partition, of which this node is a replica: its own version at once, and from as many
-/// others as the level needs a digest that says whether theirs is the same. Its own counts from when it is durable.
+/// others as the level needs a digest that says whether theirs is the same. Its own counts from when it is durable. Where it is no
+/// replica, the version of the best one takes the place of its own (`fetch`).
 ///
 ///     own row ─▶ reply, digest ─▶ digests of others, own log ─┬─▶ all equal ─▶ the reply
 ///                                                             └─▶ one differs ─▶ the general way: merge and repair
@@ -147,7 +52,7 @@ public final class RowReads: @unchecked Sendable {
 
     /// Takes a read from the pool; nil when too many are under way. It is to be begun, or given back.
     public func take() -> RowRead? {
-        guard pool.inUse.count < RowReads.activeLimit else { return nil }
+        guard pool.usedCount < RowReads.activeLimit else { return nil }
         let read: RowRead = pool.take { RowRead(self) }
         if !isTrimming, pool.isLarge { startTrimming() }
         return read
@@ -158,32 +63,29 @@ public final class RowReads: @unchecked Sendable {
         read.reply.removeAll(keepingAtMost: RowRead.keptByteCount)
         read.request.removeAll(keepingAtMost: RowRead.keptByteCount)
         read.question.removeAll(keepingAtMost: RowRead.keptByteCount)
+        read.fetched.removeAll(keepingAtMost: RowRead.keptByteCount)
         pool.giveBack(read)
     }
 
-    /// What is asked, and of whom.
+    /// What is asked, and how many have to answer.
     public struct Question {
         public let table: UUID
         public let token: Token
-        public let plan: ReplicaPlan
         public let group: AnswerRule.Group
         public let speculation: SpeculativeRetry
         public let slot: Int
         public let timeoutMilliseconds: UInt32
 
-        /// - Parameters:
-        ///   - rule: of one group of replicas.
-        ///   - slot: a small number that stands for the table.
+        /// - Parameter slot: a small number that stands for the table.
         @inlinable
         public init(
-            table: UUID, token: Token, plan: ReplicaPlan, rule: AnswerRule, speculation: SpeculativeRetry,
+            table: UUID, token: Token, group: AnswerRule.Group, speculation: SpeculativeRetry,
             slot: Int, timeoutMilliseconds: UInt32
         ) {
             self.slot = slot
             self.table = table
             self.token = token
-            self.plan = plan
-            self.group = rule.first
+            self.group = group
             self.speculation = speculation
             self.timeoutMilliseconds = timeoutMilliseconds
         }
@@ -195,11 +97,11 @@ public final class RowReads: @unchecked Sendable {
     ///   - position: where the last of the row is in this node's log, which has not failed before that.
     ///   - alive: the replicas that are up.
     public func begin(
-        _ read: RowRead, _ question: Question, row: UnsafeRawBufferPointer?, shadow: Deletion, position: LogPosition,
+        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, row: UnsafeRawBufferPointer?, shadow: Deletion,
+        position: LogPosition,
         key: RawSpan, clustering: RawSpan,
         _ frame: RowDigest.Frame, alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) throws(DecodingError) {
-        loop.mustBeCurrent()
         if let row {
             let bytes = unsafe RawSpan(_unsafeBytes: row)
             read.digest = try RowDigest(bytes, shadow: shadow, frame, scratch: &scratch)
@@ -209,38 +111,71 @@ public final class RowReads: @unchecked Sendable {
         RowRequest.write(
             table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.question)
         read.isPageWhole = nil
-        compare(read, question, position, alive, observer, tag)
+        compare(read, question, plan, position, alive, observer, tag)
     }
 
     /// The same for a page of one partition.
     ///
     /// - Parameter page: what this node would answer to `request`, which is for a digest.
     package func begin(
-        _ read: RowRead, _ question: Question, _ request: PageRequest, _ page: ReadPage, position: LogPosition,
+        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ request: PageRequest, _ page: ReadPage,
+        position: LogPosition,
         alive: UInt64, observer: any RowReadObserver, tag: UInt64
     ) {
-        loop.mustBeCurrent()
         request.write(to: &read.question)
         read.digest = RowDigest(low: page.digest.low, high: page.digest.high)
         read.isPageWhole = page.covered == nil
-        compare(read, question, position, alive, observer, tag)
+        compare(read, question, plan, position, alive, observer, tag)
+    }
+
+    /// Asks the best replica for a row, and others for their digests; the observer is told later, and writes the reply.
+    package func fetch(
+        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, key: RawSpan, clustering: RawSpan,
+        _ frame: RowDigest.Frame,
+        alive: UInt64, observer: any RowReadObserver, tag: UInt64
+    ) {
+        RowRequest.write(
+            table: question.table, token: question.token, key: key, clustering: clustering, frame, to: &read.question)
+        read.question.write(RowRequest.wantsRow)
+        read.isPageWhole = nil
+        start(read, plan, question.group, observer, tag)
+        ask(read, question, plan, count: question.group.needed, alive)
+    }
+
+    /// The same for a page of one partition.
+    package func fetch(
+        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ request: PageRequest, alive: UInt64,
+        observer: any RowReadObserver,
+        tag: UInt64
+    ) {
+        request.write(to: &read.question)
+        read.isPageWhole = true
+        start(read, plan, question.group, observer, tag)
+        ask(read, question, plan, count: question.group.needed, alive)
     }
 
     @inline(__always)
     private func compare(
-        _ read: RowRead, _ question: Question, _ position: LogPosition, _ alive: UInt64,
+        _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ position: LogPosition, _ alive: UInt64,
         _ observer: any RowReadObserver, _ tag: UInt64
     ) {
-        start(read, question.plan, question.group, observer, tag)
+        start(read, plan, question.group, observer, tag)
+        if !awaitsLog(read, position, at: plan.localPosition) { read.agreed = read.asked }
+        ask(read, question, plan, count: question.group.needed &- 1, alive)
+    }
+
+    /// Asks the best other replicas.
+    @inline(__always)
+    private func ask(_ read: RowRead, _ question: Question, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
+        loop.mustBeCurrent()
         read.table = question.table
         read.kind = 2 &* question.slot &+ (read.isPageWhole == nil ? 0 : 1)
         while latencies.count <= read.kind { latencies.append(LatencyEstimate()) }
         read.speculation = question.speculation
         if case .never = question.speculation {} else { read.speculatesAt = 0 }
-        if !awaitsLog(read, position, at: question.plan.localPosition) { read.agreed = read.asked }
-        var missing: Int = question.group.needed &- 1
-        while missing > 0, read.isActive, let next = best(read, question.plan, alive, now: read.startedNanoseconds) {
-            ask(read, question.plan, next, question.timeoutMilliseconds)
+        var missing: Int = count
+        while missing > 0, read.isActive, let next = best(read, plan, alive, now: read.startedNanoseconds) {
+            ask(read, plan, next, question.timeoutMilliseconds, isLate: false)
             missing &-= 1
         }
         if !isSweeping, read.isActive, read.speculatesAt == 0 { startSweep() }
@@ -262,12 +197,14 @@ public final class RowReads: @unchecked Sendable {
     private func start(
         _ read: RowRead, _ plan: ReplicaPlan, _ group: AnswerRule.Group, _ observer: any RowReadObserver, _ tag: UInt64
     ) {
-        read.plan = plan
+        // It keeps its last plan, which is mostly that of the next read too.
+        if read.plan !== plan { read.plan = plan }
         read.group = group
         read.observer = observer
         read.tag = tag
         read.agreed = 0
-        read.asked = 1 << UInt64(plan.localPosition)
+        read.isFetched = plan.localPosition < 0
+        read.asked = read.isFetched ? 0 : 1 << UInt64(plan.localPosition)
         read.generation &+= 1
         read.startedNanoseconds = view.messages.now
         read.isActive = true
@@ -310,7 +247,9 @@ public final class RowReads: @unchecked Sendable {
         return best
     }
 
-    private func ask(_ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32) {
+    private func ask(_ read: RowRead, _ plan: ReplicaPlan, _ position: Int, _ timeoutMilliseconds: UInt32, isLate: Bool)
+    {
+        if read.isFetched { read.address(position, isLate: isLate) }
         read.asked |= 1 << UInt64(position)
         let link: PeerLink = plan.link(at: position, of: view.messages)
         let outcome: SendOutcome = link.begin(
@@ -337,23 +276,22 @@ public final class RowReads: @unchecked Sendable {
         let read: RowRead
     }
 
-    fileprivate func answered(_ read: RowRead, at position: Int, by node: NodeID, isSame: Bool) {
+    func answered(_ read: RowRead, at position: Int, by node: NodeID, isSame: Bool) {
         scores.answered(node, after: view.messages.now &- read.startedNanoseconds)
         guard isSame else { return end(read, .unsettled) }
         if read.agree(position) { end(read, .agreed) }
     }
 
-    fileprivate func end(_ read: RowRead, _ end: RowReadEnd) {
+    func end(_ read: RowRead, _ end: RowReadEnd) {
         guard read.isActive else { return }
         read.isActive = false
         // How long others take is learnt where others were asked, and have answered.
         var hasAnswers = true
         if case .timedOut = end { hasAnswers = false }
-        if hasAnswers, read.asked & (read.asked &- 1) != 0 {
+        if hasAnswers, read.isFetched || read.asked & (read.asked &- 1) != 0 {
             latencies[read.kind].add(view.messages.now &- read.startedNanoseconds)
         }
         let observer: (any RowReadObserver)? = read.observer.take()
-        read.plan = nil
         observer?.rowReadEnded(read, end)
         giveBack(read)
     }
@@ -390,7 +328,7 @@ public final class RowReads: @unchecked Sendable {
             read.speculatesAt = .max
             if let next = best(read, plan, plan.alive(view.liveness), now: now) {
                 speculationCounts[read.table, default: 0] += 1
-                ask(read, plan, next, RowReads.speculationTimeout)
+                ask(read, plan, next, RowReads.speculationTimeout, isLate: true)
             }
         }
         return isSomeLeft

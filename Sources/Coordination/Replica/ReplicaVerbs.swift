@@ -24,7 +24,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let node: NodeReplica
     private let host: Host
     private let relay: MutationRelay
-    private let digests: PageDigests
+    private let pages: PartitionPages
     /// Answers that wait for the log, by tag.
     private var waiting: ContiguousArray<ReplyPlace?> = []
     private var free: ContiguousArray<Int> = []
@@ -36,7 +36,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         self.node = node
         self.host = host
         self.relay = MutationRelay(messages, host.time)
-        self.digests = PageDigests(messages, node.shards[index], node.truncations)
+        self.pages = PartitionPages(messages, node.shards[index], node.truncations)
     }
 
     /// Has the loops of a node answer what replicas are asked. Called once, before messages come.
@@ -196,7 +196,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
 
     private func read(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
         // A trace is kept by the loop of the connection.
-        let token: Token? = reply.isTraced ? nil : PageRequest.token(ofDigest: body)
+        let token: Token? = reply.isTraced ? nil : PageRequest.token(ofPartition: body)
         if let token, case let owner = node.slices.shard(of: token), owner != index {
             return messages.pass(.readRange, from: sender, body: body, reply: reply, to: owner)
         }
@@ -206,7 +206,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         } catch {
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
-        if token != nil { return digests.read(request, reply) }
+        if token != nil { return pages.read(request, reply) }
         let trace: RequestTrace? = messages.trace(of: reply)
         host.background.run("read as a replica", on: replica.store.loop) { [self] in
             do {

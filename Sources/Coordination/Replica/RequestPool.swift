@@ -11,9 +11,9 @@ protocol PooledRequest: AnyObject {
 ///
 /// Hot: once per request.
 struct RequestPool<Request: PooledRequest> {
-    /// In no order.
-    private(set) var inUse: ContiguousArray<Request> = []
-    private var free: ContiguousArray<Request> = []
+    /// Those in use first, in no order. They change places, which counts no references.
+    private var all: ContiguousArray<Request> = []
+    private(set) var usedCount = 0
     /// The most that were in use since the last `trim`.
     private var peakCount = 0
 
@@ -21,34 +21,34 @@ struct RequestPool<Request: PooledRequest> {
     static var keptCount: Int { 256 }
 
     /// All objects there are.
-    var count: Int { inUse.count &+ free.count }
+    var count: Int { all.count }
+    var inUse: ArraySlice<Request> { all[..<usedCount] }
     /// Whether there are more than are always kept.
     var isLarge: Bool { count > Self.keptCount }
 
     mutating func take(orMake make: () -> Request) -> Request {
-        let request: Request = free.popLast() ?? make()
-        request.place = inUse.count
-        inUse.append(request)
-        if inUse.count > peakCount { peakCount = inUse.count }
+        if usedCount == all.count { all.append(make()) }
+        let request: Request = all[usedCount]
+        request.place = usedCount
+        usedCount &+= 1
+        if usedCount > peakCount { peakCount = usedCount }
         return request
     }
 
     mutating func giveBack(_ request: Request) {
         let place: Int = request.place
-        let last: Request = inUse.removeLast()
-        if last !== request {
-            inUse[place] = last
-            last.place = place
-        }
-        free.append(request)
+        usedCount &-= 1
+        guard place != usedCount else { return }
+        all[usedCount].place = place
+        all.swapAt(place, usedCount)
     }
 
     /// Lets go of half of what nobody has needed since the last call. To be called now and then.
     mutating func trim() {
         let needed: Int = max(Self.keptCount, peakCount)
-        peakCount = inUse.count
+        peakCount = usedCount
         guard count > needed else { return }
         let surplus: Int = count - needed
-        free.removeLast(min(free.count, max(1, surplus / 2 + surplus % 2)))
+        all.removeLast(min(count - usedCount, max(1, surplus / 2 + surplus % 2)))
     }
 }

@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// Tells other nodes the digests of this node's rows, on one loop, once the rows are durable.
+/// Tells other nodes the digests of this node's rows, and the rows if they ask, on one loop, once the rows are durable.
 ///
 ///     request ─▶ owner shard ─▶ digest ─▶ durable ─▶ loop of the connection ─▶ answer
 ///
@@ -19,12 +19,15 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     private var row = ByteWriter(capacity: 1_024)
     private var hashed = ByteWriter(capacity: 1_024)
     private var columns: [UInt16] = []
-    /// Digests that wait for the log, by tag.
+    /// The answer to the request at hand where that wants the row; else empty.
+    private var fetched = ByteWriter.unallocated()
+    /// Answers that wait for the log, by tag.
     private var waiting: ContiguousArray<Waiting?> = []
     private var free: ContiguousArray<Int> = []
 
     private struct Waiting {
         let digest: RowDigest
+        let fetched: [UInt8]
         let position: LogPosition
         let reply: ReplyPlace
     }
@@ -53,9 +56,13 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         guard shard == index else { return messages.pass(verb, from: sender, body: body, reply: reply, to: shard) }
         let outcome: Outcome = digest(body)
         if case .digest(let digest, let position) = outcome, !replica.store.isDurable(position) {
-            return wait(Waiting(digest: digest, position: position, reply: reply))
+            wait(Waiting(digest: digest, fetched: fetched.array(), position: position, reply: reply))
+        } else if fetched.isEmpty {
+            answer(outcome, reply)
+        } else {
+            fetched.withUnsafeBytes { messages.reply(reply, $0.bytes) }
         }
-        answer(outcome, reply)
+        fetched.removeAll(keepingAtMost: RowRead.keptByteCount)
     }
 
     public func expect(_ verb: Verb, body: RawSpan) {
@@ -66,9 +73,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     private func wait(_ entry: Waiting) {
         let tag: Int = free.last ?? waiting.count
         guard replica.store.log.failure == nil else { return answer(.needsPage, entry.reply) }
-        guard replica.wait(for: entry.position, self, tag: UInt64(tag)) else {
-            return answer(.digest(entry.digest, entry.position), entry.reply)
-        }
+        guard replica.wait(for: entry.position, self, tag: UInt64(tag)) else { return answer(entry) }
         if tag == waiting.count {
             waiting.append(entry)
         } else {
@@ -83,7 +88,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         waiting[place] = nil
         free.append(place)
         if case .durable = end {
-            answer(.digest(entry.digest, entry.position), entry.reply)
+            answer(entry)
         } else {
             // What is wrong with the log is told by the general way.
             answer(.needsPage, entry.reply)
@@ -96,6 +101,11 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         case needsPage
         case unknownTable
         case malformed
+    }
+
+    private func answer(_ entry: Waiting) {
+        if entry.fetched.isEmpty { return answer(.digest(entry.digest, entry.position), entry.reply) }
+        messages.reply(entry.reply, entry.fetched.span.bytes)
     }
 
     private func answer(_ outcome: Outcome, _ reply: ReplyPlace) {
@@ -133,6 +143,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
                 guard columns.last.map({ $0 < column }) ?? true else { return .malformed }
                 columns.append(column)
             }
+            let wantsRow: Bool = try !reader.isAtEnd && reader.readUInt8() & RowRequest.wantsRow != 0
             guard let table = replica.store.table(id) else { return .unknownTable }
             let frame = RowDigest.Frame(columns: columns, nowSeconds: now, graceStart: graceStart)
             let found: RowAnswer = try table.readRow(
@@ -141,11 +152,14 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             let position: LogPosition = replica.store.lastReadPosition
             switch found {
             case .needsCursor: return .needsPage
-            case .none: return .digest(try RowDigest(nil, shadow: shadow, frame, scratch: &hashed), position)
+            case .none:
+                let digest = try RowDigest(nil, shadow: shadow, frame, scratch: &hashed)
+                if wantsRow { keep(digest, nil) }
+                return .digest(digest, position)
             case .row(let bytes):
-                return .digest(
-                    try RowDigest(unsafe RawSpan(_unsafeBytes: bytes), shadow: shadow, frame, scratch: &hashed),
-                    position)
+                let digest = try RowDigest(unsafe RawSpan(_unsafeBytes: bytes), shadow: shadow, frame, scratch: &hashed)
+                if wantsRow { keep(digest, bytes) }
+                return .digest(digest, position)
             }
         } catch is DecodingError {
             return .malformed
@@ -153,5 +167,12 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             // What the disk does not give is told by the general way.
             return .needsPage
         }
+    }
+
+    private func keep(_ digest: RowDigest, _ row: UnsafeRawBufferPointer?) {
+        fetched.write(digest.low)
+        fetched.write(digest.high)
+        fetched.write(UInt8(row == nil ? 0 : 1))
+        if let row { fetched.write(row) }
     }
 }

@@ -19,6 +19,8 @@ public final class ReplicaPlan {
     let counts: ReplicaCounts
     private var readRules: [AnswerRule?]
     private var writeRules: [AnswerRule?]
+    /// The last level that `readGroup` was asked for, and its answer.
+    private var lastRead: (level: Consistency, group: AnswerRule.Group)?
     /// To the replicas, by position, as far as they were needed.
     private var links: [PeerLink?]
     /// The levels, as bits, of which it is known that they need no other node.
@@ -94,6 +96,15 @@ public final class ReplicaPlan {
         return true
     }
 
+    /// Whether a read at a level may take the answer of one replica and ask others whether they have the same, this node being
+    /// none. Hot: once per request.
+    public func isFetched(at level: Consistency) -> Bool {
+        guard localPosition < 0, !level.isSerial, level != .nodeLocal, case let rule = readRule(level) else {
+            return false
+        }
+        return rule.others.isEmpty && rule.needed > 0
+    }
+
     /// Whether this node is the only replica, and that is enough for a write at a level. Hot: once per request.
     public func isWrittenHere(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
@@ -109,6 +120,14 @@ public final class ReplicaPlan {
         let made: AnswerRule = .reads(level, of: set, counts)
         readRules[Int(level.rawValue)] = made
         return made
+    }
+
+    /// The same where it is one group, without a reference. Hot: once per request.
+    public func readGroup(_ level: Consistency) -> AnswerRule.Group {
+        if let lastRead, lastRead.level == level { return lastRead.group }
+        let group: AnswerRule.Group = readRule(level).first
+        lastRead = (level, group)
+        return group
     }
 
     /// What a level asks of writes. Hot: once per request.

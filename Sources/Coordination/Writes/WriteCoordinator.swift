@@ -65,7 +65,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         if level != .any, let shortage = rule.shortage(alive: alive) {
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
-        guard operations.inUse.count < WriteCoordinator.activeLimit else { throw CoordinationFailure.overloaded }
+        guard operations.usedCount < WriteCoordinator.activeLimit else { throw CoordinationFailure.overloaded }
         let operation: WriteOperation = begin(
             mutation, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
         if plan.localPosition >= 0 { writeHere(mutation, table, plan, operation) }
@@ -312,7 +312,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             }
             self.sweepCount &+= 1
             if self.sweepCount % WriteCoordinator.sweepsPerTrim == 0 { self.operations.trim() }
-            if !self.operations.inUse.isEmpty || self.operations.isLarge { self.startSweep() }
+            if self.operations.usedCount > 0 || self.operations.isLarge { self.startSweep() }
         }
     }
 }

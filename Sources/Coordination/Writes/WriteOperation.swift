@@ -59,7 +59,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         self.deadlineNanoseconds = deadline
         self.observer = observer
         self.tag = tag
-        self.trace = trace
+        if trace != nil { self.trace = trace }
         self.isActive = true
         self.generation &+= 1
         self.relayed = 0
@@ -174,16 +174,14 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     private func tell(_ failure: CoordinationFailure?) {
-        let told: (any WriteObserver)? = observer
-        observer = nil
-        told?.coordinatedWriteEnded(tag, failure)
+        observer.take()?.coordinatedWriteEnded(tag, failure)
     }
 
     private func finishIfOver() {
         guard isActive, quorum.isOver, quorum.isDecided else { return }
         isActive = false
         plan = nil
-        observer = nil
+        if observer != nil { observer = nil }
         if trace != nil { trace = nil }
         if !failures.isEmpty { failures = [:] }
         mutation.removeAll(keepingAtMost: WriteOperation.keptByteCount)

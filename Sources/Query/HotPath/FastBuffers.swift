@@ -1,4 +1,5 @@
 import CQL
+import Coordination
 import DataModel
 import Primitives
 import Storage
@@ -14,13 +15,27 @@ final class FastBuffers {
     var clustering = ByteWriter(capacity: 256)
     var mutation = ByteWriter(capacity: 1024)
     var row = ByteWriter(capacity: 1024)
+    /// Of the element of a collection that is being written, and of the one before it.
+    var paths = ByteWriter(capacity: 64)
     let batch = RowBatch()
+    private var pages: PageWriter?
 
     /// What one large request needed is not kept.
     static var keptByteCount: Int { 256 << 10 }
 
     deinit {
         values.deallocate()
+    }
+
+    /// It holds until the next one is asked for.
+    func pageWriter(for request: PageRequest) -> PageWriter {
+        if let pages {
+            pages.restart(request)
+            return pages
+        }
+        let made = PageWriter(request, batch: batch)
+        pages = made
+        return made
     }
 
     /// Finds the values of a request.

@@ -72,11 +72,10 @@ extension ShardExecutor {
         _ observer: any FastObserver
     ) throws -> FastOutcome {
         let level: Consistency = request.parameters.consistency
-        guard plan.isComparedHere(at: level) else { return .notFast }
-        let rule: AnswerRule = plan.readRule(level)
-        let alive: UInt64 = coordination.view.alive(of: plan)
-        if let shortage = rule.shortage(alive: alive) {
-            throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)
+        guard plan.isComparedHere(at: level) else { return fetchRow(statement, request, plan, token, observer) }
+        let (group, alive) = (plan.readGroup(level), coordination.view.alive(of: plan))
+        guard group.isMet(by: alive) else {
+            throw CQLError.unavailable(level, required: group.needed, alive: (alive & group.members).nonzeroBitCount)
         }
         let answer: RowAnswer = try readRow(statement, token)
         if case .needsCursor = answer { return .notFast }
@@ -87,7 +86,7 @@ extension ShardExecutor {
             columns: statement.comparedColumns, nowSeconds: now,
             graceStart: now - Int64(statement.table.definition.options.gcGraceSeconds))
         let question = RowReads.Question(
-            table: statement.table.definition.id, token: token, plan: plan, rule: rule,
+            table: statement.table.definition.id, token: token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         do {
             try respond(answer, statement, request, now: now, into: &pending.reply)
@@ -95,7 +94,7 @@ extension ShardExecutor {
             var found: UnsafeRawBufferPointer?
             if case .row(let row) = answer { found = row }
             try coordination.rowReads.begin(
-                pending, question, row: found, shadow: store.lastShadow, position: store.lastReadPosition,
+                pending, question, plan, row: found, shadow: store.lastShadow, position: store.lastReadPosition,
                 key: buffers.key.span, clustering: buffers.clustering.span, frame, alive: alive, observer: observer,
                 tag: request.tag)
         } catch {
@@ -109,7 +108,7 @@ extension ShardExecutor {
     ///
     /// - Parameter now: seconds since 1970; nil to look at the clock if the row needs it.
     @inline(never)
-    private func respond(
+    func respond(
         _ answer: RowAnswer, _ statement: FastStatement, _ request: FastRequest, now: Int64?,
         into output: inout ByteWriter
     ) throws {

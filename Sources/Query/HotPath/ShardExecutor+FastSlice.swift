@@ -7,7 +7,7 @@ import Primitives
 public import Storage
 
 /// The first page of rows of one partition, without a task: where this node's copy is in memory, and is enough or is to be held
-/// against the digests of others.
+/// against the digests of others; or where it has none (`FetchedRead`).
 ///
 /// It never fails. Whatever is wrong, takes long or deserves a warning is left to the general way, which reads it again.
 extension ShardExecutor {
@@ -37,7 +37,7 @@ extension ShardExecutor {
         let token = buffers.token
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         let isAlone: Bool = plan.isReadHere(at: level)
-        guard isAlone || plan.isComparedHere(at: level) else { return .notFast }
+        guard isAlone || plan.isComparedHere(at: level) || plan.isFetched(at: level) else { return .notFast }
         if slices.shard(of: token) != index { return .elsewhere(slices.shard(of: token)) }
         guard statement.pages.isWorthTrying() else { return .notFast }
         turnStepCount &+= 16
@@ -45,14 +45,10 @@ extension ShardExecutor {
         let command = ReadCommand(
             partitions: .one(token: token, key: buffers.key.array()), slices: [slice], isReversed: run.plan.isReversed,
             columns: statement.wantedColumns)
+        if plan.localPosition < 0 { return fetchPage(statement, request, plan, command, limit: limit, observer) }
         let cursor: ReadCursor = statement.store.cursor(command)
-        // All statements share the memory for rows.
-        swap(&run.rows, &buffers.row)
-        defer {
-            swap(&run.rows, &buffers.row)
-            buffers.row.removeAll(keepingAtMost: FastBuffers.keptByteCount)
-            run.forgetRows()
-        }
+        lendRows(to: run)
+        defer { takeRows(from: run) }
         run.restart(
             nowMicroseconds: time.wallMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
         let turns: (alone: Int, compared: Int) = ShardExecutor.sliceTurnLimit
@@ -86,6 +82,37 @@ extension ShardExecutor {
         return outcome
     }
 
+    /// Writes the reply with what a replica has sent; false when that does not reach as far as the client's page does.
+    func respond(
+        _ page: ReadPage, _ statement: FastStatement, _ request: FastRequest, limit: Int, nowMicroseconds: Int64,
+        into output: inout ByteWriter
+    ) -> Bool {
+        guard let run = statement.run, !page.isDigest else { return false }
+        lendRows(to: run)
+        defer { takeRows(from: run) }
+        run.restart(nowMicroseconds: nowMicroseconds, limit: limit, pageSize: Int(request.parameters.pageSize))
+        run.noteTombstones(page.leftOut.tombstoneCount)
+        let cursor: ReadCursor = MergedPage(pages: [page], covered: nil).cursor(isReversed: run.plan.isReversed)
+        guard let hasMore = drive(run, cursor, turnLimit: ShardExecutor.sliceTurnLimit.alone) else { return false }
+        if let last = page.covered?.clustering {
+            guard run.isDone || run.isPageFull, last.elementsEqual(run.lastMark.unsafeBytes) else { return false }
+        }
+        output.writeRows(
+            statement.result, version: request.version, pagingState: hasMore ? run.pagingState.encoded : nil,
+            isSkipped: request.parameters.skipsMetadata, isChanged: request.hasOwnMetadata, rowCount: run.rowCount,
+            rows: run.rows)
+        return true
+    }
+
+    /// All statements share the memory for rows.
+    private func lendRows(to run: SelectRun) { swap(&run.rows, &buffers.row) }
+
+    private func takeRows(from run: SelectRun) {
+        swap(&run.rows, &buffers.row)
+        buffers.row.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        run.forgetRows()
+    }
+
     /// Fills the page and says whether another may follow; nil when it cannot be done here.
     private func drive(_ run: SelectRun, _ cursor: ReadCursor, turnLimit: Int) -> Bool? {
         defer { turnStepCount &+= run.rowCount / 4 &+ run.rows.count >> 10 &+ run.tombstoneCount }
@@ -109,8 +136,8 @@ extension ShardExecutor {
         _ run: SelectRun, of statement: FastStatement, _ command: ReadCommand, _ position: LogPosition,
         _ request: FastRequest, _ plan: ReplicaPlan, _ observer: any FastObserver, _ reply: (inout ByteWriter) -> Void
     ) -> FastOutcome {
-        let (rule, alive) = (plan.readRule(request.parameters.consistency), coordination.view.alive(of: plan))
-        guard rule.isMet(by: alive), store.log.failure == nil else { return .notFast }
+        let (group, alive) = (plan.readGroup(request.parameters.consistency), coordination.view.alive(of: plan))
+        guard group.isMet(by: alive), store.log.failure == nil else { return .notFast }
         let hasStopped: Bool = run.isDone || run.isPageFull
         var asked = PageRequest(
             table: statement.table.definition.id, command: command, nowSeconds: run.now,
@@ -120,7 +147,7 @@ extension ShardExecutor {
         // Replicas may find what decides some columns in different files, and would have different digests.
         asked.command.columns = nil
         asked.leavesOutDead = coordination.view.messages.formats >= .liveRows
-        let (writer, cursor) = (PageWriter(asked, batch: buffers.batch), statement.store.unmeteredCursor(asked.command))
+        let (writer, cursor) = (buffers.pageWriter(for: asked), statement.store.unmeteredCursor(asked.command))
         let progress: PageWriter.Progress? = try? writer.fill(from: cursor, stepCount: ShardExecutor.digestStepLimit)
         turnStepCount &+= writer.stepCount
         guard progress == .finished, !writer.hasTooManyTombstones else { return .notFast }
@@ -135,10 +162,10 @@ extension ShardExecutor {
         reply(&pending.reply)
         pending.request.write(request.body)
         let question = RowReads.Question(
-            table: asked.table, token: command.partitions.start.token, plan: plan, rule: rule,
+            table: asked.table, token: command.partitions.start.token, group: group,
             speculation: statement.speculation, slot: statement.slot, timeoutMilliseconds: readTimeoutMilliseconds)
         coordination.rowReads.begin(
-            pending, question, asked, page, position: max(position, cursor.lastPosition), alive: alive,
+            pending, question, plan, asked, page, position: max(position, cursor.lastPosition), alive: alive,
             observer: observer, tag: request.tag)
         return .pending
     }

@@ -84,8 +84,8 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
             reply.write(read.reply.unsafeBytes)
             goBack(.replied)
         case .unsettled: goBack(.unfit)
-        case .timedOut(let received, let required):
-            goBack(.failed(.readTimeout(tag.consistency, received: received, required: required, isDataPresent: true)))
+        case .timedOut(let received, let required, let hasData):
+            goBack(.failed(.readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData)))
         }
     }
 

@@ -188,9 +188,9 @@ extension Session: DurabilityWaiter, FastObserver {
             noteAnswer(.read, tag)
         case .unsettled:
             return runCold(tag, read.request.unsafeBytes)
-        case .timedOut(let received, let required):
+        case .timedOut(let received, let required, let hasData):
             answer(
-                .readTimeout(tag.consistency, received: received, required: required, isDataPresent: true), tag.stream,
+                .readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData), tag.stream,
                 .read)
         }
         scheduleFlush()

@@ -19,7 +19,14 @@ extension ReadCursor {
             guard try addRowsOfPartition(to: batch) == .ended else { return }
             leavePartition()
         }
-        if try movePartitions() { addPartitions(to: batch) }
+        guard try movePartitions() else { return }
+        addPartitions(to: batch)
+        guard batch.count == 0, sources.count == 1, sources[0].partition == .reached else { return }
+        if try cursors[0].addPartitions(to: batch) {
+            sources[0].token = cursors[0].token
+        } else {
+            sources[0].partition = .ended
+        }
     }
 
     /// The same, but never beyond the current partition.

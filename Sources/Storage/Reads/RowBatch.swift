@@ -114,6 +114,16 @@ public final class RowBatch {
         return true
     }
 
+    /// Adds a partition that is one row; false when it has to be stepped, or there is no room.
+    package func add(key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer)
+        -> Bool
+    {
+        guard count < limit, RowBatch.admits(body, at: now) else { return false }
+        unsafe storage[count] = Row(key: key, clustering: clustering, body: body)
+        count &+= 1
+        return true
+    }
+
     /// A copy of a clustering key that lasts as long as the rows; nil when there is no room.
     @inline(__always)
     func keep(_ clustering: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {

@@ -41,6 +41,12 @@ package protocol SourceCursor: AnyObject {
     /// - Returns: whether the cursor stands on a row that was not added; if not, `nextRow` goes on behind the last that was.
     func addRows(to batch: RowBatch, before bound: RowBound) -> Bool
 
+    /// For a source without lanes that is the only one: adds the partition that it has just come to and those behind it to a batch,
+    /// as long as they are one row each.
+    ///
+    /// - Returns: whether the cursor stands on a partition that was not added; if not, it has ended.
+    func addPartitions(to batch: RowBatch) throws(StorageError) -> Bool
+
     /// Moves to the next row of the partition inside the wanted slices, in the wanted direction.
     func nextRow() throws(StorageError) -> SourceStep
 
@@ -75,6 +81,7 @@ extension SourceCursor {
     package func extend(_ lane: inout PartitionLane, for batch: RowBatch) {}
     package func follow(_ lane: PartitionLane) {}
     package func addRows(to batch: RowBatch, before bound: RowBound) -> Bool { true }
+    package func addPartitions(to batch: RowBatch) throws(StorageError) -> Bool { true }
     package func passRows(before bound: [UInt8]) {}
     package func passRows(from bound: [UInt8]) {}
 }

@@ -152,12 +152,13 @@ extension ReplicaNode {
             let read: RowRead = try #require(rowReads[index].take())
             let observer = AwaitedRow()
             let question = RowReads.Question(
-                table: ReplicaWorld.table, token: token, plan: plan, rule: plan.readRule(level), speculation: .never,
+                table: ReplicaWorld.table, token: token, group: plan.readGroup(level), speculation: .never,
                 slot: 1, timeoutMilliseconds: 2_000)
             let frame = RowDigest.Frame(
                 columns: [ReplicaWorld.column], nowSeconds: host.time.wallSeconds, graceStart: 0)
             try rowReads[index].begin(
-                read, question, row: found, shadow: shard.store.lastShadow, position: shard.store.lastReadPosition,
+                read, question, plan, row: found, shadow: shard.store.lastShadow,
+                position: shard.store.lastReadPosition,
                 key: bytes.span.bytes, clustering: none.span.bytes, frame,
                 alive: plan.alive(views[index].liveness) & plan.readers, observer: observer, tag: 7)
             return await observer.wait()

@@ -99,6 +99,47 @@ import Testing
         #expect(writers[0].stepCount < writers[1].stepCount)
     }
 
+    /// So it is with partitions of one row, between which there are others.
+    @Test(arguments: 1...24 as ClosedRange<UInt64>) func aPageIsTheSameHoweverItsPartitionsCome(seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        let memtable = Memtable(table: PageTests.table)
+        for _ in 0..<120 {
+            let (key, row) = (UInt8(random.below(256)), UInt8(random.below(2)))
+            let mutation: [UInt8] =
+                random.oneIn(15)
+                ? RandomReplicas.rowTombstone(key: key, row: row, timestamp: 5, seconds: 50)
+                : RandomReplicas.cell(key: key, row: row, timestamp: 5, value: key, isDead: random.oneIn(15))
+            try memtable.apply(mutation.span.bytes)
+        }
+        var request = PageRequest(
+            table: PageTests.table, command: ReadCommand(partitions: .all), nowSeconds: 100, graceStart: 0,
+            rowLimit: 40 + random.below(100), byteLimit: 3_000 + random.below(8_000), isDigest: seed % 3 == 0)
+        request.leavesOutDead = seed % 2 == 0
+        let writers: [PageWriter] = try [1, 2].map { count in
+            let writer = PageWriter(request)
+            let cursor = ReadCursor(
+                sources: (0..<count).map { _ in memtable.makeCursor(request.command) }, isReversed: false)
+            while try writer.fill(from: cursor, stepCount: 10) != .finished {}
+            return writer
+        }
+        #expect(writers[0].page() == writers[1].page(), "seed \(seed)")
+        #expect(writers[0].stepCount < writers[1].stepCount)
+    }
+
+    /// The next page may have more of the last one.
+    @Test func partitionsOfAPageAreTakenByTheBatchButForTheLast() async throws {
+        let memtable = Memtable(table: PageTests.table)
+        for key: UInt8 in 1...5 {
+            try memtable.apply(RandomReplicas.cell(key: key, row: 1, timestamp: 5, value: key).span.bytes)
+        }
+        let made = try await page(of: memtable, ReadCommand(partitions: .all), rowLimit: 4)
+        let (cursor, batch) = (MergedPage(pages: [made], covered: made.covered).cursor(isReversed: false), RowBatch())
+        try cursor.fill(batch, limit: 100, now: 100)
+        #expect(batch.arePartitions && batch.rows.count == 3)
+        let all: [String] = try await rows(of: memtable, isReversed: false)
+        #expect(try await rows(of: cursor) == Array(all[6..<8]))
+    }
+
     @Test func repairingEqualReplicasSendsNothing() async throws {
         var random = SeededGenerator(seed: 3)
         let world = RandomReplicas(&random, replicaCount: 1, mutationCount: 50)

@@ -12,6 +12,7 @@ extension RunTests {
         let faults: [FaultEvent]
         let rules: [Rule]
 
+        var nodeCount = 3
         var spareCount = 0
         var layout = ClusterShape.Layout.plain
         var lengthMilliseconds = 6_000
@@ -87,6 +88,10 @@ extension RunTests {
             plant: .believeAnyPage, work: [.rows],
             faults: [event(500, 5_500, .unreliableMessages(probability: 0.2))],
             rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns]),
+        Planted(
+            plant: .believeFetchedRow, work: [.rows],
+            faults: [event(500, 5_500, .unreliableMessages(probability: 0.2))],
+            rules: [.quorumWriteIsVisible, .quorumReadsAreMonotonic, .nothingDeletedReturns], nodeCount: 5),
         Planted(plant: .trustAnyShortcut, work: [.scans], faults: [], rules: [.scansAreComplete]),
         Planted(
             plant: .takeForeignTime, work: [.times],
@@ -121,7 +126,7 @@ extension RunTests {
         var summaries: [String] = []
         for seed: UInt64 in 1...8 {
             var options = RunOptions()
-            options.nodeCount = 3
+            options.nodeCount = planted.nodeCount
             options.layout = planted.layout
             options.lengthMilliseconds = planted.lengthMilliseconds
             options.spareCount = planted.spareCount

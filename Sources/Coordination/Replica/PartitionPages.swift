@@ -4,13 +4,13 @@ import Environment
 import Primitives
 import Storage
 
-/// Tells other nodes the digests of pages of one partition, on the shard that has it: at once where the rows are few, in memory
+/// Tells other nodes pages of one partition or their digests, on the shard that has it: at once where the rows are few, in memory
 /// and durable and what has come together has not taken long yet, and else from a task that goes on where that has stopped.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
 /// Hot: one call for each read of a slice of which this node is a replica and not the coordinator.
-final class PageDigests: @unchecked Sendable {
+final class PartitionPages: @unchecked Sendable {
     /// A page that is being read. `Sendable` is unchecked because it stays on the loop.
     private struct Reading: @unchecked Sendable {
         let writer: PageWriter
@@ -23,6 +23,8 @@ final class PageDigests: @unchecked Sendable {
     private let replica: ReplicaShard
     private let truncations: TruncationTimes?
     private let batch = RowBatch()
+    /// That of the last page that was answered at once.
+    private var spare: PageWriter?
     private var answer = ByteWriter(capacity: 256)
     /// When the requests came that are being answered, and the steps of cursors that they have taken.
     private var turn: (nanoseconds: UInt64, stepCount: Int) = (0, 0)
@@ -38,15 +40,20 @@ final class PageDigests: @unchecked Sendable {
         guard let table = replica.store.table(request.table) else { return fail(reply, .unknownTable(request.table)) }
         // Known before anything is read: what is read is of after it.
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
+        spare?.restart(request)
         let reading = Reading(
-            writer: PageWriter(request, batch: batch), cursor: table.cursor(request.command), truncation: truncation,
+            writer: spare.take() ?? PageWriter(request, batch: batch), cursor: table.cursor(request.command),
+            truncation: truncation,
             reply: reply)
         if turn.nanoseconds != messages.now { turn = (messages.now, 0) }
         if turn.stepCount < ReadCursor.stepsInAMillisecond {
             do throws(StorageError) {
                 let progress = try reading.writer.fill(from: reading.cursor, stepCount: PageWriter.stepsInATurn)
                 turn.stepCount += reading.writer.stepCount
-                if progress == .finished, replica.store.isDurable(reading.cursor.lastPosition) { return end(reading) }
+                if progress == .finished, replica.store.isDurable(reading.cursor.lastPosition) {
+                    spare = reading.writer
+                    return end(reading)
+                }
             } catch { return fail(reply, .storage(error)) }
         }
         replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in

@@ -1,0 +1,75 @@
+import CQL
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Testing
+
+@testable import Query
+
+/// Ends with the reply; with nil when the read is for the general way.
+private final class AwaitedReply: Awaited<[UInt8]?>, FastObserver, @unchecked Sendable {
+    func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?) {}
+    func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) { finish(end == .agreed ? read.reply.array() : nil) }
+}
+
+/// Tests of reads that the hot path holds against other replicas, of a table `t (k, c, v, m set<int>, s STATIC)`.
+protocol HotReads {}
+
+extension HotReads {
+    /// The rows with which the hot path of a node answers; nil when it leaves the read to the general way.
+    func hotRows(
+        _ text: String, _ cluster: ClusterUnderTest, _ level: Consistency = .all, pageSize: Int32? = nil,
+        on node: Int = 0
+    ) throws -> (rows: [[[UInt8]?]], hasMore: Bool)? {
+        let group: ShardGroup = try #require(cluster.nodes[node]).group
+        for shard in group.executors.indices {
+            let reply: [UInt8]? = try cluster.world.run {
+                try await group.run(on: shard) { executor in
+                    let prepared = try executor.parse(text, keyspace: "ks")
+                    let statement = try #require(executor.fastStatement(prepared))
+                    var options = QueryOptions(consistency: level)
+                    var writer = ByteWriter()
+                    let observer = AwaitedReply()
+                    options.pageSize = pageSize
+                    writer.writeExecute(statementID: prepared.id.bytes, options: options, values: [], version: .v4)
+                    let body: [UInt8] = writer.array()
+                    let parameters = try ExecuteRequest(decoding: body.span.bytes, version: .v4).parameters
+                    let outcome = try body.withUnsafeBytes {
+                        try executor.readFast(
+                            statement, FastRequest(parameters, body: $0, version: .v4), observer: observer,
+                            into: &writer)
+                    }
+                    guard case .pending = outcome else { return nil }
+                    return await observer.wait()
+                }
+            }
+            guard let reply else { continue }
+            let header = FrameHeader(version: .v4, flags: [], stream: 0, opcode: .result, bodyByteCount: reply.count)
+            guard case .rows(let rows) = try Response.decode(header, reply.span.bytes).response else { return nil }
+            return (rows.rows(in: reply.span.bytes), rows.metadata.pagingState != nil)
+        }
+        return nil
+    }
+
+    /// Of columns that are numbers.
+    func texts(_ rows: [[[UInt8]?]]) -> [String] {
+        rows.map { $0.map { $0.map { "\($0.reduce(0) { $0 << 8 | Int($1) })" } ?? "null" }.joined(separator: " | ") }
+    }
+
+    func change(_ random: inout SeededGenerator) -> String {
+        let (key, row, value) = (random.below(3), random.below(12), random.below(100))
+        return switch random.below(16) {
+        case 0, 1: "DELETE FROM t WHERE k = \(key) AND c = \(row)"
+        case 2: "DELETE FROM t WHERE k = \(key) AND c > \(row) AND c < \(row + 3)"
+        case 3: "DELETE v FROM t WHERE k = \(key) AND c = \(row)"
+        case 4: "UPDATE t SET s = \(value) WHERE k = \(key)"
+        case 5: "UPDATE t SET m = m + {\(value)} WHERE k = \(key) AND c = \(row)"
+        case 6, 7: "UPDATE t SET v = \(value) WHERE k = \(key) AND c = \(row)"
+        case 8: "INSERT INTO t (k, c, v) VALUES (\(key), \(row), \(value)) USING TTL 100000"
+        default: "INSERT INTO t (k, c, v) VALUES (\(key), \(row), \(value))"
+        }
+    }
+
+}
