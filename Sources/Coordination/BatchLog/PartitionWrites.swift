@@ -38,6 +38,11 @@ package final class PartitionWrites: Sendable {
         _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil
     ) async -> [CoordinationFailure?] {
+        let unknown = CoordinationFailure.writeFailed(kind, level, received: 0, required: 1, failures: [:])
+        if let writer = writerOfAll(writes), writer.replica.store.loop.isCurrent {
+            return await PartitionWrites.write(writes, by: writer, level, kind, timeoutMilliseconds, trace)
+                .map { error in error.map { $0 as? CoordinationFailure ?? unknown } }
+        }
         var places: [[Int]] = Array(repeating: [], count: writers.count)
         for place in writes.indices { places[node.slices.shard(of: writes[place].token)].append(place) }
         let shards: [Int] = places.indices.filter { !places[$0].isEmpty }
@@ -47,7 +52,6 @@ package final class PartitionWrites: Sendable {
                 await PartitionWrites.write(own, by: writer, level, kind, timeoutMilliseconds, trace)
             }
         }
-        let unknown = CoordinationFailure.writeFailed(kind, level, received: 0, required: 1, failures: [:])
         var failures: [CoordinationFailure?] = Array(repeating: unknown, count: writes.count)
         for (shard, work) in zip(shards, works) {
             // Work that was not run to its end has failed as a whole.
@@ -56,6 +60,12 @@ package final class PartitionWrites: Sendable {
             }
         }
         return failures
+    }
+
+    /// Nil unless one shard has all of them.
+    private func writerOfAll(_ writes: [PartitionWrite]) -> WriteCoordinator? {
+        guard let shard = writes.first.map({ node.slices.shard(of: $0.token) }) else { return nil }
+        return writes.allSatisfy { node.slices.shard(of: $0.token) == shard } ? writers[shard] : nil
     }
 
     /// On the shard that has all of them.

@@ -2,6 +2,7 @@ package import CQL
 package import Coordination
 public import DataModel
 import Primitives
+import Synchronization
 
 /// A column, with what the paths that handle its values need to know, worked out once.
 public final class CompiledColumn: Sendable {
@@ -84,6 +85,7 @@ public final class CompiledTable: Sendable {
     /// What its options say of reads from several replicas.
     package let readPolicy: ReadPolicy
     let indexes: [CompiledIndex]
+    private let heldVerdict = Mutex<ResultMetadata?>(nil)
     private let byName: [String: CompiledColumn]
     /// For each column id its place among the regular (or static) columns; −1 for dropped columns and ids never given.
     public let regularSlots: [Int]
@@ -133,6 +135,15 @@ public final class CompiledTable: Sendable {
         self.byName = byName
         self.indexes = definition.indexes.compactMap { found in
             byName[found.column.name].map { CompiledIndex(found, $0, of: definition) }
+        }
+    }
+
+    /// The one column with which a conditional write says whether it was applied; encoded when the first one does.
+    var verdict: ResultMetadata {
+        heldVerdict.withLock { held in
+            let verdict = held ?? ResultMetadata(columns: [specification(named: "[applied]", type: .boolean)])
+            held = verdict
+            return verdict
         }
     }
 

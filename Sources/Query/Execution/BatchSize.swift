@@ -17,6 +17,8 @@ struct BatchSize {
         if work.needsRead {
             // What will be written is only known once the partition was read: the values tell enough.
             for step in work.steps { byteCount += step.bindings.values.reduce(16) { $0 + ($1.bytes?.count ?? 0) } }
+        } else if let mutation = work.mutation {
+            byteCount += mutation.count
         } else {
             let mutation: [UInt8] = try work.encoded(after: StoredPartition())
             byteCount += mutation.count

@@ -9,7 +9,7 @@ struct ConditionDecision {
 
     init(_ work: PartitionWork, _ found: StoredPartition, isBatch: Bool) throws {
         let table = work.table
-        self.rows = QueryRows(columns: [ConditionDecision.appliedColumn(table)], rows: [[[1]]])
+        self.rows = ConditionDecision.verdict(true, table)
         for step in work.steps where step.plan.condition.isPresent {
             if try !ConditionDecision.holds(step, found, work) { isApplied = false }
         }
@@ -17,16 +17,20 @@ struct ConditionDecision {
         let shown = ShownPartition(work, found, isBatch: isBatch)
         let results: [[[UInt8]?]] = try shown.rows()
         if results.isEmpty {
-            rows = QueryRows(columns: [ConditionDecision.appliedColumn(table)], rows: [[[0]]])
+            rows = ConditionDecision.verdict(false, table)
         } else {
             rows = QueryRows(
-                columns: [ConditionDecision.appliedColumn(table)] + shown.columns.map { table.specification($0) },
+                columns: table.verdict.columns + shown.columns.map { table.specification($0) },
                 rows: results.map { values in [[0] as [UInt8]?] + values })
         }
     }
 
-    private static func appliedColumn(_ table: CompiledTable) -> ColumnSpecification {
-        table.specification(named: "[applied]", type: .boolean)
+    /// One row that only says whether it was applied.
+    private static func verdict(_ isApplied: Bool, _ table: CompiledTable) -> QueryRows {
+        var row = ByteWriter(capacity: 16)
+        row.write(Int32(1))
+        row.write(UInt8(isApplied ? 1 : 0))
+        return QueryRows(metadata: table.verdict, rowCount: 1, taking: &row, hasOwnMetadata: true)
     }
 
     /// Refuses a batch that asks of one row that it exists, and also something else.

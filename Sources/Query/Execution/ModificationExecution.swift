@@ -458,8 +458,13 @@ package struct ListPlace: Sendable {
     }
 
     package func path(_ index: Int) -> [UInt8] {
-        let second: UInt64 = UInt64(truncatingIfNeeded: index) << 40 | low
-        return (0..<8).map { UInt8(truncatingIfNeeded: high >> UInt64(56 - $0 * 8)) }
-            + (0..<8).map { UInt8(truncatingIfNeeded: second >> UInt64(56 - $0 * 8)) }
+        var writer = ByteWriter(capacity: 16)
+        writePath(index, to: &writer)
+        return writer.array()
+    }
+
+    func writePath(_ index: Int, to writer: inout ByteWriter) {
+        writer.write(high)
+        writer.write(UInt64(truncatingIfNeeded: index) << 40 | low)
     }
 }

@@ -12,6 +12,7 @@ extension ShardExecutor {
     func writeCounters(_ works: [PartitionWork], _ level: Consistency, _ trace: RequestTrace?) async throws {
         try checkWriters(works, level)
         let deadline = Deadline(timeouts.counterWrite, host.time)
+        if areHere(works) { return try await countHere(works, level, deadline, trace) }
         _ = try await group.run(byShard(works), from: self) { executor, works in
             try await executor.countHere(works, level, deadline, trace)
         }

@@ -16,19 +16,29 @@ struct PartitionWork: Sendable {
 
     let table: CompiledTable
     let key: [UInt8]
+    let token: Token
+    /// None where the mutation was made on the hot path.
     var steps: [ModificationExecution]
     /// The mutation, when it was made before the shard of the partition is asked: for batches, whose size is checked.
     var mutation: [UInt8]?
     /// Whether the client is shown masks instead of values when a condition does not hold.
     var showsMasks = false
 
-    var token: Token { Token(ofKey: key.span.bytes) }
     var needsRead: Bool { steps.contains { $0.plan.needsRead } }
 
     init(table: CompiledTable, key: [UInt8], steps: [ModificationExecution]) {
         self.table = table
         self.key = key
+        self.token = Token(ofKey: key.span.bytes)
         self.steps = steps
+    }
+
+    init(table: CompiledTable, key: [UInt8], token: Token, mutation: [UInt8]) {
+        self.table = table
+        self.key = key
+        self.token = token
+        self.steps = []
+        self.mutation = mutation
     }
 
     /// The mutation that the statements come to; empty when they change nothing.
@@ -104,6 +114,14 @@ extension ShardExecutor {
         }
         if isConditional { return try await modifyConditionally(works, isBatch: kind != nil, context) }
         if context.timestamp == nil { works = try await writtenOver(works, context) }
+        return try await writeUnconditionally(works, kind, context)
+    }
+
+    /// - Parameter kind: nil for a single statement.
+    func writeUnconditionally(
+        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, _ context: RequestContext
+    ) async throws -> QueryResult {
+        var works: [PartitionWork] = works
         var warnings: [String] = []
         if let kind {
             var size = BatchSize(node.limits)
@@ -132,10 +150,13 @@ extension ShardExecutor {
         let kind: WriteKind = works.count <= 1 ? .simple : .unloggedBatch
         let terms = WriteTerms(
             level: level, kind: kind, deadline: Deadline(timeouts.write, host.time), trace: context.trace)
+        if areHere(works) { return try await writeHere(works, terms) }
         _ = try await group.run(byShard(works), from: self) { executor, works in
             try await executor.writeHere(works, terms)
         }
     }
+
+    func areHere(_ works: [PartitionWork]) -> Bool { works.allSatisfy { slices.shard(of: $0.token) == index } }
 
     func byShard(_ works: [PartitionWork]) -> [[PartitionWork]] {
         var byShard: [[PartitionWork]] = Array(repeating: [], count: group.executors.count)
@@ -146,10 +167,8 @@ extension ShardExecutor {
     /// Refuses, before anything is written, what some partition has too few live replicas for.
     func checkWriters(_ works: [PartitionWork], _ level: Consistency) throws {
         guard level != .any else { return }
-        var seen: Set<ObjectIdentifier> = []
         for work in works {
             let plan: ReplicaPlan = try replicaPlan(of: work.table, work.token)
-            guard seen.insert(ObjectIdentifier(plan)).inserted else { continue }
             let alive: UInt64 = plan.writable(coordination.view.liveness)
             guard let shortage = plan.writeRule(level).shortage(alive: alive) else { continue }
             throw CQLError.unavailable(level, required: shortage.required, alive: shortage.alive)

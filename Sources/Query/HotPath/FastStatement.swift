@@ -30,6 +30,7 @@ public final class FastStatement {
     let deleted: FastWrite.Deleted?
     /// Whether it has neither times of its own nor values that may be out of order.
     let isUsualWrite: Bool
+    let listPlaces: TimeUUIDSource
 
     // Of a read.
     let isOneRow: Bool
@@ -69,6 +70,7 @@ public final class FastStatement {
         self.cells = .allocate(capacity: write?.cells.count ?? 0)
         _ = cells.initialize(fromContentsOf: write?.cells ?? [])
         self.deleted = write?.deleted
+        self.listPlaces = executor.identifiers
         self.writesMarker = write?.writesMarker ?? false
         self.isUsualWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false
         var run: SelectRun?

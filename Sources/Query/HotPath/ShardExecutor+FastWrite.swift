@@ -39,6 +39,17 @@ extension ShardExecutor {
         }
     }
 
+    /// Puts the mutation of a statement of a batch into its buffer, whichever shard it is for; nil when it needs the general way.
+    func encodeWrite(_ statement: FastStatement, _ request: FastRequest, timestamp: Int64) throws -> Token? {
+        let buffers: FastBuffers = self.buffers
+        try buffers.locate(request, expecting: statement.prepared.markerNames.count)
+        try ConsistencyCheck.validateWrite(request.parameters.consistency, statement.table)
+        guard try buffers.encodeKeys(of: statement), case let token = buffers.token,
+            let times = try times(statement, token, timestamp), try buffers.encodeMutation(statement, token, times)
+        else { return nil }
+        return token
+    }
+
     @inline(never)
     private func writeWithOthers(
         _ statement: FastStatement, _ plan: ReplicaPlan, _ level: Consistency, _ observer: any FastObserver,
@@ -96,7 +107,7 @@ extension FastBuffers {
         return true
     }
 
-    /// Writes the mutation into its buffer; false when it sets nothing.
+    /// Writes the mutation into its buffer; false when it sets nothing, or a collection needs the general way.
     @inline(never)
     fileprivate func encodeMutation(_ statement: FastStatement, _ token: Token, _ times: WriteTimes) throws(CQLError)
         -> Bool
@@ -117,7 +128,7 @@ extension FastBuffers {
         var index = 0
         while index < statement.cells.count {
             if times.timeToLive == 0 { index = encodePlainCells(statement.cells, from: index) }
-            if index < statement.cells.count { try encodeCell(index, statement, times, &row) }
+            if index < statement.cells.count, try !encodeCell(index, statement, times, &row) { return false }
             index &+= 1
         }
         guard statement.writesMarker || mutation.count > head else { return false }
@@ -170,14 +181,15 @@ extension FastBuffers {
     @inline(never)
     private func encodeCell(
         _ index: Int, _ statement: FastStatement, _ times: WriteTimes, _ row: inout RowWriter
-    ) throws(CQLError) {
+    ) throws(CQLError) -> Bool {
         let cell: FastCell = statement.cells[index]
         let source: FastSource =
             cell.source >= 0
             ? .marker(Int(cell.source))
             : .constant(statement.prepared.fastWrite?.constants[-1 - Int(cell.source)] ?? [])
+        guard cell.change == .whole else { return encodeCollection(index, source, statement, times, &row) }
         if isNull(source) {
-            return row.tombstone(
+            row.tombstone(
                 column: cell.column, timestamp: times.timestamp, deletedSeconds: times.nowSeconds, to: &mutation)
         }
         try withBytes(of: source) { bytes throws(CQLError) in
@@ -188,5 +200,6 @@ extension FastBuffers {
                 column: cell.column, timestamp: times.timestamp, ttl: times.timeToLive, expiresSeconds: times.expires,
                 value: bytes, to: &mutation)
         }
+        return true
     }
 }

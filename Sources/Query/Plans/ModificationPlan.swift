@@ -167,13 +167,21 @@ public struct FastValue: Sendable {
 
 /// One cell of a fast write, without any reference in it: walking the cells of a row retains nothing.
 struct FastCell {
+    enum Change: UInt8 {
+        /// The value is one cell.
+        case whole
+        /// Its elements are cells, and take the place of those that are there; or come beside, before or behind them.
+        case replace, add, prepend, append
+    }
+
     let column: UInt16
     let kind: ValueKind
     /// The place of the marker, or `-1 - i` for constant number *i*.
     let source: Int32
+    var change: Change = .whole
 }
 
-/// A write of one row by its full key, of simple columns only, with values that are bound or constant: what nearly every
+/// A write of one row by its full key, that sets columns or adds to collections, with values that are bound or constant: what nearly every
 /// prepared INSERT and UPDATE is; or the DELETE of one row or partition. Its mutation is written straight from the request's bytes.
 ///
 /// A class, so that a request retains one thing and not every array.
@@ -212,12 +220,11 @@ public final class FastWrite: Sendable {
         var constants: [[UInt8]] = []
         var unordered: [FastValue] = []
         for change in changes {
-            guard case .assign(let expression) = change.action, !change.column.isMultiCell,
-                change.column.similarity == nil,
+            guard let (expression, how) = FastWrite.parts(of: change), change.column.similarity == nil,
                 let source = FastSource(expression), change.column.definition.id != cells.last?.column
             else { return nil }
             let value = FastValue(source, change.column)
-            if value.isUnordered { unordered.append(value) }
+            if value.isUnordered, how == .whole { unordered.append(value) }
             let place: Int
             switch source {
             case .marker(let index): place = index
@@ -228,7 +235,7 @@ public final class FastWrite: Sendable {
             cells.append(
                 FastCell(
                     column: change.column.definition.id, kind: change.column.type.kind,
-                    source: Int32(truncatingIfNeeded: place)))
+                    source: Int32(truncatingIfNeeded: place), change: how))
         }
         guard Set(cells.map(\.source)).count == cells.count else { return nil }
         self.partitionKey = partitionKey
@@ -250,6 +257,16 @@ public final class FastWrite: Sendable {
             self.timeToLive = source
         } else {
             self.timeToLive = nil
+        }
+    }
+
+    private static func parts(of change: ColumnChange) -> (Expression, FastCell.Change)? {
+        switch change.action {
+        case .assign(let expression): (expression, change.column.isMultiCell ? .replace : .whole)
+        case .add(let expression): (expression, .add)
+        case .prepend(let expression): (expression, .prepend)
+        case .append(let expression): (expression, .append)
+        default: nil
         }
     }
 }

@@ -149,6 +149,17 @@ struct RequestRun {
         if request.parameters.hasNames {
             throw CQLError.protocolError(message: "Values with names are not possible in a BATCH message")
         }
+        let kind: CQL.BatchStatement.Kind =
+            switch request.type {
+            case .logged: .logged
+            case .unlogged: .unlogged
+            case .counter: .counter
+            }
+        if let simple = body.withUnsafeBytes({ executor.simpleBatch(request, $0, version, context) }) {
+            running.statements = simple.statements
+            let result = try await executor.measured(nil, context) { try await executor.write(simple, kind, context) }
+            return reply(result, isSkipped: false, isChanged: false)
+        }
         var statements: [(plan: ModificationPlan, values: [TermValue])] = []
         var cursor = request.statements(version: version)
         while let entry = cursor.next(in: body.span.bytes) {
@@ -170,12 +181,6 @@ struct RequestRun {
             try context.login?.check(plan)
             statements.append((plan, termValues(entry.values, body)))
         }
-        let kind: CQL.BatchStatement.Kind =
-            switch request.type {
-            case .logged: .logged
-            case .unlogged: .unlogged
-            case .counter: .counter
-            }
         let result = try await executor.measured(nil, context) {
             try await executor.modify(statements, kind: kind, context)
         }

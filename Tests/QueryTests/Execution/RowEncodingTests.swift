@@ -48,6 +48,73 @@ import Testing
         }
     }
 
+    private static func elements(_ parts: [[UInt8]], count: Int? = nil) -> BoundValue {
+        .bytes([0, 0, 0, UInt8(count ?? parts.count)] + parts.flatMap { [0, 0, 0, UInt8($0.count)] + $0 })
+    }
+
+    private static let collections: [(type: String, values: [BoundValue])] = [
+        ("list<text>", [elements([[98], [], [97], [98]]), elements([])]),
+        ("set<text>", [elements([[], [97], [97, 0], [98]]), elements([[98], [97], [98]]), elements([])]),
+        ("set<smallint>", [elements([[0, 1], [255, 255], [128, 0]])]),
+        (
+            "map<text, tinyint>",
+            [elements([[97], [1], [98], [2]], count: 2), elements([[98], [1], [97], [3], [98], [0]], count: 3)]
+        ),
+        ("map<text, frozen<set<tinyint>>>", [elements([[97], [0, 0, 0, 2, 0, 0, 0, 1, 9, 0, 0, 0, 1, 3]], count: 1)]),
+        (
+            "pair",
+            [
+                .bytes([0, 0, 0, 4, 0, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, 0]),
+                .bytes([255, 255, 255, 255, 0, 0, 0, 4, 0, 0, 0, 0]), .bytes([]),
+            ]
+        ),
+    ]
+
+    /// Each way has a node of its own, so that both put the elements of lists at the same places.
+    @Test(arguments: collections.indices) func soItIsWithColumnsOfSeveralCells(index: Int) throws {
+        let (type, values) = RowEncodingTests.collections[index]
+        var texts: [String] = [
+            "INSERT INTO t (k, a, v, z) VALUES (1, 2, ?, 3)", "UPDATE t USING TTL 9 SET z = 1, v = ? WHERE k = 1",
+        ]
+        if type != "pair" { texts.append("UPDATE t SET v = v + ?, a = 1 WHERE k = 1") }
+        if type.hasPrefix("list") { texts += ["UPDATE t SET v = ? + v WHERE k = 1"] }
+        let found: [[[UInt8]]] = try [true, false].map { [texts] isHot in
+            let node = try NodeUnderTest(
+                shards: 1, "CREATE TYPE pair (a int, b frozen<set<int>>)",
+                "CREATE TABLE t (k int PRIMARY KEY, a int, v \(type), z int)")
+            let group: ShardGroup = node.group
+            return try node.world.run {
+                try await group.run(on: 0) { executor in
+                    try texts.flatMap { text in
+                        let statement = try executor.parse(text, keyspace: "ks")
+                        return try (values + [.null, .unset]).map {
+                            try isHot
+                                ? executor.fastMutation(statement, [$0]) : executor.generalMutation(statement, [$0])
+                        }
+                    }
+                }
+            }
+        }
+        #expect(found[0] == found[1], "\(type)")
+        #expect(found[0].count(where: \.isEmpty) <= 3)
+    }
+
+    @Test(
+        arguments: [
+            [], [0, 0, 0, 1], [0, 0, 0, 1, 255, 255, 255, 255], [0, 0, 0, 1, 0, 0, 0, 1, 255], [0, 0, 0, 0, 7],
+        ] as [[UInt8]])
+    func whatIsNoCollectionIsLeftToTheGeneralWay(bytes: [UInt8]) throws {
+        let node = try NodeUnderTest(shards: 1, "CREATE TABLE t (k int PRIMARY KEY, v set<text>)")
+        let group: ShardGroup = node.group
+        let written: [UInt8] = try node.world.run {
+            try await group.run(on: 0) { executor in
+                try executor.fastMutation(
+                    try executor.parse("INSERT INTO t (k, v) VALUES (1, ?)", keyspace: "ks"), [.bytes(bytes)])
+            }
+        }
+        #expect(written.isEmpty)
+    }
+
     private func bytes(_ literal: String, _ node: NodeUnderTest, table: String) throws -> [UInt8] {
         let group: ShardGroup = node.group
         return try node.world.run {

@@ -1,0 +1,89 @@
+import CQL
+import DataModel
+import Primitives
+
+/// Columns whose elements or fields are cells of their own, as `ModificationExecution` writes them.
+///
+/// Hot: once per such column of a write. Only a set or map that does not come in order is copied.
+extension FastBuffers {
+    /// Writes what a statement does to the column of its cell at `index`; false for whatever is wrong, which the general way tells.
+    @inline(never)
+    func encodeCollection(
+        _ index: Int, _ source: FastSource, _ statement: FastStatement, _ times: WriteTimes, _ row: inout RowWriter
+    ) -> Bool {
+        let cell: FastCell = statement.cells[index]
+        guard let column = statement.prepared.fastWrite?.columns[index] else { return false }
+        if isNull(source), cell.change == .replace {
+            row.columnDeletion(column: cell.column, times.deletion, to: &mutation)
+        }
+        do throws(CQLError) {
+            let isWritten: Bool? = try withBytes(of: source) { bytes throws(CQLError) in
+                if cell.source >= 0 { try FastBuffers.check(bytes, column) }
+                if cell.change == .replace {
+                    // The elements that it had go, and those of this statement stay.
+                    let deletion = Deletion(timestamp: times.timestamp - 1, localSeconds: times.nowSeconds)
+                    row.columnDeletion(column: cell.column, deletion, to: &mutation)
+                }
+                let place: ListPlace? =
+                    cell.kind == .list ? ListPlace(statement.listPlaces.next(), atEnd: cell.change != .prepend) : nil
+                if column.form.isNormal(bytes) { return (try? encodeParts(bytes, column, place, times, &row)) ?? false }
+                guard let normal = try? column.form.normal(bytes) else { return false }
+                return (try? encodeParts(normal.span.bytes, column, place, times, &row)) ?? false
+            }
+            // A value that is null or unset has no elements.
+            return isWritten ?? true
+        } catch { return false }
+    }
+
+    /// False when the paths of elements do not ascend.
+    private func encodeParts(
+        _ value: RawSpan, _ column: CompiledColumn, _ place: ListPlace?, _ times: WriteTimes, _ row: inout RowWriter
+    ) throws -> Bool {
+        let (id, isMap): (UInt16, Bool) = (column.definition.id, column.form.kind == .map)
+        paths.removeAll(keepingAtMost: FastBuffers.keptByteCount)
+        if case .userDefined(let type, _) = column.type {
+            var fields = TupleReader(value)
+            for index in type.fieldNames.indices {
+                guard let field = try fields.next() else { continue }
+                paths.removeAll()
+                paths.write(UInt16(truncatingIfNeeded: index))
+                encodeElement(field, of: id, times, &row)
+            }
+            return true
+        }
+        var elements = try CollectionReader(value, isMap: isMap)
+        var index = 0
+        while let element = try elements.next() {
+            if let place {
+                paths.removeAll()
+                place.writePath(index, to: &paths)
+                encodeElement(element, of: id, times, &row)
+            } else {
+                let start: Int = paths.count
+                try ComparableEncoder.append(element, form: column.elementForm, descending: false, to: &paths)
+                let both: UnsafeRawBufferPointer = paths.unsafeBytes
+                guard
+                    index == 0
+                        || ByteOrder.compare(.init(rebasing: both[..<start]), .init(rebasing: both[start...])) < 0
+                else { return false }
+                paths.removeFirst(start)
+                if isMap {
+                    guard let held = try elements.next() else { return false }
+                    encodeElement(held, of: id, times, &row)
+                } else {
+                    encodeElement(RawSpan(), of: id, times, &row)
+                }
+            }
+            index += 1
+        }
+        return true
+    }
+
+    /// Writes a cell under the path that is in its buffer.
+    private func encodeElement(_ value: RawSpan, of column: UInt16, _ times: WriteTimes, _ row: inout RowWriter) {
+        let path: UnsafeRawBufferPointer = paths.unsafeBytes
+        row.live(
+            column: column, timestamp: times.timestamp, ttl: times.timeToLive, expiresSeconds: times.expires,
+            path: path.bytes, value: value, to: &mutation)
+    }
+}

@@ -1,0 +1,91 @@
+package import CQL
+import Cluster
+import Coordination
+import DataModel
+import Primitives
+import Storage
+
+/// A BATCH of prepared statements that are all simple writes, as one mutation for each partition. Its rows are encoded as those
+/// of the hot path are; from there on it goes the way of all batches.
+///
+/// Hot: once per statement. It allocates for partitions, and not for rows.
+package struct SimpleBatch: Sendable {
+    package fileprivate(set) var statements: [PreparedStatement] = []
+    fileprivate(set) var works: [PartitionWork] = []
+    /// The places of the works, by bits of their tables and tokens.
+    private var places: [UInt64: Int] = [:]
+
+    fileprivate init(statementCount: Int) {
+        statements.reserveCapacity(statementCount)
+    }
+
+    /// Takes the mutation of one statement; false when it cannot be joined with what its partition has already.
+    fileprivate mutating func add(_ buffers: FastBuffers, _ table: CompiledTable, _ token: Token) -> Bool {
+        let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
+        let name: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
+        var place: Int? = works.indices.last
+        if place.map({ works[$0].token != token || works[$0].table !== table }) ?? true { place = places[name] }
+        guard let place else {
+            places[name] = works.count
+            works.append(
+                PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: [UInt8](mutation)))
+            return true
+        }
+        return works[place].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
+    }
+}
+
+extension [UInt8] {
+    /// Adds the one row of a mutation to this one; false unless both are of the same partition, and neither deletes it.
+    /// The layout is that of `MutationWriter`, and neither has ranges.
+    fileprivate mutating func joinRow(_ other: UnsafeRawBufferPointer, keyByteCount: Int) -> Bool {
+        let rowCountOffset: Int = 27 + keyByteCount
+        let head = UnsafeRawBufferPointer(rebasing: other[..<rowCountOffset])
+        let isJoined: Bool = withUnsafeMutableBytes { own in
+            guard head.last == 0, own.count > head.count,
+                ByteOrder.compare(UnsafeRawBufferPointer(rebasing: own[..<rowCountOffset]), head) == 0
+            else { return false }
+            let rowCount = UInt32(bigEndian: own.loadUnaligned(fromByteOffset: rowCountOffset, as: UInt32.self))
+            own.storeBytes(of: (rowCount + 1).bigEndian, toByteOffset: rowCountOffset, as: UInt32.self)
+            return true
+        }
+        guard isJoined else { return false }
+        removeLast(4)
+        append(contentsOf: UnsafeRawBufferPointer(rebasing: other[(rowCountOffset + 4)...]))
+        return true
+    }
+}
+
+extension ShardExecutor {
+    /// Nil when a statement is not simple, or anything is wrong: the general way says what.
+    package func simpleBatch(
+        _ request: BatchRequest, _ body: UnsafeRawBufferPointer, _ version: ProtocolVersion, _ context: RequestContext
+    ) -> SimpleBatch? {
+        var part = FastRequest(request.parameters, body: body, version: version)
+        guard part.isUnderstood, request.type != .counter else { return nil }
+        let timestamp: Int64 = context.timestamp ?? nextTimestamp()
+        if context.timestamp == nil, dataClock.needsCare { return nil }
+        var batch = SimpleBatch(statementCount: request.statementCount)
+        var cursor: BatchCursor = request.statements(version: version)
+        let bytes = unsafe RawSpan(_unsafeBytes: body)
+        while let entry = cursor.next(in: bytes) {
+            guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)),
+                let statement = fastStatement(id), !statement.isRead, context.login?.permits(statement.prepared) ?? true
+            else { return nil }
+            part.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
+            (part.parameters.valuesOffset, part.parameters.valueCount) = (0, entry.valueCount)
+            guard let token = try? encodeWrite(statement, part, timestamp: timestamp),
+                batch.add(buffers, statement.table, token)
+            else { return nil }
+            batch.statements.append(statement.prepared)
+        }
+        return batch
+    }
+
+    package func write(
+        _ batch: SimpleBatch, _ kind: BatchStatement.Kind, _ context: RequestContext
+    ) async throws -> QueryResult {
+        defer { requests.noteBatch(kind.statisticsPlace, partitions: batch.works.count) }
+        return try await writeUnconditionally(batch.works, kind, context)
+    }
+}
