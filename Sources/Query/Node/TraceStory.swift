@@ -25,6 +25,11 @@ package struct TraceParent: Sendable, Equatable {
         isSampled = flags & 1 == 1
     }
 
+    /// False for the usual header of a trace that the application does not keep, without a look at all of it.
+    package static func mayBeSampled(_ text: UnsafeRawBufferPointer) -> Bool {
+        text.count != 55 || !"02468ace".utf8.contains(text[54])
+    }
+
     private static func isHexadecimal(_ text: Substring, _ count: Int) -> Bool {
         text.utf8.count == count
             && text.utf8.allSatisfy { (48...57).contains($0) || (97...102).contains($0) }

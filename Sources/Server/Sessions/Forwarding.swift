@@ -85,7 +85,8 @@ final class ForwardedRequest: DurabilityWaiter, FastObserver, @unchecked Sendabl
             goBack(.replied)
         case .unsettled: goBack(.unfit)
         case .timedOut(let received, let required, let hasData):
-            goBack(.failed(.readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData)))
+            goBack(
+                .failed(.readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData)))
         }
     }
 
@@ -193,7 +194,7 @@ extension Session {
         let tag = WriteTag(bits: forwarded.request.tag)
         switch forwarded.end {
         case .replied:
-            frames.begin(.result, stream: tag.stream, into: &output)
+            beginResult(tag.stream)
             if forwarded.kind == .read { output.write(forwarded.reply.unsafeBytes) } else { output.writeVoidResult() }
             frames.end(in: &output)
             noteAnswer(forwarded.kind, tag)

@@ -18,9 +18,11 @@ extension Session {
         output.removeAll(keepingAtMost: SessionLimits.keptOutputByteCount)
     }
 
-    /// Sends once the loop has done what is waiting, so that replies that come together leave together.
+    /// Sends once the loop has done what is waiting, so that replies that come together leave together; much leaves at once.
     func scheduleFlush() {
-        guard !isReading, !isFlushScheduled, connection != nil else { return }
+        guard !isReading else { return }
+        if output.count > SessionLimits.gatheredByteCount { flush() }
+        guard !isFlushScheduled, connection != nil else { return }
         isFlushScheduled = true
         executor.loop.execute { [self] in
             isFlushScheduled = false

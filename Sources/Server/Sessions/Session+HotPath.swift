@@ -27,7 +27,18 @@ extension Session: DurabilityWaiter, FastObserver {
         {
             return
         }
+        if !isDrawn, !sessions.auditsRequests, try runWithPayload(header, body) { return }
         runCold(header, [UInt8](body), isDrawn: isDrawn)
+    }
+
+    /// False when it is for the general way.
+    @inline(never)
+    private func runWithPayload(_ header: FrameHeader, _ whole: UnsafeRawBufferPointer) throws -> Bool {
+        guard let body = keepPayload(header, whole) else { return false }
+        var isTaken = false
+        defer { if !isTaken { takePayload(header.stream) } }
+        isTaken = header.opcode == .execute ? try execute(header.stream, body) : query(header.stream, body)
+        return isTaken
     }
 
     /// False when it is for the general way.
@@ -111,7 +122,7 @@ extension Session: DurabilityWaiter, FastObserver {
     @inline(__always)
     private func read(_ statement: FastStatement, _ request: FastRequest) throws -> FastOutcome {
         var outcome: FastOutcome = .notFast
-        frames.begin(.result, stream: WriteTag(bits: request.tag).stream, into: &output)
+        beginResult(WriteTag(bits: request.tag).stream)
         defer {
             if case .replied = outcome { frames.end(in: &output) } else { frames.abandon(in: &output) }
         }
@@ -130,15 +141,18 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Gives a request to the general way that has begun on the hot path.
     func runCold(_ tag: WriteTag, _ body: UnsafeRawBufferPointer) {
         let opcode: Opcode = tag.isText ? .query : .execute
+        let payload: [UInt8]? = hasPayloads ? takePayload(tag.stream) : nil
+        let whole: [UInt8] = (payload ?? []) + body
         runCold(
-            FrameHeader(version: version, flags: [], stream: tag.stream, opcode: opcode, bodyByteCount: body.count),
-            [UInt8](body))
+            FrameHeader(
+                version: version, flags: payload == nil ? [] : .customPayload, stream: tag.stream, opcode: opcode,
+                bodyByteCount: whole.count), whole)
     }
 
     // MARK: Answers
 
     private func replyVoid(_ stream: Int16) {
-        frames.begin(.result, stream: stream, into: &output)
+        beginResult(stream)
         output.writeVoidResult()
         frames.end(in: &output)
     }
@@ -182,7 +196,7 @@ extension Session: DurabilityWaiter, FastObserver {
         let tag = WriteTag(bits: read.tag)
         switch end {
         case .agreed:
-            frames.begin(.result, stream: tag.stream, into: &output)
+            beginResult(tag.stream)
             read.reply.withUnsafeBytes { output.write($0) }
             frames.end(in: &output)
             noteAnswer(.read, tag)
@@ -190,7 +204,8 @@ extension Session: DurabilityWaiter, FastObserver {
             return runCold(tag, read.request.unsafeBytes)
         case .timedOut(let received, let required, let hasData):
             answer(
-                .readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData), tag.stream,
+                .readTimeout(tag.consistency, received: received, required: required, isDataPresent: hasData),
+                tag.stream,
                 .read)
         }
         scheduleFlush()
@@ -198,6 +213,7 @@ extension Session: DurabilityWaiter, FastObserver {
 
     /// Answers a request of the hot path that has failed, and counts it.
     func answer(_ failure: CQLError, _ stream: Int16, _ kind: RequestKind) {
+        if hasPayloads { takePayload(stream) }
         noteMishap(failure, kind)
         answer(failure, stream)
     }
@@ -216,6 +232,7 @@ extension Session: DurabilityWaiter, FastObserver {
         executor.requests.note(
             kind, level: tag.level, slot: tag.slot, nanoseconds: duration)
         clockNanoseconds = now
+        if hasPayloads { takePayload(tag.stream) }
         if duration >= sessions.slowNanoseconds { noteSlow(kind, tag, duration) }
     }
 }

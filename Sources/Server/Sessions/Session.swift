@@ -64,6 +64,9 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     /// Requests that are for other shards, by shard: those of this read of the connection, and reads that a shard has put off.
     var outgoing: [[ForwardedRequest]] = []
     var hasOutgoing = false
+    /// The custom payloads of requests that are on the hot path, by their streams.
+    var payloads: [Int16: [UInt8]] = [:]
+    var hasPayloads = false
     /// When the request at hand began, on the monotonic clock: at the end of the one before it, or when its bytes came.
     var clockNanoseconds: UInt64 = 0
     var load: SessionLoad?

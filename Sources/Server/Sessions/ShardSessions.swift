@@ -30,6 +30,8 @@ package struct SessionLimits: Sendable {
     /// Answers that are gathered before they are handed to the connection.
     static let outputByteCount = 1 << 20
     static let keptOutputByteCount = 256 << 10
+    /// Answers that come one by one wait for others up to so much: more would not fit the memory that is kept, nor the processor's caches.
+    static let gatheredByteCount = 96 << 10
     /// How often a connection that waits for others to be done looks again.
     static let retryInterval: Duration = .milliseconds(5)
     /// Streams that the protocol has.
