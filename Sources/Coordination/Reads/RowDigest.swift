@@ -155,8 +155,8 @@ public struct RowDigest: Hashable, Sendable {
 public enum RowRequest {
     static var wantsRow: UInt8 { 1 }
 
-    /// The keys in a request that `write` has made.
-    static func keys(ofOwn bytes: UnsafeRawBufferPointer) -> (
+    /// The keys in a request that is known to be whole.
+    static func keys(of bytes: UnsafeRawBufferPointer) -> (
         key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer
     ) {
         let end: Int = 42 + Int(UInt16(bigEndian: bytes.loadUnaligned(fromByteOffset: 40, as: UInt16.self)))

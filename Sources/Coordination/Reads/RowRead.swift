@@ -143,7 +143,7 @@ extension RowRead {
     package var fetchedRow:
         (key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer?)
     {
-        let (keys, answer) = (RowRequest.keys(ofOwn: question.unsafeBytes), fetched.unsafeBytes)
+        let (keys, answer) = (RowRequest.keys(of: question.unsafeBytes), fetched.unsafeBytes)
         return (keys.key, keys.clustering, answer[16] == 0 ? nil : UnsafeRawBufferPointer(rebasing: answer[17...]))
     }
 

@@ -1,11 +1,12 @@
 public import Cluster
 import DataModel
+import Environment
 import Primitives
 import Storage
 
 /// Tells other nodes the digests of this node's rows, and the rows if they ask, on one loop, once the rows are durable.
 ///
-///     request ─▶ owner shard ─▶ digest ─▶ durable ─▶ loop of the connection ─▶ answer
+///     request ─▶ owner shard ─▶ (blocks from the disk) ─▶ digest ─▶ durable ─▶ loop of the connection ─▶ answer
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
@@ -32,7 +33,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         let reply: ReplyPlace
     }
 
-    /// Says that the row needs the disk or a cursor: the coordinator is to read it in the general way.
+    /// Says that the row needs a cursor: the coordinator is to read it in the general way.
     package static let needsPage: UInt16 = 100
 
     private init(_ index: Int, _ messages: ShardMessages, _ node: NodeReplica) {
@@ -54,8 +55,14 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         guard let token = Token(ofMutation: body) else { return refuse(reply, "The request is cut short") }
         let shard: Int = slices.shard(of: token)
         guard shard == index else { return messages.pass(verb, from: sender, body: body, reply: reply, to: shard) }
+        respond(body, reply, mayLoad: true)
+    }
+
+    private func respond(_ body: RawSpan, _ reply: ReplyPlace, mayLoad: Bool) {
         let outcome: Outcome = digest(body)
-        if case .digest(let digest, let position) = outcome, !replica.store.isDurable(position) {
+        if case .notAtHand = outcome, mayLoad {
+            load([UInt8](copying: body), reply)
+        } else if case .digest(let digest, let position) = outcome, !replica.store.isDurable(position) {
             wait(Waiting(digest: digest, fetched: fetched.array(), position: position, reply: reply))
         } else if fetched.isEmpty {
             answer(outcome, reply)
@@ -63,6 +70,32 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             fetched.withUnsafeBytes { messages.reply(reply, $0.bytes) }
         }
         fetched.removeAll(keepingAtMost: RowRead.keptByteCount)
+    }
+
+    /// Brings the blocks of a row into memory and tries once more, which spares the coordinator a second round.
+    ///
+    /// - Parameter request: one that has been read to its end.
+    private func load(_ request: [UInt8], _ reply: ReplyPlace) {
+        replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in
+            guard let id = UUID(request.span.bytes), let token = Token(ofMutation: request.span.bytes),
+                let table = replica.store.table(id)
+            else { return answer(.unknownTable, reply) }
+            let command: ReadCommand = request.withUnsafeBytes { bytes in
+                let keys = RowRequest.keys(of: bytes)
+                return ReadCommand(
+                    partitions: .one(token: token, key: [UInt8](keys.key)), slices: [.row([UInt8](keys.clustering))])
+            }
+            let cursor: ReadCursor = table.unmeteredCursor(command)
+            do throws(StorageError) {
+                while case let step = try cursor.step(), step != .end {
+                    if step == .blocked { try await cursor.load() }
+                }
+            } catch {
+                // What the disk does not give is told by the general way.
+                return answer(.needsPage, reply)
+            }
+            respond(request.span.bytes, reply, mayLoad: false)
+        }
     }
 
     public func expect(_ verb: Verb, body: RawSpan) {
@@ -98,6 +131,8 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     private enum Outcome: Sendable {
         /// And the last place in the log of what was read.
         case digest(RowDigest, LogPosition)
+        /// Its blocks may only have to be loaded.
+        case notAtHand
         case needsPage
         case unknownTable
         case malformed
@@ -114,7 +149,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             withUnsafeBytes(of: (digest.low.bigEndian, digest.high.bigEndian)) {
                 messages.reply(reply, unsafe RawSpan(_unsafeBytes: $0))
             }
-        case .needsPage:
+        case .needsPage, .notAtHand:
             messages.fail(reply, code: RowReadVerb.needsPage, reason: "The row is not in memory")
         case .unknownTable:
             messages.fail(
@@ -151,7 +186,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
             let shadow: Deletion = replica.store.lastShadow
             let position: LogPosition = replica.store.lastReadPosition
             switch found {
-            case .needsCursor: return .needsPage
+            case .needsCursor: return .notAtHand
             case .none:
                 let digest = try RowDigest(nil, shadow: shadow, frame, scratch: &hashed)
                 if wantsRow { keep(digest, nil) }

@@ -3,6 +3,7 @@ import Coordination
 import DataModel
 import Primitives
 import SimulatedHost
+import Storage
 import Testing
 
 @testable import Query
@@ -66,6 +67,25 @@ import Testing
         try cluster.run("INSERT INTO plain (k, c, v) VALUES (1, 2, 3)", .all)
         try cluster.alone(node) { try $0.run(written, on: node, .one) }
         #expect(try fetched("SELECT v FROM plain WHERE k = 1 AND c = 2", cluster) == nil)
+    }
+
+    @Test(arguments: ["k = 1 AND c = 2", "k = 1"]) func replicasFetchFromTheDiskWhatTheyAreAskedFor(place: String)
+        throws
+    {
+        let cluster = try cluster()
+        try cluster.run("INSERT INTO plain (k, c, v) VALUES (1, 2, 3)", .all)
+        for index in 0..<3 {
+            let engine = try #require(cluster.nodes[index]).group.engine
+            try cluster.world.run { try await engine.flush() }
+            cluster.kill(index)
+            try cluster.restart(index)
+            cluster.machines[index].disk.faults.cacheMissProbability = 1
+            cluster.machines[index].disk.faults.latency = SimulatedLatency(
+                minimum: .milliseconds(50), maximum: .milliseconds(50))
+        }
+        let start: UInt64 = cluster.world.nowNanoseconds
+        #expect(try fetched("SELECT v FROM plain WHERE \(place)", cluster) == ["3"])
+        #expect(cluster.world.nowNanoseconds - start >= 50_000_000)
     }
 
     @Test func aPageSaysWhetherMoreMayFollow() throws {
