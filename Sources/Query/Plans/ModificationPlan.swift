@@ -176,9 +176,9 @@ struct FastCell {
 
     let column: UInt16
     let kind: ValueKind
+    var change: Change = .whole
     /// The place of the marker, or `-1 - i` for constant number *i*.
     let source: Int32
-    var change: Change = .whole
 }
 
 /// A write of one row by its full key, that sets columns or adds to collections, with values that are bound or constant: what nearly every
@@ -235,7 +235,7 @@ public final class FastWrite: Sendable {
             cells.append(
                 FastCell(
                     column: change.column.definition.id, kind: change.column.type.kind,
-                    source: Int32(truncatingIfNeeded: place), change: how))
+                    change: how, source: Int32(truncatingIfNeeded: place)))
         }
         guard Set(cells.map(\.source)).count == cells.count else { return nil }
         self.partitionKey = partitionKey

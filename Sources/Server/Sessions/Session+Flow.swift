@@ -25,7 +25,7 @@ extension Session {
         guard !isFlushScheduled, connection != nil else { return }
         isFlushScheduled = true
         executor.loop.execute { [self] in
-            isFlushScheduled = false
+            (isFlushScheduled, hasSyncedAnswers) = (false, false)
             flush()
             noteActivity()
             pauseIfFull()

@@ -166,7 +166,11 @@ extension Session: DurabilityWaiter, FastObserver {
         switch end {
         case .durable:
             replyVoid(tag.stream)
-            noteAnswer(.write, tag)
+            noteAnswer(.write, tag, now: hasSyncedAnswers ? clockNanoseconds : time.monotonicNanoseconds)
+            if hasSyncedAnswers { return }
+            scheduleFlush()
+            hasSyncedAnswers = isFlushScheduled
+            return
         case .failed(let failure): answer(StorageFailure.cqlError(failure), tag.stream, .write)
         case .timedOut: answer(tag.timeout, tag.stream, .write)
         }
@@ -225,8 +229,10 @@ extension Session: DurabilityWaiter, FastObserver {
     /// Counts a request of the hot path that has been answered, and how long that took.
     ///
     /// Hot: one look at the clock for each request.
-    func noteAnswer(_ kind: RequestKind, _ tag: WriteTag) {
-        let now: UInt64 = time.monotonicNanoseconds
+    @inline(__always)
+    func noteAnswer(_ kind: RequestKind, _ tag: WriteTag) { noteAnswer(kind, tag, now: time.monotonicNanoseconds) }
+
+    private func noteAnswer(_ kind: RequestKind, _ tag: WriteTag, now: UInt64) {
         let duration: UInt64 = tag.elapsedNanoseconds(now)
         executor.requests.noteStatement(isPrepared: !tag.isText)
         executor.requests.note(

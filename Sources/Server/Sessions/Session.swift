@@ -31,6 +31,8 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     var isReady = false
     private(set) var isClosed = false
     var isFlushScheduled = false
+    /// Whether that flush has the answer to a write that waited for a sync: others of the same sync need no look at the clock.
+    var hasSyncedAnswers = false
     /// Whether bytes of the client are being worked through, so that everything leaves at the end of it.
     var isReading = false
     /// Whether nothing more is taken from the client for now.

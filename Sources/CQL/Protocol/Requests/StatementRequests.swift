@@ -82,7 +82,9 @@ public struct BatchEntry: Equatable, Sendable {
         self.isPrepared = kind == 1
         self.valueCount = Int(try reader.readShort("the number of values"))
         self.valuesOffset = reader.offset
-        for _ in 0..<valueCount { _ = try reader.readValue(version) }
+        let byteCount: Int = try QueryParameters.byteCountOfValues(
+            reader.rest, count: valueCount, hasNames: false, version: version)
+        _ = try reader.readRun(byteCount, "values")
     }
 }
 
