@@ -45,6 +45,8 @@ counted() {
             page) units=$((units * 100)) budget=500 ;;
             scan) units=$((units * 5000)) budget=250 ;;
             count | filter) units=$((units * 8192)) budget=250 ;;
+            batch) name="batch of ten, a row" units=$((units * 10)) budget=- ;;
+            collections | payload-read) name="$kind, $burst at once" budget=- ;;
             delete) name="$kind, $sync, $burst at once" budget=5000 ;;
             text-*) name="$kind, $burst at once" budget=20000 ;;
             *) name="$kind, $sync, $burst at once$place${reads:+, $reads in flight}" budget=5000 ;;
@@ -68,6 +70,7 @@ measure_in_process() {
     local rows=(page:1:2560 scan:1:80 count:1:160 filter:1:48)
     counted periodic anybody read:32:40960 write:32:32768 read:1:32768 write:1:32768 text-read:32:16384 text-write:32:8192 \
         "${rows[@]}" flush read:32:32768 "${rows[@]}" delete:32:32768
+    counted periodic anybody payload-read:32:24576 collections:32:8192 batch:8:2048
     counted periodic role read:32:40960 write:32:32768
     # What a write costs that has a sync of its own depends on how threads meet: it is shown, and not held against a count.
     local synced=(write:32:32768 write:1:32768:32)

@@ -103,20 +103,51 @@ measure_sockets() {
     bare_sync
 }
 
-# measure_cluster SHARDS
-measure_cluster() {
-    local settings=(--set "shards=$1" --set commitlog_sync=periodic) cluster="$folder/cluster" file
-    start_rival one "${settings[@]}"
+# start_three SETTING…: one node, and a cluster of three: "three" has three replicas there and "two" two, both at QUORUM.
+start_three() {
+    local cluster="$folder/cluster" file
+    start_rival one "$@"
     port=$(free_port "$port")
     "$binaries/martlet" cluster up --dir "$cluster" --nodes 3 --native-port "$port" --internode-port "$(free_port "$((port + 1))")" \
-        --admin-port "$(free_port 19399)" "${rival_settings[@]}" "${settings[@]}" >&2 || die "The cluster did not start."
-    reach[three]="127.0.0.1:$port --consistency QUORUM --replication-factor 3"
+        --admin-port "$(free_port 19399)" "${rival_settings[@]}" "$@" >&2 || die "The cluster did not start."
+    reach[three]="127.0.0.1:$port --consistency QUORUM"
     for file in "$cluster"/node*/martlet.pid; do reach[three]+=" --server-pid $(<"$file")"; done
+    reach[two]="${reach[three]} --replication-factor 2 --keyspace two"
+    reach[three]+=" --replication-factor 3"
+}
+
+stop_three() {
+    stop_rivals
+    "$binaries/martlet" cluster destroy --dir "$folder/cluster" >&2
+}
+
+# measure_workloads: the processor time that a request of each workload takes. Each has a new table.
+measure_workloads() {
+    local kind name json
+    start_three --set shards=1 --set commitlog_sync=periodic
+    wear_logs one three
+    load one read --count 1 --warmup 0s --drop >/dev/null
+    load three read --count 1 --warmup 0s --drop >/dev/null
+    printf '\n%-16s %12s %16s %16s\n' "CPU µs/req" "one node" "three replicas" "two of three"
+    for kind in read write ycsb-a ycsb-d ycsb-e ycsb-f wide series counter conditional batch scan index; do
+        printf '%-12s' "$kind"
+        for name in one three two; do
+            json=$(load "$name" "$kind" --in-flight 32 --duration "${seconds}s" --warmup 200ms --drop)
+            printf ' %16.1f' "$(field server_cpu_us "$json")"
+            note "{\"figure\":\"workloads\",\"server\":\"$name\",\"bench\":$json}"
+        done
+        echo
+    done
+    stop_three
+}
+
+# measure_cluster SHARDS
+measure_cluster() {
+    start_three --set "shards=$1" --set commitlog_sync=periodic
     rivals_heading "nodes, shards $1"
     in_turns "cluster_$1" read 32 1.6 one three
     in_turns "cluster_$1" wide 32 1.6 one three
     wear_logs one three
     in_turns "cluster_$1" write 32 2.5 one three
-    stop_rivals
-    "$binaries/martlet" cluster destroy --dir "$cluster" >&2
+    stop_three
 }

@@ -13,6 +13,7 @@ final class MeasureClient: @unchecked Sendable {
 
     /// Reads of the connection that are handed over in one turn of the loop, as long as they are answered at once.
     private static let burstsInTurn = 64
+    private static let traceParent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00"
 
     private let loop: any Loop
     private let slices: ShardSlices
@@ -148,6 +149,8 @@ final class MeasureClient: @unchecked Sendable {
         let definitions: String = MeasuredKind.columns.map { $0 + " blob" }.joined(separator: ", ")
         try await query("CREATE TABLE bench.kv (key blob PRIMARY KEY, \(definitions))")
         try await query("CREATE TABLE bench.wide (key blob, place bigint, \(definitions), PRIMARY KEY (key, place))")
+        try await query(
+            "CREATE TABLE bench.parts (key blob PRIMARY KEY, s set<bigint>, m map<bigint, bigint>, l list<bigint>)")
         guard let role else { return }
         try await query("CREATE ROLE \(role) WITH PASSWORD = '\(role)' AND LOGIN = true")
         try await query("GRANT SELECT ON bench.kv TO \(role)")
@@ -181,8 +184,17 @@ final class MeasureClient: @unchecked Sendable {
                 values = kind.values(number, &generator)
                 number += 1
             } while !(values.first.map(isOwn) ?? true)
-            frames.begin(statement == nil ? .query : .execute, stream: Int16(index % size), into: &output)
-            if let statement {
+            let opcode: Opcode = statement == nil ? .query : kind == .batch ? .batch : .execute
+            frames.begin(
+                opcode, stream: Int16(index % size), flags: kind == .payloadRead ? .customPayload : [], into: &output)
+            if kind == .payloadRead { output.writeBytesMap(["traceparent": Array(MeasureClient.traceParent.utf8)]) }
+            if let statement, kind == .batch {
+                let rows: [BatchedStatement] = (0..<MeasuredKind.batchRowCount).map { row in
+                    values[1][0] = UInt8(row)
+                    return BatchedStatement(.prepared(statement.statementID), values: values.map(BoundValue.bytes))
+                }
+                output.writeBatch(.unlogged, statements: rows, options: options, version: version)
+            } else if let statement {
                 output.writeExecute(
                     statementID: statement.statementID, resultMetadataID: statement.resultMetadataID, options: options,
                     values: values.map(BoundValue.bytes), version: version)
