@@ -45,7 +45,7 @@ final class IndexedReading: @unchecked Sendable {
         }
         for command in read.commands {
             if let parts = try executor.placedParts([command], plan, context.consistency) {
-                for part in parts where try await take(part.command, part.plan) { return }
+                if try await take(parts) { return }
             } else if try await take(command, nil) {
                 return
             }
@@ -53,13 +53,70 @@ final class IndexedReading: @unchecked Sendable {
         read.isComplete = true
     }
 
+    /// Takes what the index has for ranges of the ring, as many at once as are expected to fill the page; whether nothing more
+    /// is wanted.
+    private func take(_ parts: [PlacedRead]) async throws -> Bool {
+        var window = ReadWindow(isOpen: !read.run.endsByCount)
+        var left: ArraySlice<PlacedRead> = parts[...]
+        while let first = left.first {
+            let some: ArraySlice<PlacedRead> = left.prefix(window.count)
+            if some.count == 1 ? try await take(first.command, first.plan) : try await takeTogether(some) {
+                return true
+            }
+            left = left.dropFirst(some.count)
+            window.note(parts: some.count, rows: read.run.rowCount, missing: read.run.missingRowCount)
+        }
+        return false
+    }
+
+    /// Searches parts at once, and reads together the rows of those that have few. One that has more is taken by itself.
+    private func takeTogether(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
+        let limit: Int = placeLimit(read.run.wantedRowCount / parts.count)
+        let searches: [LoopWork<IndexAnswer, any Error>] = parts.map { part in
+            let search = IndexCommand(
+                index: index, terms: terms, partitions: part.command.partitions, placeLimit: limit)
+            return executor.beginSearch(search, part.plan, plan.table, read, context)
+        }
+        var found: [ReadCommand] = []
+        for (part, search) in zip(parts, searches) {
+            var failure: (any Error)?
+            do {
+                if case .places(let places, true) = try await search.value() {
+                    context.trace?.add("The index has \(places.count) rows")
+                    found += part.command.rows(at: places, namesPartitions: namesPartitions)
+                    continue
+                }
+            } catch { failure = error }
+            // The page may end before this part, and is not to fail for it then.
+            if try await takeRows(found, isComplete: true) { return true }
+            found = []
+            if let failure, !(failure is PlacementMoved) { throw failure }
+            if try await take(part.command, part.plan) { return true }
+        }
+        return try await takeRows(found, isComplete: true)
+    }
+
+    private func placeLimit(_ wanted: Int) -> Int {
+        min(max(wanted, IndexedReading.placeLimits.lowerBound), IndexedReading.placeLimits.upperBound)
+    }
+
+    /// Reads rows that were found; whether nothing more is wanted.
+    ///
+    /// - Parameter isComplete: false where the last partition may have more.
+    private func takeRows(_ commands: [ReadCommand], isComplete: Bool) async throws -> Bool {
+        if !commands.isEmpty {
+            try await executor.read(commands, endsInside: !isComplete, read, plan, context)
+            if read.run.isPageFull || read.run.isDone { return true }
+        }
+        if isComplete { try read.run.endPartition() }
+        return false
+    }
+
     /// Takes what the index has for a part; whether nothing more is wanted.
     private func take(_ command: ReadCommand, _ replicas: ReplicaPlan?) async throws -> Bool {
         var after: IndexPlace?
         while true {
-            let wanted: Int = read.run.wantedRowCount
-            let limit: Int = min(
-                max(wanted, IndexedReading.placeLimits.lowerBound), IndexedReading.placeLimits.upperBound)
+            let limit: Int = placeLimit(read.run.wantedRowCount)
             let search = IndexCommand(
                 index: index, terms: terms, partitions: command.partitions, after: after, placeLimit: limit)
             let answer: IndexAnswer
@@ -74,14 +131,8 @@ final class IndexedReading: @unchecked Sendable {
             }
             context.trace?.add("The index has \(places.count) rows\(isComplete ? "" : " and more")")
             let commands: [ReadCommand] = command.rows(at: places, namesPartitions: namesPartitions)
-            if !commands.isEmpty {
-                try await executor.read(commands, endsInside: !isComplete, read, plan, context)
-                if read.run.isPageFull || read.run.isDone { return true }
-            }
-            if isComplete {
-                try read.run.endPartition()
-                return false
-            }
+            if try await takeRows(commands, isComplete: isComplete) { return true }
+            if isComplete { return false }
             after = places.last
         }
     }
@@ -138,6 +189,18 @@ extension ShardExecutor {
         context.trace?.add("Searching index \(choice.use.index.definition.name)")
         try await IndexedReading(self, read, plan, choice.use, choice.terms, context).run()
         return true
+    }
+
+    /// Starts `places` beside others.
+    func beginSearch(
+        _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
+        _ context: RequestContext
+    ) -> LoopWork<IndexAnswer, any Error> {
+        // The work runs on the loop to which the plan is confined.
+        nonisolated(unsafe) let replicas: ReplicaPlan? = replicas
+        return LoopWork("search an index", on: loop, of: host) { [self] in
+            try await places(search, replicas, table, read, context)
+        }
     }
 
     func places(

@@ -71,15 +71,23 @@ final class NearestReading: @unchecked Sendable {
         if terms.isEmpty { return true }
         var commands: [ReadCommand] = []
         var count = 0
-        for part in try parts(of: whole) {
-            let search = IndexCommand(
-                index: use.index.definition.id, terms: terms, partitions: part.command.partitions,
-                placeLimit: NearestReading.exactCount, entryLimit: 4 * NearestReading.exactCount)
-            let answer: IndexAnswer = try await executor.places(search, part.replicas, plan.table, read, context)
-            guard case .places(let places, isComplete: true) = answer else { return false }
-            count += places.count
-            if count > NearestReading.exactCount { return false }
-            commands += part.command.rows(at: places, namesPartitions: use.index.target.namesPartitions)
+        var left: ArraySlice<Part> = try parts(of: whole)[...]
+        while !left.isEmpty {
+            // The first part alone often shows that they are too many.
+            let some: ArraySlice<Part> = left.prefix(left.startIndex == 0 ? 1 : ReadWindow.maximumCount)
+            left = left.dropFirst(some.count)
+            let searches: [LoopWork<IndexAnswer, any Error>] = some.map { part in
+                let search = IndexCommand(
+                    index: use.index.definition.id, terms: terms, partitions: part.command.partitions,
+                    placeLimit: NearestReading.exactCount, entryLimit: 4 * NearestReading.exactCount)
+                return executor.beginSearch(search, part.replicas, plan.table, read, context)
+            }
+            for (part, search) in zip(some, searches) {
+                guard case .places(let places, isComplete: true) = try await search.value() else { return false }
+                count += places.count
+                if count > NearestReading.exactCount { return false }
+                commands += part.command.rows(at: places, namesPartitions: use.index.target.namesPartitions)
+            }
         }
         context.trace?.add("Index \(use.index.definition.name) has \(count) rows: looking at the vectors of all")
         if !commands.isEmpty { try await executor.read(commands, endsInside: false, read, plan, context) }

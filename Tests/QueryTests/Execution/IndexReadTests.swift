@@ -57,7 +57,7 @@ import Testing
     @Test(arguments: 0..<4) func theyGiveWhatAFilteredScanGives(seed: Int) throws {
         var generator = SeededGenerator(seed: UInt64(seed))
         let cluster = try ClusterUnderTest(
-            seed: UInt64(seed), replication: ClusterUnderTest.simple(seed == 0 ? 1 : 3),
+            seed: UInt64(seed), replication: ClusterUnderTest.simple(min(seed + 1, 3)),
             "CREATE TABLE ks.indexed \(Self.columns)", "CREATE TABLE ks.plain \(Self.columns)")
         for (place, target) in Self.indexes.enumerated() {
             try cluster.change("CREATE INDEX i\(place) ON ks.indexed (\(target)) USING 'sai'")
@@ -221,6 +221,46 @@ import Testing
         }
         #expect(foundCount >= 97, "of 100")
         #expect(try node.rows("SELECT k FROM t WHERE k = 17 ORDER BY v ANN OF \(vectors[3]) LIMIT 3") == ["17"])
+    }
+
+    private func ringOfManyParts() throws -> ClusterUnderTest {
+        let cluster = try ClusterUnderTest(
+            nodes: 6, replication: ClusterUnderTest.simple(2),
+            "CREATE TABLE ks.t (k int, c int, v int, e vector<float, 2>, PRIMARY KEY (k, c))")
+        for column in ["v", "e"] { try cluster.change("CREATE INDEX ON ks.t (\(column)) USING 'sai'") }
+        for key in 0..<40 {
+            try cluster.run("INSERT INTO t (k, c, v, e) VALUES (\(key), 0, \(key % 4), [\(key), 1])", .all)
+        }
+        return cluster
+    }
+
+    /// One after the other, the 48 parts would take a second of the world's time.
+    @Test(arguments: ["", " ORDER BY e ANN OF [1, 1] LIMIT 20"]) func partsOfTheRingAreSearchedAtOnce(order: String)
+        throws
+    {
+        let cluster = try ringOfManyParts()
+        let text = "SELECT k FROM t WHERE v = 1" + order
+        let rows: [String] = try cluster.rows(text)
+        for machine in cluster.machines.dropFirst() {
+            cluster.world.network.changeLink(from: machine, to: cluster.machines[0]) {
+                $0.latency = SimulatedLatency(minimum: .milliseconds(20), maximum: .milliseconds(20))
+            }
+        }
+        let start: UInt64 = cluster.world.nowNanoseconds
+        #expect(try cluster.rows(text) == rows && rows.count == 10)
+        #expect(cluster.world.nowNanoseconds - start < 200_000_000)
+    }
+
+    @Test func aPartWithManyRowsKeepsItsPlaceAmongThoseWithFew() throws {
+        let cluster = try ringOfManyParts()
+        let inserts: [String] = (1...250).map { "INSERT INTO t (k, c, v) VALUES (21, \($0), 1)" }
+        try cluster.run("BEGIN UNLOGGED BATCH \(inserts.joined(separator: "; ")); APPLY BATCH", .all)
+        let wanted: [String] = try cluster.rows("SELECT v, k, c FROM t").filter { $0.hasPrefix("1") }
+        #expect(wanted.count == 260)
+        for size in [7, 120, 5_000] {
+            #expect(try cluster.pages("SELECT v, k, c FROM t WHERE v = 1", size: size).flatMap { $0 } == wanted)
+        }
+        #expect(try cluster.rows("SELECT count(*) FROM t WHERE v = 1") == ["260"])
     }
 
     /// Every node has a third of the ring in many pieces, and is asked once.
