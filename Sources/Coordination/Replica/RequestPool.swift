@@ -11,7 +11,7 @@ protocol PooledRequest: AnyObject {
 ///
 /// Hot: once per request.
 struct RequestPool<Request: PooledRequest> {
-    /// Those in use first, in no order. They change places, which counts no references.
+    /// Those in use first, in no order.
     private var all: ContiguousArray<Request> = []
     private(set) var usedCount = 0
     /// The most that were in use since the last `trim`.

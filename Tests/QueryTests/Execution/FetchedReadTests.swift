@@ -23,26 +23,7 @@ import Testing
     }
 
     @Test(arguments: [UInt64(1), 2, 3]) func whatIsAnsweredAtOnceIsWhatAllReplicasHaveTogether(seed: UInt64) throws {
-        let cluster = try cluster(seed: seed)
-        var random = SeededGenerator(seed: seed)
-        var (answered, left) = (0, 0)
-        for _ in 0..<80 {
-            let (node, written) = (random.below(3), change(&random))
-            if random.oneIn(3) {
-                try cluster.alone(node) { try $0.run(written, on: node, .one) }
-            } else {
-                try cluster.run(written, on: node, .all)
-            }
-            let bound: String = ["", " AND c = \(random.below(12))", " AND c < \(4 + random.below(8))"][random.below(3)]
-            let text =
-                "SELECT c, v\(random.oneIn(2) ? ", s" : "") FROM t WHERE k = \(random.below(3))\(bound) "
-                + "ORDER BY c \(random.oneIn(2) ? "ASC" : "DESC")\(random.oneIn(2) ? " LIMIT \(1 + random.below(4))" : "")"
-            let hot: [String]? = try fetched(text, cluster)
-            let wanted: [String] = try cluster.rows(text, .all)
-            if let hot { #expect(hot == wanted, "seed \(seed): \(text)") }
-            if hot == nil { left += 1 } else { answered += 1 }
-        }
-        #expect(answered >= 10 && left >= 10, "seed \(seed): \(answered) answered, \(left) left")
+        try checkRandomReads(try cluster(seed: seed), seed: seed, on: 3)
     }
 
     @Test(arguments: [

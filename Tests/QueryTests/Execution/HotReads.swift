@@ -58,7 +58,7 @@ extension HotReads {
         rows.map { $0.map { $0.map { "\($0.reduce(0) { $0 << 8 | Int($1) })" } ?? "null" }.joined(separator: " | ") }
     }
 
-    func change(_ random: inout SeededGenerator) -> String {
+    private func change(_ random: inout SeededGenerator) -> String {
         let (key, row, value) = (random.below(3), random.below(12), random.below(100))
         return switch random.below(16) {
         case 0, 1: "DELETE FROM t WHERE k = \(key) AND c = \(row)"
@@ -72,4 +72,28 @@ extension HotReads {
         }
     }
 
+    /// Writes to all of the first three nodes or to one alone, and holds what the hot path of a node answers against the general way.
+    func checkRandomReads(_ cluster: ClusterUnderTest, seed: UInt64, on reader: Int = 0) throws {
+        var random = SeededGenerator(seed: seed)
+        var (answered, left) = (0, 0)
+        for _ in 0..<80 {
+            let (node, written) = (random.below(3), change(&random))
+            if random.oneIn(3) {
+                try cluster.alone(node) { try $0.run(written, on: node, .one) }
+            } else {
+                try cluster.run(written, on: node, .all)
+            }
+            let bounds: [String] = [
+                "", " AND c = \(random.below(12))", " AND c >= \(random.below(8))", " AND c < \(4 + random.below(8))",
+            ]
+            let text =
+                "SELECT c, v\(random.oneIn(2) ? ", s" : "") FROM t WHERE k = \(random.below(3))\(bounds[random.below(4)]) "
+                + "ORDER BY c \(random.oneIn(2) ? "ASC" : "DESC")\(random.oneIn(2) ? " LIMIT \(1 + random.below(4))" : "")"
+            let hot = try hotRows(text, cluster, on: reader)
+            let wanted: [String] = try cluster.rows(text, .all)
+            if let hot { #expect(texts(hot.rows) == wanted, "seed \(seed): \(text)") }
+            if hot == nil { left += 1 } else { answered += 1 }
+        }
+        #expect(answered >= 10 && left >= 10, "seed \(seed): \(answered) answered, \(left) left")
+    }
 }
