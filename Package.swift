@@ -43,9 +43,12 @@ let settings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
 ]
 
-/// Debug builds of whole modules take a quarter less time from nothing, and much more after a small change.
+/// Set by `tools/test`: a debug build, with its assertions and planted bugs, whose product code is optimised.
+let isTestGate: Bool = Context.environment["MARTLET_TEST_GATE"] != nil
+
+/// Whole-module compilation is a quarter faster for a clean debug build, and much slower after a small change.
 let wholeModules: [SwiftSetting] =
-    Context.environment["MARTLET_WHOLE_MODULES"] == nil
+    !isTestGate && Context.environment["MARTLET_WHOLE_MODULES"] == nil
     ? []
     : [
         .unsafeFlags([
@@ -53,13 +56,19 @@ let wholeModules: [SwiftSetting] =
         ])
     ]
 
+/// For code that runs per request, row or block.
+let optimised: [SwiftSetting] = isTestGate ? [.unsafeFlags(["-O", "-assert-config", "Debug"])] : []
+
+/// For code that is never hot: it compiles several times faster without the optimiser, in release builds too.
+let unoptimised: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+
 /// One layer of the architecture: a target, and the targets and packages it may import.
-func layer(_ name: String, imports: [Target.Dependency] = [], _ own: [SwiftSetting] = []) -> Target {
-    .target(name: name, dependencies: imports, swiftSettings: settings + wholeModules + own)
+func layer(_ name: String, imports: [Target.Dependency] = [], _ optimisation: [SwiftSetting] = optimised) -> Target {
+    .target(name: name, dependencies: imports, swiftSettings: settings + wholeModules + optimisation)
 }
 
 func program(_ name: String, imports: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: imports, swiftSettings: settings)
+    .executableTarget(name: name, dependencies: imports, swiftSettings: settings + wholeModules)
 }
 
 func tests(_ name: String, imports: [Target.Dependency], excluding: [String] = []) -> Target {
@@ -143,10 +152,10 @@ let layers: [Target] = [
     layer(
         "Bench",
         imports: ["Driver", "CQL", "YAML", "Environment", "DataModel", "Primitives", "CZlib", histogram]),
-    layer("Nodetool", imports: ["Administration", "Environment", "DataModel", "Primitives"]),
+    layer("Nodetool", imports: ["Administration", "Environment", "DataModel", "Primitives"], unoptimised),
     layer(
         "DevelopmentCluster",
-        imports: ["Driver", "Administration", "Environment", "DataModel", "Primitives"]),
+        imports: ["Driver", "Administration", "Environment", "DataModel", "Primitives"], unoptimised),
     program(
         "martlet",
         imports: [

@@ -25,6 +25,14 @@ package enum Plant: String, CaseIterable, Sendable {
     case believeAnyPage = "believe-any-page"
     case believeFetchedRow = "believe-fetched-row"
     case trustAnyShortcut = "trust-any-shortcut"
+    case skipWriteAdmission = "skip-write-admission"
+    case cleanUpWithoutProof = "clean-up-without-proof"
+    case healDropsHealthyRows = "heal-drops-healthy-rows"
+    case countIncompleteReplica = "count-incomplete-replica"
+    case ignoreRemoteSources = "ignore-remote-sources"
+    case alterWithoutStreaming = "alter-without-streaming"
+    case hintOutlivesTruncation = "hint-outlives-truncation"
+    case acknowledgeWhenStale = "acknowledge-when-stale"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
     package nonisolated(unsafe) static var active: Plant?
@@ -56,6 +64,14 @@ package enum Plant: String, CaseIterable, Sendable {
         case .trustAnyShortcut: "a memtable takes the partition that a shortcut leads to, whatever its key"
         case .forgetSilentNodes: "a change of access is confirmed without a word of the nodes that have not heard of it"
         case .forgetRestOfMerge: "a merge removes its inputs when the first piece of the result is written"
+        case .skipWriteAdmission: "a replica applies a mutation without checking it against the present schema"
+        case .cleanUpWithoutProof: "cleanup removes ranges that were never streamed to their new owners"
+        case .healDropsHealthyRows: "self-healing drops rows of healthy SSTables"
+        case .countIncompleteReplica: "a replica answers reads for ranges whose data it has lost"
+        case .ignoreRemoteSources: "a replacement node streams only from its own datacenter"
+        case .alterWithoutStreaming: "ALTER KEYSPACE hands ranges to new replicas without streaming them"
+        case .hintOutlivesTruncation: "a replica applies hints that are older than a TRUNCATE"
+        case .acknowledgeWhenStale: "a write is acknowledged although its coordinator used an outdated schema"
         }
     }
 }

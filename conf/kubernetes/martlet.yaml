@@ -63,7 +63,7 @@ spec:
                   matchLabels: {app: martlet}
       containers:
         - name: martlet
-          image: martlet:1.3
+          image: martlet:1.4
           env:
             - {name: MARTLET_CLUSTER_NAME, value: martlet}
             - {name: MARTLET_SEEDS, value: "martlet-0.martlet,martlet-1.martlet,martlet-2.martlet"}

@@ -28,8 +28,14 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let liveRows = Formats(rawValue: 3)
     /// Columns of tables have indexes.
     package static let indexes = Formats(rawValue: 4)
+    /// A change of replication is a ring change, and the metadata records which ranges changed owners without streaming.
+    package static let replicationChanges = Formats(rawValue: 5)
+    /// Writes, hints and streams carry what a replica needs to check them against truncations and the schema.
+    package static let checkedWrites = Formats(rawValue: 5)
+    /// Manifests record more about tables and SSTables, and a commit log record can hold several mutations.
+    package static let storageRecords = Formats(rawValue: 5)
     /// The newest that this release knows.
-    package static let newest: Formats = indexes
+    package static let newest: Formats = replicationChanges
 
     package static func < (left: Formats, right: Formats) -> Bool { left.rawValue < right.rawValue }
 
