@@ -145,7 +145,7 @@ let layers: [Target] = [
         "Simulation",
         imports: [
             "Server", "Driver", "SimulatedHost", "Storage", "Cluster", "CQL", "Environment", "DataModel",
-            "Primitives",
+            "Primitives", "Administration",
         ]),
     // Programs: what a person types, and the load they put on a node.
     layer("Shell", imports: ["Driver", "CQL", "Environment", "DataModel", "Primitives"]),

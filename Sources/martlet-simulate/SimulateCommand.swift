@@ -39,9 +39,27 @@ struct SimulateCommand: ParsableCommand {
     @Option(
         help: """
             Where nodes stand and how many copies there are: plain (one data centre, 3 copies), single (1 copy), many (2 or 5 \
-            copies) or datacenters (two with 3 copies each); the seed says when not given.
+            copies) or datacenters (two with 3 copies each); the seed says when not given. With --operator: \
+            \(OperatorLayout.allCases.map(\.rawValue).joined(separator: ", ")).
             """)
     var layout: String?
+
+    @Flag(
+        name: .customLong("operator"), help: "Has an operator change the cluster while clients work and faults happen.")
+    var hasOperator = false
+
+    @Option(
+        help: """
+            The operator's steps, in order and separated by commas: \(OperatorAction.allCases.map(\.rawValue).joined(separator: ", ")). \
+            By default the seed chooses them.
+            """)
+    var actions: String?
+
+    @Option(help: "How many steps the seed chooses for the operator, from 1 to 20 (default: 4).")
+    var steps: Int?
+
+    @Flag(help: "Runs the operator's steps without random faults.")
+    var noFaults = false
 
     @Option(help: "Switches on a deliberate bug, which a checker then finds.")
     var plant: String?
@@ -62,10 +80,46 @@ struct SimulateCommand: ParsableCommand {
         if work?.split(separator: ",").contains(where: { WorkloadKind(rawValue: String($0)) == nil }) ?? false {
             throw ValidationError("--work takes \(WorkloadKind.allCases.map(\.rawValue).joined(separator: ", ")).")
         }
+        if seeds < 1 { throw ValidationError("--seeds is at least 1.") }
+        if hasOperator {
+            _ = try operatorOptions()
+            return
+        }
+        if actions != nil || steps != nil || noFaults {
+            throw ValidationError("--actions, --steps and --no-faults need --operator.")
+        }
         if let layout, ClusterShape.Layout(rawValue: layout) == nil {
             throw ValidationError("--layout takes plain, single, many and datacenters.")
         }
-        if seeds < 1 { throw ValidationError("--seeds is at least 1.") }
+    }
+
+    private func operatorOptions() throws -> OperatorOptions {
+        if nodes != nil || spares != nil || damage {
+            throw ValidationError(
+                "--nodes, --spares and --damage do not apply to --operator: use --layout and --actions.")
+        }
+        if let steps, !(1...20).contains(steps) || actions != nil {
+            throw ValidationError("--steps is a number from 1 to 20, and cannot be combined with --actions.")
+        }
+        var options = OperatorOptions()
+        options.stepCount = steps ?? options.stepCount
+        options.actions = try actions?.split(separator: ",").map {
+            try choice($0, "--actions", OperatorAction.allCases)
+        }
+        options.layout = try layout.map { try choice($0[...], "--layout", OperatorLayout.allCases) }
+        options.workloads = try work?.split(separator: ",").map {
+            try choice($0, "--work", OperatorOptions.supportedWorkloads)
+        }
+        options.hasFaults = !noFaults
+        options.keepsLines = verbose
+        return options
+    }
+
+    private func choice<Value: RawRepresentable<String>>(
+        _ name: Substring, _ option: String, _ values: [Value]
+    ) throws -> Value {
+        if let value = values.first(where: { $0.rawValue == name }) { return value }
+        throw ValidationError("With --operator, \(option) takes \(values.map(\.rawValue).joined(separator: ", ")).")
     }
 
     func run() throws {
@@ -76,23 +130,28 @@ struct SimulateCommand: ParsableCommand {
         var hasFailed: Bool = ProcessResources.environmentVariable(SimulateCommand.failure) != nil
         let count: UInt64 = min(seeds, SimulateCommand.seedsOfAProcess)
         for current in seed..<(seed &+ count) {
-            var options = RunOptions()
-            options.nodeCount = nodes
-            options.spareCount = spares
-            options.lengthMilliseconds = seconds * 1_000
-            options.workloads = work?.split(separator: ",").compactMap { WorkloadKind(rawValue: String($0)) }
-            options.layout = layout.flatMap { ClusterShape.Layout(rawValue: $0) }
-            options.isDamaging = damage ? true : nil
-            options.keepsLines = verbose
-            let run = try SimulationRun(seed: current, options: options)
-            if verbose { for event in run.plan.events { OwnProcess.print("fault at \(event)") } }
-            let report: RunReport = try run.report()
+            let report: RunReport = try report(of: current)
             for line in report.lines { OwnProcess.print(line) }
             OwnProcess.print(report.text)
             if !report.isGood { hasFailed = true }
         }
         if seeds > count { try goOn(at: seed &+ count, seeds &- count, hasFailed) }
         if hasFailed { throw ExitCode(1) }
+    }
+
+    private func report(of seed: UInt64) throws -> RunReport {
+        if hasOperator { return try OperatorRun(seed: seed, options: operatorOptions()).report() }
+        var options = RunOptions()
+        options.nodeCount = nodes
+        options.spareCount = spares
+        options.lengthMilliseconds = seconds * 1_000
+        options.workloads = work?.split(separator: ",").compactMap { WorkloadKind(rawValue: String($0)) }
+        options.layout = layout.flatMap { ClusterShape.Layout(rawValue: $0) }
+        options.isDamaging = damage ? true : nil
+        options.keepsLines = verbose
+        let run = try SimulationRun(seed: seed, options: options)
+        if verbose { for event in run.plan.events { OwnProcess.print("fault at \(event)") } }
+        return try run.report()
     }
 
     /// What nodes were about when a world ended stays in memory, so a process runs only so many.

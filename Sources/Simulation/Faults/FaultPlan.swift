@@ -95,6 +95,28 @@ package struct FaultPlan: Sendable, Equatable {
         return FaultPlan(events + [damage])
     }
 
+    /// Draws up to three short faults and some compactions, to accompany one step of the operator.
+    ///
+    /// Clocks stay right: with short grace periods a wrong clock may legitimately purge a tombstone early.
+    static func burst(_ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int) -> FaultPlan {
+        let kinds: [Kind] = Kind.allCases.filter { $0 != .clockJump && $0 != .clockDrift }
+        var events: [FaultEvent] = []
+        for _ in 0..<generator.below(4) {
+            events.append(
+                FaultEvent(
+                    startMilliseconds: generator.below(lengthMilliseconds),
+                    durationMilliseconds: 200 + generator.below(2_800),
+                    fault: generator.pick(kinds).fault(&generator, nodeCount: nodeCount)))
+        }
+        for _ in 0..<generator.below(4) {
+            events.append(
+                FaultEvent(
+                    startMilliseconds: generator.below(lengthMilliseconds), durationMilliseconds: 0,
+                    fault: .compact(node: generator.below(nodeCount))))
+        }
+        return FaultPlan(events)
+    }
+
     private enum Kind: CaseIterable {
         case powerLoss, wholePowerLoss, kill, stop, pause, split, oneWay, flapping, breaking, slowLink, unreliable
         case clockJump, clockDrift, slowDisk, failingDisk, fullDisk

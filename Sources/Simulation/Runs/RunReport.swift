@@ -14,6 +14,10 @@ package struct RunReport: Sendable {
     package let lines: [String]
     /// Virtual time.
     package let nanoseconds: UInt64
+    /// The steps of an operator run; empty for other runs.
+    package var actions: [OperatorAction] = []
+    /// What the operator did and which faults happened meanwhile.
+    package var journal: [String] = []
 
     package var isGood: Bool { violations.isEmpty }
 
@@ -22,12 +26,15 @@ package struct RunReport: Sendable {
         let digits = String(trace, radix: 16)
         let padded: String = String(repeating: "0", count: 16 - digits.count) + digits
         let kinds: String = work.map(\.rawValue).joined(separator: ",")
+        let steps: String = actions.isEmpty ? "" : "actions \(actions.map(\.rawValue).joined(separator: ",")) "
         return "seed \(seed) \(isGood ? "ok" : "FAILED") nodes \(shape.nodeCount) copies \(shape.copies) "
-            + "work \(kinds) operations \(operationCount) faults \(plan.events.count) trace \(padded)"
+            + "work \(kinds) \(steps)operations \(operationCount) faults \(plan.events.count) trace \(padded)"
     }
 
     /// The line, and after it what was violated, and how.
     package var text: String {
-        ([summary] + violations.map(\.description) + undecided.map { "  undecided: " + $0 }).joined(separator: "\n")
+        var lines: [String] = [summary] + violations.map(\.description) + undecided.map { "  undecided: " + $0 }
+        if !isGood, !journal.isEmpty { lines += ["operator:"] + journal.map { "    " + $0 } }
+        return lines.joined(separator: "\n")
     }
 }

@@ -118,7 +118,7 @@ package final class SimulationRun: @unchecked Sendable {
         }
     }
 
-    private static func make(
+    static func make(
         _ kind: WorkloadKind, _ clock: HistoryClock, _ cluster: SimulatedCluster, _ driver: FaultDriver,
         _ shape: ClusterShape, _ plan: FaultPlan
     ) -> any Workload {
@@ -147,7 +147,7 @@ package final class SimulationRun: @unchecked Sendable {
     ]
 
     /// Tables are compacted in one of several ways.
-    private static func settings(_ seed: UInt64) -> [String: String] {
+    static func settings(_ seed: UInt64) -> [String: String] {
         var compactions = SeededGenerator(seed: seed ^ 0xC0_4BAC_7104)
         return settings.merging(["default_compaction": DrawnCompaction.setting(&compactions)]) { $1 }
     }

@@ -36,7 +36,7 @@ package struct ClusterShape: Sendable, Equatable {
         package let count: Int
     }
 
-    private init(places: [Place], factors: [Factor], knowsDatacenters: Bool) {
+    init(places: [Place], factors: [Factor], knowsDatacenters: Bool) {
         self.places = places
         self.factors = factors
         self.knowsDatacenters = knowsDatacenters

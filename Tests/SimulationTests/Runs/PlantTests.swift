@@ -120,7 +120,17 @@ extension RunTests {
     /// `tools/test` runs them alone.
     static var isAlone: Bool { getenv("MARTLET_PLANT_TESTS") != nil }
 
+    /// `MARTLET_PLANT=NAME` limits the tests to one planted bug.
+    static func isChosen(_ plant: Plant) -> Bool {
+        getenv("MARTLET_PLANT").map { String(cString: $0) == plant.rawValue } ?? true
+    }
+
+    @Test(.enabled(if: isAlone)) func theChosenPlantedBugExists() {
+        #expect(Plant.allCases.contains(where: RunTests.isChosen))
+    }
+
     @Test(.enabled(if: isAlone), arguments: planted) func everyPlantedBugIsFound(planted: Planted) throws {
+        guard RunTests.isChosen(planted.plant) else { return }
         Plant.active = planted.plant
         defer { Plant.active = nil }
         var summaries: [String] = []

@@ -123,6 +123,7 @@ import Testing
 extension RunTests {
     @Test(.enabled(if: isAlone), arguments: [Plant.purgeBeforeWatermark, .leafIgnoresTombstones])
     func everyPlantedBugOfRepairIsFound(plant: Plant) throws {
+        guard RunTests.isChosen(plant) else { return }
         Plant.active = plant
         defer { Plant.active = nil }
         let rowCount: Int =

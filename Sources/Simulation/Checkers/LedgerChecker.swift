@@ -1,0 +1,124 @@
+/// Checks scans of a table whose rows are inserted once and deleted at most once, and which an operator may wipe.
+///
+/// It makes a claim only where the replicas of a change and of a scan must intersect:
+///
+///     change at ALL     is seen at ONE, QUORUM and ALL
+///     change at QUORUM  is seen at QUORUM and ALL
+///     change at ONE     is seen at ALL
+///
+/// A change without an acknowledgement may take effect at any time or never. A change that overlaps a wipe may or may not
+/// survive it. A scan that overlaps a wipe is not checked.
+package struct LedgerChecker: Sendable {
+    /// How many replicas a change or a scan involves.
+    package enum Reach: Int, Sendable, CaseIterable {
+        case one, quorum, all
+
+        func intersects(_ other: Reach) -> Bool { rawValue + other.rawValue >= Reach.all.rawValue }
+
+        var name: String { ["ONE", "QUORUM", "ALL"][rawValue] }
+    }
+
+    private struct Change {
+        let reach: Reach
+        let invoked: Moment
+        var acknowledged: Moment?
+
+        func isVisible(to scan: Reach, at moment: Moment) -> Bool {
+            reach.intersects(scan) && acknowledged.map { $0 < moment } ?? false
+        }
+    }
+
+    /// A TRUNCATE, or a DROP with the CREATE or ADD that follows it.
+    private struct Wipe {
+        let statement: String
+        let invoked: Moment
+        /// Changes that begin after this moment survive.
+        var ended: Moment?
+        /// Every node knows of the wipe from this moment on.
+        var confirmed: Moment?
+    }
+
+    private var inserts: [Int: Change] = [:]
+    private var deletions: [Int: Change] = [:]
+    private var wipes: [Wipe] = []
+
+    package init() {}
+
+    package mutating func beginInsert(_ row: Int, _ reach: Reach, at moment: Moment) {
+        inserts[row] = Change(reach: reach, invoked: moment)
+    }
+
+    package mutating func acknowledgeInsert(_ row: Int, at moment: Moment) { inserts[row]?.acknowledged = moment }
+
+    package mutating func beginDeletion(_ row: Int, _ reach: Reach, at moment: Moment) {
+        deletions[row] = Change(reach: reach, invoked: moment)
+    }
+
+    package mutating func acknowledgeDeletion(_ row: Int, at moment: Moment) { deletions[row]?.acknowledged = moment }
+
+    package mutating func beginWipe(_ statement: String, at moment: Moment) {
+        wipes.append(Wipe(statement: statement, invoked: moment))
+    }
+
+    package mutating func endWipe(at moment: Moment) { wipes[wipes.count - 1].ended = moment }
+
+    package mutating func confirmWipe(at moment: Moment) { wipes[wipes.count - 1].confirmed = moment }
+
+    /// Stops requiring the rows that were written at ONE, because their only replica may be destroyed from now on.
+    package mutating func releaseUnreplicatedRows() {
+        for (row, insert) in inserts where insert.reach == .one { inserts[row]?.acknowledged = nil }
+    }
+
+    /// Checks a scan that began at `start` and has just returned `rows`.
+    package func violations(
+        _ rows: Set<Int>, scannedAt reach: Reach, from start: Moment, subject: String
+    ) -> [Violation] {
+        guard wipes.allSatisfy({ wipe in wipe.confirmed.map { $0 < start } ?? false }) else { return [] }
+        let invented: [Int] = rows.filter { inserts[$0] == nil }
+        let returned: [Int] = rows.filter { mustBeAbsent($0, reach, start) }
+        let missing: [Int] = inserts.keys.filter { !rows.contains($0) && mustBePresent($0, reach, start) }
+        let findings: [(rule: Rule, words: String, rows: [Int])] = [
+            (.nothingFromNowhere, "has rows that nobody wrote", invented),
+            (.nothingDeletedReturns, "has deleted rows", returned),
+            (.acknowledgedWriteIsReadable, "lacks acknowledged rows", missing),
+        ]
+        return findings.compactMap { finding in
+            guard let first = finding.rows.min() else { return nil }
+            return Violation(
+                finding.rule, subject: subject,
+                reason: "a scan at \(reach.name) \(finding.words): \(finding.rows.count) of \(inserts.count)",
+                history: history(of: first) + ["\(LedgerChecker.time(start)): the scan begins"])
+        }
+    }
+
+    private func mustBePresent(_ row: Int, _ reach: Reach, _ start: Moment) -> Bool {
+        guard let insert = inserts[row], deletions[row] == nil else { return false }
+        return insert.isVisible(to: reach, at: start) && !mayBeWiped(insert)
+    }
+
+    private func mustBeAbsent(_ row: Int, _ reach: Reach, _ start: Moment) -> Bool {
+        if let acknowledged = inserts[row]?.acknowledged, wipes.contains(where: { acknowledged < $0.invoked }) {
+            return true
+        }
+        // A wipe may remove the tombstone from one replica before another replica receives the insert.
+        guard let deletion = deletions[row] else { return false }
+        return deletion.isVisible(to: reach, at: start) && !mayBeWiped(deletion)
+    }
+
+    private func mayBeWiped(_ change: Change) -> Bool {
+        wipes.contains { wipe in wipe.ended.map { change.invoked < $0 } ?? true }
+    }
+
+    private func history(of row: Int) -> [String] {
+        var events: [(start: Moment, end: Moment?, words: String)] = wipes.map { ($0.invoked, $0.ended, $0.statement) }
+        for (verb, change) in [("insert", inserts[row]), ("delete", deletions[row])] {
+            guard let change else { continue }
+            events.append((change.invoked, change.acknowledged, "\(verb) row \(row) at \(change.reach.name)"))
+        }
+        return events.sorted { $0.start < $1.start }.map { event in
+            "\(LedgerChecker.time(event.start)) to \(event.end.map(LedgerChecker.time) ?? "…"): \(event.words)"
+        }
+    }
+
+    private static func time(_ moment: Moment) -> String { "\(moment.nanoseconds / 1_000_000) ms" }
+}

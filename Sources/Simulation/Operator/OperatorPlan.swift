@@ -1,0 +1,112 @@
+import Primitives
+
+/// What the simulated operator can do in one step (docs/simulation.md).
+package enum OperatorAction: String, Sendable, CaseIterable {
+    case replication
+    case addDatacenter = "add-datacenter"
+    case removeDatacenter = "remove-datacenter"
+    case join
+    case emptyJoin = "empty-join"
+    case decommission, remove, replace, truncate, recreate, columns, types, grace, expiry, restore
+    case nonDurable = "non-durable"
+    case loseFiles = "lose-files"
+    case loseLog = "lose-log"
+    case loseVoters = "lose-voters"
+
+    /// Whether it may destroy what one node of a datacenter has stored.
+    var destroysData: Bool { [.removeDatacenter, .remove, .replace, .loseFiles, .loseLog].contains(self) }
+}
+
+/// The cluster that the operator starts with.
+package enum OperatorLayout: String, Sendable, CaseIterable {
+    /// Three nodes with replication factor 3.
+    case plain
+    /// Three nodes with replication factor 1.
+    case single
+    /// Four nodes with replication factor 2.
+    case pair
+    /// Five nodes with replication factor 3.
+    case many
+    /// `{east: 3, west: 1}` on three and two nodes.
+    case uneven
+    /// One node and one replica in each of three datacenters.
+    case spread
+    /// `{east: 3, west: 3}` on six nodes.
+    case datacenters
+
+    var datacenters: [(name: String, nodeCount: Int, factor: Int)] {
+        switch self {
+        case .plain: [("east", 3, 3)]
+        case .single: [("east", 3, 1)]
+        case .pair: [("east", 4, 2)]
+        case .many: [("east", 5, 3)]
+        case .uneven: [("east", 3, 3), ("west", 2, 1)]
+        case .spread: [("east", 1, 1), ("north", 1, 1), ("west", 1, 1)]
+        case .datacenters: [("east", 3, 3), ("west", 3, 3)]
+        }
+    }
+}
+
+/// What an operator run is told besides its seed. The seed decides whatever is nil.
+package struct OperatorOptions: Sendable {
+    /// The steps, in order.
+    package var actions: [OperatorAction]?
+    /// How many steps are drawn when `actions` is nil.
+    package var stepCount = 4
+    package var layout: OperatorLayout?
+    /// What clients do besides the ledger; a subset of `OperatorOptions.supportedWorkloads`.
+    package var workloads: [WorkloadKind]?
+    /// Whether random faults accompany the steps.
+    package var hasFaults = true
+    /// Whether the report has all lines.
+    package var keepsLines = false
+    /// Keys of `conf/martlet.yaml`, for all nodes.
+    package var settings: [String: String] = [:]
+
+    /// The workloads that leave the schema and the clocks to the operator.
+    package static let supportedWorkloads: [WorkloadKind] = [
+        .rows, .registers, .counters, .statics, .batches, .expiry, .scans, .indexes,
+    ]
+
+    package init() {}
+}
+
+/// The layout, workloads and steps of an operator run: a value that follows from a seed.
+struct OperatorPlan: Sendable {
+    let layout: OperatorLayout
+    let actions: [OperatorAction]
+    let workloads: [WorkloadKind]
+    /// Hints hide many missing rows, so some runs have none.
+    let storesHints: Bool
+    let shardCount: Int
+
+    init(_ generator: inout SeededGenerator, _ options: OperatorOptions) {
+        let hintLot: Int = generator.below(4)
+        self.shardCount = 1 + generator.below(2)
+        let drawnLayout: OperatorLayout = generator.pick(OperatorLayout.allCases)
+        var kinds: [WorkloadKind] = OperatorOptions.supportedWorkloads
+        kinds.shuffle(using: &generator)
+        let layout: OperatorLayout = options.layout ?? drawnLayout
+        let actions: [OperatorAction] =
+            options.actions ?? (0..<options.stepCount).map { _ in generator.pick(OperatorAction.allCases) }
+        // A small datacenter keeps its batch log on one node, and an unacknowledged batch is lost with that node.
+        let hasSmallDatacenter: Bool = layout.datacenters.count > 1 || actions.contains(.addDatacenter)
+        if hasSmallDatacenter, actions.contains(where: \.destroysData) { kinds.removeAll { $0 == .batches } }
+        if actions.contains(.loseVoters) { kinds.removeAll { $0 == .batches } }
+        self.storesHints = hintLot < (actions.contains(.truncate) || actions.contains(.grace) ? 3 : 2)
+        self.layout = layout
+        self.actions = actions
+        self.workloads = options.workloads ?? Array(kinds.prefix(2))
+    }
+
+    /// The datacenter of each node that is there from the start.
+    var places: [String] { layout.datacenters.flatMap { Array(repeating: $0.name, count: $0.nodeCount) } }
+
+    /// The nodes of the start and spare machines: a step adds at most two nodes.
+    var machineCount: Int { places.count + 2 * actions.count }
+}
+
+extension SeededGenerator {
+    /// Draws one element of an array that is not empty.
+    mutating func pick<Element>(_ elements: [Element]) -> Element { elements[below(elements.count)] }
+}

@@ -1,0 +1,258 @@
+import Primitives
+import Server
+
+/// The operator's changes of replication and membership.
+struct RingActions {
+    let site: OperatorSite
+
+    private var console: OperatorConsole { site.console }
+    private var cluster: SimulatedCluster { site.cluster }
+
+    private static let largestFactor = 4
+    private static let datacenterNames: [String] = ["east", "west", "north", "south"]
+    /// Long enough for faults to hit a change that begins only once a dead node counts as down.
+    private static let removalSeconds = 12
+
+    // MARK: Replication
+
+    /// Changes one replication factor, sometimes twice in a row, and sometimes repairs without waiting for the change.
+    func changeReplication() async throws {
+        let candidates: [String] = site.datacenters.filter { site.nodes(in: $0).count > 1 }
+        guard !candidates.isEmpty else { return site.skip("no datacenter has two nodes") }
+        try await console.underFaults {
+            for _ in 0..<(site.generator.oneIn(3) ? 2 : 1) {
+                let datacenter: String = site.generator.pick(candidates)
+                let largest: Int = min(RingActions.largestFactor, site.nodes(in: datacenter).count)
+                let factor: Int = site.generator.pick((1...largest).filter { $0 != site.factors[datacenter] })
+                try await setFactor(factor, in: datacenter)
+            }
+            if site.generator.oneIn(3) {
+                // A repair that overlaps the change need not cover its result.
+                let wasNeeded: Bool = site.needsRepairBeforeLoss
+                try await site.repair()
+                site.needsRepairBeforeLoss = wasNeeded
+            }
+        }
+    }
+
+    func addDatacenter() async throws {
+        guard let name = RingActions.datacenterNames.first(where: { site.factors[$0] == nil }) else {
+            return site.skip("there are four datacenters")
+        }
+        let source: String = site.generator.pick(site.datacenters)
+        let bootstraps: Bool = site.generator.oneIn(2)
+        let count: Int = 1 + site.generator.below(2)
+        for _ in 0..<count { try site.startNode(in: name, bootstraps: bootstraps) }
+        try await console.waitForStableRing()
+        if site.generator.oneIn(3) { try await site.idle(milliseconds: OperatorSite.cleanupMilliseconds) }
+        try await console.underFaults {
+            try await setFactor(1 + site.generator.below(count), in: name)
+            guard site.generator.oneIn(2) else { return }
+            let parameters: [(String, String)] = site.generator.oneIn(2) ? [("datacenter", source)] : []
+            try await console.command(.work, "/ring/rebuild", parameters, on: site.nodes(in: name))
+        }
+    }
+
+    /// Takes a datacenter out of the replication and then out of the ring. A datacenter of one node may be dead.
+    func removeDatacenter() async throws {
+        let candidates: [String] = site.datacenters.filter {
+            cluster.present.count - site.nodes(in: $0).count >= OperatorSite.leastNodeCount
+        }
+        guard !candidates.isEmpty else { return site.skip("too few nodes would be left") }
+        let name: String = site.generator.pick(candidates)
+        let nodes: [Int] = site.nodes(in: name)
+        guard nodes.count == 1, site.survivesLoss(of: 1), site.generator.oneIn(2) else {
+            return try await console.underFaults {
+                try await setFactor(nil, in: name)
+                try await decommission(nodes)
+            }
+        }
+        try await site.prepareForLoss()
+        let ids: [UUID] = destroy(nodes)
+        try await console.underFaults(seconds: RingActions.removalSeconds) {
+            try await setFactor(nil, in: name)
+            for id in ids { try await removeNode(id) }
+        }
+    }
+
+    private func setFactor(_ factor: Int?, in datacenter: String) async throws {
+        if factor ?? 0 < site.factors[datacenter] ?? 0 { site.needsRepairBeforeLoss = true }
+        site.factors[datacenter] = factor
+        site.hasMovedRanges = true
+        try await console.execute("ALTER KEYSPACE sim WITH replication = \(site.replication)")
+    }
+
+    // MARK: Nodes that come and go
+
+    func join() async throws {
+        try await console.underFaults {
+            for _ in 0..<(site.generator.oneIn(3) ? 2 : 1) {
+                try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: true)
+            }
+        }
+    }
+
+    /// Has a node take tokens without their data, and takes that back after the others have had time to clean up.
+    ///
+    /// Reads promise nothing while the node owns tokens, so clients are paused. Afterwards no row may be missing.
+    func joinWithoutData() async throws {
+        try await site.traffic.paused {
+            let node: Int = try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: false)
+            try await console.waitForStableRing()
+            await console.rest(milliseconds: OperatorSite.cleanupMilliseconds)
+            try await site.compact()
+            try await console.underFaults { try await decommission([node]) }
+            try await console.waitForStableRing()
+        }
+    }
+
+    /// Decommissions one node, or two at once. If no node can be spared, one joins first.
+    func decommission() async throws {
+        try await makeNodeDispensable()
+        var leaving: [Int] = [site.generator.pick(dispensableNodes())]
+        let others: [Int] = dispensableNodes(besides: leaving)
+        if !others.isEmpty, site.generator.oneIn(2) { leaving.append(site.generator.pick(others)) }
+        if site.generator.oneIn(4) { try await checkThatWaitIsExplained(leaving[0]) }
+        try await console.underFaults { try await decommission(leaving) }
+    }
+
+    /// Removes a dead node. With one replica the command must be refused, and the node comes back.
+    func remove() async throws {
+        try await makeNodeDispensable()
+        let node: Int = site.generator.pick(dispensableNodes())
+        guard site.survivesLoss(of: 1) else { return try await checkThatRemovalIsRefused(node) }
+        try await site.prepareForLoss()
+        let ids: [UUID] = destroy([node])
+        try await console.underFaults(seconds: RingActions.removalSeconds) {
+            for id in ids { try await removeNode(id) }
+        }
+    }
+
+    /// Replaces one dead node, or two at once where every quorum survives that.
+    func replace() async throws {
+        guard site.survivesLoss(of: 1) else { return site.skip("there is one replica") }
+        try await site.prepareForLoss()
+        try await replace(site.pickNodes(site.survivesLoss(of: 2) && site.generator.oneIn(2) ? 2 : 1))
+    }
+
+    func replace(_ nodes: [Int]) async throws {
+        _ = destroy(nodes)
+        try await console.underFaults(seconds: RingActions.removalSeconds) {
+            for node in nodes {
+                try site.startNode(in: site.places[node], bootstraps: !site.generator.oneIn(3), replacing: node)
+            }
+        }
+    }
+
+    /// Loses two of three nodes right after a repair, makes the survivor the only voter, and replaces the others.
+    func loseVoters() async throws {
+        guard cluster.present.count == 3, site.replicaCount == 3 else {
+            return site.skip("it needs three nodes that each hold all data")
+        }
+        try await site.traffic.paused {
+            try await site.repair()
+            let nodes: [Int] = site.pickNodes(2)
+            let ids: [UUID] = destroy(nodes)
+            try await console.command(.post, "/ring/recovervoters", ids.map { ("node", "\($0)") })
+            try await console.underFaults(seconds: RingActions.removalSeconds) {
+                for node in nodes { try site.startNode(in: site.places[node], bootstraps: true, replacing: node) }
+            }
+            try await console.waitForStableRing()
+        }
+    }
+
+    private func dispensableNodes(besides leaving: [Int] = []) -> [Int] {
+        let staying: [Int] = cluster.present.filter { !leaving.contains($0) }
+        guard staying.count > OperatorSite.leastNodeCount else { return [] }
+        return staying.filter { node in
+            let datacenter: String = site.places[node]
+            return staying.count { site.places[$0] == datacenter } > site.factors[datacenter] ?? 0
+        }
+    }
+
+    private func makeNodeDispensable() async throws {
+        guard dispensableNodes().isEmpty else { return }
+        try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: true)
+        try await console.waitForStableRing()
+    }
+
+    /// Returns the host IDs of the nodes.
+    private func destroy(_ nodes: [Int]) -> [UUID] {
+        console.note("\(OperatorConsole.names(nodes)) lost with the disk")
+        let ids: [UUID] = nodes.compactMap { cluster.nodes[$0].running?.hostID }
+        for node in nodes { site.retire(node) }
+        return ids
+    }
+
+    /// Gives the command again until it has worked: it is refused while a conflicting change runs.
+    private func decommission(_ nodes: [Int]) async throws {
+        console.note("decommission \(OperatorConsole.names(nodes))")
+        site.hasMovedRanges = true
+        var leaving: [(node: Int, id: UUID)] = []
+        try await console.wait(until: "the leaving nodes are up") {
+            leaving = nodes.compactMap { node in cluster.nodes[node].running.map { (node, $0.hostID) } }
+            return leaving.count == nodes.count ? nil : "a node is down"
+        }
+        try await console.wait(until: "decommission ends") {
+            for (node, id) in leaving where hasLeft(id) { site.retire(node) }
+            leaving.removeAll { hasLeft($0.id) }
+            var obstacles: [String] = []
+            for (node, _) in leaving { obstacles.append(await begin("/ring/decommission", [], at: node)) }
+            return obstacles.isEmpty ? nil : obstacles.joined(separator: "; ")
+        }
+    }
+
+    private func removeNode(_ id: UUID) async throws {
+        console.note("removenode \(id)")
+        try await console.wait(until: "removenode ends") {
+            hasLeft(id) ? nil : await begin("/ring/removenode", [("node", "\(id)")], at: console.someNode())
+        }
+    }
+
+    /// Starts a ring change without waiting for its end, and describes the state of the node's changes.
+    private func begin(_ path: String, _ parameters: [(String, String)], at node: Int) async -> String {
+        do {
+            _ = try await console.request(.post, path, parameters + [("wait", "false")], at: node)
+            return "node\(node + 1) reports \(try await console.ringChanges(at: node))"
+        } catch { return "\(error)" }
+    }
+
+    /// Asks the node with the newest metadata.
+    private func hasLeft(_ id: UUID) -> Bool {
+        let others: [Node] = cluster.present.compactMap { cluster.nodes[$0].running }.filter { $0.hostID != id }
+        return others.max { $0.metadataEpoch < $1.metadataEpoch }.map { !$0.owners.contains(id) } ?? false
+    }
+
+    // MARK: Checks
+
+    /// Begins a decommission while another node is down. If it has not ended after a while, it must say why.
+    private func checkThatWaitIsExplained(_ node: Int) async throws {
+        try await site.traffic.paused {
+            try await site.whileDown([console.someNode(avoiding: [node])]) {
+                console.note("decommission node\(node + 1)")
+                _ = await begin("/ring/decommission", [], at: node)
+                var silentCount = 0
+                for _ in 0..<4 {
+                    await console.rest(milliseconds: 5_000)
+                    let changes = try await console.ringChanges(at: node)
+                    if changes.contains(where: { $0.waitsFor.isEmpty }) { silentCount += 1 }
+                }
+                guard silentCount == 4 else { return }
+                site.violations.append(
+                    Violation(
+                        .operationsEnd, subject: "decommission of node\(node + 1)",
+                        reason: "it waits for 20 seconds without saying for what", history: ["waits_for is empty"]))
+            }
+        }
+    }
+
+    private func checkThatRemovalIsRefused(_ node: Int) async throws {
+        guard let id = cluster.nodes[node].running?.hostID else { return }
+        try await site.whileDown([node]) {
+            try await site.idle(milliseconds: 20_000)
+            console.note("removenode \(id), which has the only replica")
+            _ = try? await console.request(.work, "/ring/removenode", [("node", "\(id)")], at: console.someNode())
+            if hasLeft(id) { site.retire(node) }
+        }
+    }
+}

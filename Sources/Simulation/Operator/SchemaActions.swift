@@ -1,0 +1,141 @@
+import DataModel
+import Driver
+import Primitives
+import SimulatedHost
+
+/// The operator's truncations and schema changes.
+struct SchemaActions {
+    let site: OperatorSite
+
+    private var console: OperatorConsole { site.console }
+    private var ledger: LedgerWorkload { site.traffic.ledger }
+
+    /// Truncates while hints are on their way to a replica, and are held up until after the truncation.
+    func truncate() async throws {
+        let lagging: Int = try await site.letReplicaFallBehind(holdingHints: true)
+        await console.rest(milliseconds: 2_000)
+        let sender: Int = console.someNode(avoiding: [lagging])
+        try await wipe("TRUNCATE", isKnownAtOnce: true) { workload in
+            console.delayMessages(from: sender, to: lagging)
+            try await site.resumeHints()
+            await console.rest(milliseconds: site.generator.below(400))
+            for table in workload.tableNames {
+                try await console.execute("TRUNCATE \(table)", avoiding: [sender, lagging])
+            }
+        }
+    }
+
+    /// Drops a table and creates it again, in half of the cases with its ID, and often while a node is down.
+    func recreate() async throws {
+        let keepsID: Bool = site.generator.oneIn(2)
+        let absent: [Int] = site.generator.oneIn(3) ? [] : site.pickNodes(1)
+        try await wipe("DROP TABLE", isKnownAtOnce: false) { workload in
+            var statements: [String] = workload.schema.map {
+                $0.replacing("CREATE INDEX ", with: "CREATE INDEX IF NOT EXISTS ")
+            }
+            if keepsID { statements = try await withPresentIDs(statements, of: workload) }
+            try await site.whileDown(absent) {
+                for table in workload.tableNames { try await console.execute("DROP TABLE IF EXISTS \(table)") }
+                for statement in statements { try await console.execute(statement) }
+            }
+        }
+    }
+
+    /// Drops a column and adds it again, while a node does not hear of it but goes on serving clients afterwards.
+    func recreateColumn() async throws {
+        let stale: Int = site.generator.pick(site.cluster.present)
+        let machine: SimulatedMachine = site.cluster.nodes[stale].machine
+        ledger.beginWipe("DROP extra", of: .column)
+        try await console.underFaults {
+            console.note("suspend node\(stale + 1)")
+            machine.suspend()
+            try await console.execute("ALTER TABLE ledger DROP IF EXISTS extra", avoiding: [stale])
+            try await console.execute("ALTER TABLE ledger ADD IF NOT EXISTS extra int", avoiding: [stale])
+            ledger.endWipe(of: .column)
+            await insertWhileResuming(stale)
+        }
+        try await console.waitForStableRing()
+        ledger.confirmWipe(of: .column)
+    }
+
+    func alterType() async throws {
+        let field = "f\(site.generator.below(1_000_000))"
+        try await console.underFaults { try await console.execute("ALTER TYPE note ADD IF NOT EXISTS \(field) text") }
+    }
+
+    /// Lowers `gc_grace_seconds` while hints are held back, has the tombstones purged, and then lets the hints go.
+    ///
+    /// Only tables whose clients never write behind a tombstone get a short grace period.
+    func shortenGrace() async throws {
+        try await site.letReplicaFallBehind(holdingHints: true)
+        for _ in 0..<10 { await ledger.delete(.quorum, at: console.someNode(), site.client) }
+        let tables: [String] = ["ledger"] + (site.traffic.kinds.contains(.registers) ? ["registers"] : [])
+        let seconds: Int = site.generator.pick([0, 1, 5])
+        try await console.underFaults {
+            for table in tables {
+                try await console.execute(
+                    "ALTER TABLE \(table) WITH gc_grace_seconds = \(seconds) AND \(LedgerWorkload.tombstoneOptions)")
+            }
+        }
+        try await site.idle(milliseconds: LedgerWorkload.propagationMilliseconds)
+        try await site.repair()
+        try await site.compact()
+        if site.generator.oneIn(3) { try await console.execute("ALTER TABLE ledger WITH gc_grace_seconds = 864000") }
+        try await site.resumeHints()
+        await console.rest(milliseconds: 2_000)
+    }
+
+    /// Empties the ledger while clients use it, or the tables of another workload, which then starts again.
+    ///
+    /// - Parameter isKnownAtOnce: whether every node has taken part by the time `body` returns.
+    private func wipe(
+        _ statement: String, isKnownAtOnce: Bool, _ body: (any Workload) async throws -> Void
+    ) async throws {
+        let traffic: ClientTraffic = site.traffic
+        if !traffic.workloads.isEmpty, site.generator.oneIn(2) {
+            let index: Int = site.generator.below(traffic.workloads.count)
+            return try await traffic.paused {
+                try await console.underFaults { try await body(traffic.workloads[index]) }
+                try await console.waitForStableRing()
+                traffic.restartWorkload(index)
+            }
+        }
+        try await console.underFaults {
+            ledger.beginWipe(statement, of: .rows)
+            try await body(ledger)
+            ledger.endWipe(of: .rows)
+            if isKnownAtOnce { ledger.confirmWipe(of: .rows) }
+        }
+        guard !isKnownAtOnce else { return }
+        try await console.waitForStableRing()
+        ledger.confirmWipe(of: .rows)
+    }
+
+    private func withPresentIDs(_ statements: [String], of workload: any Workload) async throws -> [String] {
+        var tables: ArraySlice<String> = workload.tableNames[...]
+        var result: [String] = []
+        for statement in statements {
+            guard statement.hasPrefix("CREATE TABLE "), let table = tables.popFirst() else {
+                result.append(statement)
+                continue
+            }
+            let rows: [Row] = try await console.read(
+                "SELECT id FROM system_schema.tables WHERE keyspace_name = 'sim' AND table_name = '\(table)'")
+            let id: String = rows.first?.literal(at: 0) ?? "missing"
+            result.append("\(statement) \(statement.contains(" WITH ") ? "AND" : "WITH") ID = \(id)")
+        }
+        return result
+    }
+
+    /// Sends writes to a suspended node, which finds them beside the news of the schema change when it resumes.
+    private func insertWhileResuming(_ node: Int) async {
+        let site: OperatorSite = self.site
+        await withTaskGroup(of: Void.self) { group in
+            group.addTask {
+                for _ in 0..<4 { await site.traffic.ledger.insert(.quorum, at: node, site.client) }
+            }
+            await site.console.rest(milliseconds: 20)
+            site.cluster.nodes[node].machine.resume()
+        }
+    }
+}

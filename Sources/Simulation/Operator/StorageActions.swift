@@ -1,0 +1,216 @@
+import DataModel
+import Driver
+import Primitives
+import SimulatedHost
+
+/// What happens to the files of nodes: they are lost, restored from snapshots, expire, or have no commit log.
+struct StorageActions {
+    let site: OperatorSite
+
+    private var console: OperatorConsole { site.console }
+    private var cluster: SimulatedCluster { site.cluster }
+    private var ledger: LedgerWorkload { site.traffic.ledger }
+
+    /// A node that fails to start this often after a loss is replaced, as docs/operating/faults.md says.
+    private static let startAttemptCount = 3
+
+    // MARK: Losses
+
+    /// Removes SSTables or a whole shard folder from one node, or SSTables from two nodes after a repair.
+    func loseFiles() async throws {
+        guard site.survivesLoss(of: 1) else { return site.skip("there is one replica") }
+        try await site.prepareForLoss()
+        if site.replicaCount >= 3, site.generator.oneIn(4) { return try await loseFilesOfTwoNodes() }
+        let node: Int = site.generator.pick(cluster.present)
+        try await console.command(.work, "/flush", on: [node])
+        let older: [String] = sstables(of: node)
+        if site.generator.oneIn(4), let path = older.first {
+            let folder: String = "/" + path.split(separator: "/").dropLast().joined(separator: "/")
+            return try await lose(on: [node]) { _ in remove([folder], from: node) }
+        }
+        // These rows are only in healthy SSTables of this node, so self-healing must keep them.
+        try await site.traffic.paused {
+            try await site.whileDown(cluster.present.filter { $0 != node }) {
+                for _ in 0..<8 { await ledger.insert(.one, at: node, site.client) }
+                try await console.command(.work, "/flush", on: [node])
+            }
+            try await console.waitForStableRing()
+        }
+        try await lose(on: [node]) { _ in remove(older.filter { _ in !site.generator.oneIn(3) }, from: node) }
+        try await site.audit(ledger, at: [.all])
+        ledger.releaseUnreplicatedRows()
+    }
+
+    /// Cuts off the end of the newest commit log segment that has records, or removes that segment.
+    func loseLog() async throws {
+        guard site.survivesLoss(of: 1) else { return site.skip("there is one replica") }
+        try await site.prepareForLoss()
+        await console.rest(milliseconds: 2_000)
+        try await lose(on: site.pickNodes(1)) { node in
+            let disk: SimulatedDisk = cluster.nodes[node].machine.disk
+            for path in disk.files(under: "/data/commitlog").reversed() where path.hasSuffix(".log") {
+                guard let bytes = disk.contents(of: path), let last = bytes.lastIndex(where: { $0 != 0 }),
+                    last > 4_096
+                else { continue }
+                if site.generator.oneIn(4) { return remove([path], from: node) }
+                let length: Int = site.generator.oneIn(4) ? 0 : site.generator.below(last)
+                console.note("node\(node + 1) keeps \(length) of \(last + 1) bytes of \(path)")
+                return disk.plant(Array(bytes[..<length]), at: path)
+            }
+        }
+    }
+
+    /// Every row is on a third replica, because clients are paused from before the repair until after the loss.
+    private func loseFilesOfTwoNodes() async throws {
+        let nodes: [Int] = site.pickNodes(2)
+        try await site.traffic.paused {
+            var others: [String] = []
+            try await console.command(.work, "/flush", [("keyspace", "system")], on: nodes)
+            try await site.repair()
+            // Repair does not cover Paxos state and the batch log, so only new SSTables of the ledger are lost.
+            for node in nodes { others += sstables(of: node).map { "\(node)\($0)" } }
+            try await console.command(.work, "/compact", [("keyspace", "sim"), ("table", "ledger")], on: nodes)
+            try await lose(on: nodes) { node in
+                remove(sstables(of: node).filter { !others.contains("\(node)\($0)") }, from: node)
+            }
+        }
+    }
+
+    /// Kills nodes, lets `damage` change their disks, and returns when they count toward ALL again.
+    private func lose(on nodes: [Int], _ damage: (Int) -> Void) async throws {
+        try await site.whileDown(nodes) {
+            for node in nodes { damage(node) }
+            // No write that the node has confirmed is still waiting for its quorum when the node heals itself.
+            await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
+        }
+        let failureCount: Int = site.keeper.failedStarts.count
+        var refusing: [Int] = []
+        try await console.wait(until: "the nodes start or refuse to") {
+            refusing = nodes.filter { !cluster.nodes[$0].isUp }
+            let hasGivenUp: Bool = site.keeper.failedStarts.count >= failureCount + StorageActions.startAttemptCount
+            return refusing.isEmpty || hasGivenUp ? nil : "\(OperatorConsole.names(refusing)) is starting"
+        }
+        if refusing.isEmpty || nodes.count > 1 {
+            try await console.underFaults { for node in nodes { _ = await ledger.scan(.one, at: node, site.client) } }
+        } else {
+            console.note(site.keeper.failedStarts.last ?? "")
+            ledger.releaseUnreplicatedRows()
+            try await RingActions(site: site).replace(refusing)
+        }
+        try await console.waitForStableRing()
+        try await site.audit(ledger, at: [])
+        for table in site.traffic.all.flatMap(\.tableNames) {
+            _ = try await console.read("SELECT count(*) FROM \(table)", .all)
+        }
+    }
+
+    private func sstables(of node: Int) -> [String] {
+        cluster.nodes[node].machine.disk.files().filter { $0.hasPrefix("/data/shards-") && $0.hasSuffix(".sst") }
+    }
+
+    private func remove(_ paths: [String], from node: Int) {
+        console.note("node\(node + 1) loses \(paths.joined(separator: " "))")
+        for path in paths { cluster.nodes[node].machine.disk.vanish(path) }
+    }
+
+    // MARK: Snapshots
+
+    /// Takes a snapshot of the ledger, truncates it and imports the snapshot. The checker is not told: it must not notice.
+    func restore() async throws {
+        let tag = "backup\(site.generator.below(1_000_000))"
+        // An import by rows would also spread rows of ranges that a node no longer owns, which may be deleted by now.
+        let isByRows: Bool = !site.hasMovedRanges && site.generator.oneIn(2)
+        try await site.traffic.paused {
+            try await console.command(.work, "/snapshot", [("tag", tag), ("tables", ledger.table)])
+            try await console.underFaults {
+                try await console.execute("TRUNCATE ledger")
+                for node in cluster.present {
+                    let files: [String] = cluster.nodes[node].machine.disk.files(under: "/data/snapshots/\(tag)")
+                    guard let file = files.first(where: { $0.hasSuffix(".sst") }) else { continue }
+                    let folder: String = "/" + file.split(separator: "/").dropLast().joined(separator: "/")
+                    let target: [(String, String)] = isByRows ? [] : [("keyspace", "sim"), ("table", "ledger")]
+                    try await console.command(.work, "/import", target + [("directory", folder)], on: [node])
+                }
+            }
+            try await console.waitForStableRing()
+            if isByRows { try await site.repair() }
+        }
+    }
+
+    // MARK: Expiry
+
+    /// Fills a TWCS table with rows that expire, and checks that its SSTables disappear without a forced compaction.
+    func expire() async throws {
+        try await console.execute(
+            "CREATE TABLE series (k int PRIMARY KEY, v int) WITH default_time_to_live = 3 AND gc_grace_seconds = 1 "
+                + "AND compaction = {'class': 'TimeWindowCompactionStrategy'} AND \(LedgerWorkload.tombstoneOptions)")
+        try await console.underFaults {
+            for key in 0..<30 {
+                try await console.execute("INSERT INTO series (k, v) VALUES (\(key), 0)", isNoted: false)
+            }
+            try await console.command(.work, "/flush", [("tables", "sim.series")])
+        }
+        try await site.traffic.paused {
+            var counts: [String] = []
+            // A repair can itself write SSTables, which need the next repair. Nodes look at tables once a minute.
+            for _ in 0..<3 {
+                await console.rest(milliseconds: LedgerWorkload.propagationMilliseconds + 4_000)
+                try await site.repair()
+                try await console.command(.work, "/flush", [("tables", "sim.series")])
+                for _ in 0..<7 {
+                    await console.rest(milliseconds: 10_000)
+                    counts = try await remainingSeries()
+                    if counts.isEmpty { return }
+                }
+            }
+            site.violations.append(
+                Violation(
+                    .diskUseFalls, subject: "sim.series", reason: "expired SSTables stay after three repairs",
+                    history: counts))
+        }
+        try await console.execute("DROP TABLE IF EXISTS series")
+    }
+
+    private func remainingSeries() async throws -> [String] {
+        var counts: [String] = []
+        for node in cluster.present {
+            let rows: [Row] = try await console.read(
+                "SELECT keyspace_name, table_name, sstables FROM system_views.compaction_state", at: node)
+            for row in rows where try row[1, as: String.self] == "series" && row.literal(at: 2) != "0" {
+                counts.append("node\(node + 1) has \(row.literal(at: 2)) SSTables")
+            }
+        }
+        return counts
+    }
+
+    // MARK: durable_writes = false
+
+    /// Has a replica receive deletions only by repair, lets the others purge them, and then kills that replica.
+    ///
+    /// Such a keyspace promises only what was flushed, so every change is flushed before any process ends.
+    func repairWithoutCommitLog() async throws {
+        guard site.replicaCount >= 3 else { return site.skip("QUORUM needs every replica") }
+        let drill = LedgerWorkload(site.clock, keyspace: "cache\(site.generator.below(1_000_000))")
+        let keyspace: [(String, String)] = [("keyspace", drill.keyspace)]
+        try await console.execute(
+            "CREATE KEYSPACE \(drill.keyspace) WITH replication = \(site.replication) AND durable_writes = false")
+        for statement in drill.schema { try await console.execute(statement) }
+        try await console.execute("ALTER TABLE \(drill.table) WITH gc_grace_seconds = 0")
+        for _ in 0..<20 { await drill.insert(.all, at: console.someNode(), site.client) }
+        try await console.command(.work, "/flush", keyspace)
+        let node: Int = site.generator.pick(cluster.present)
+        let others: [Int] = cluster.present.filter { $0 != node }
+        try await site.whileDown([node]) {
+            for _ in 0..<10 { await drill.delete(.quorum, at: console.someNode(), site.client) }
+            try await console.command(.work, "/flush", keyspace, on: others)
+        }
+        try await site.idle(milliseconds: LedgerWorkload.propagationMilliseconds)
+        try await console.underFaults { try await site.repair(drill.keyspace) }
+        try await site.compact(drill.keyspace, on: others)
+        try await site.whileDown([node]) {}
+        try await console.waitForStableRing()
+        try await site.audit(drill, at: [.all])
+        site.violations += drill.violations()
+        try await console.execute("DROP KEYSPACE IF EXISTS \(drill.keyspace)")
+    }
+}
