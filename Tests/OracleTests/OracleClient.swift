@@ -13,7 +13,10 @@ final class OracleClient: @unchecked Sendable {
     private let keyspace: String
     /// The user of statements that name none.
     private let user: OracleUser?
-    private var connections: [OracleUser?: CQLConnection] = [:]
+    private var connections: [Int: [OracleUser?: CQLConnection]] = [:]
+
+    /// Long enough for the other nodes to notice that a node is down, or up again.
+    private static let gossipTime: Duration = .seconds(20)
 
     init(cluster: SimulatedCluster, keyspace: String, user: OracleUser?) {
         self.cluster = cluster
@@ -22,10 +25,26 @@ final class OracleClient: @unchecked Sendable {
     }
 
     func createKeyspace() async throws {
-        let connection: CQLConnection = try await connect(as: user)
-        let replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+        let connection: CQLConnection = try await connect(to: 1, as: user)
+        let replication = "{'class': 'SimpleStrategy', 'replication_factor': \(cluster.nodes.count)}"
         _ = try await connection.query("CREATE KEYSPACE \(keyspace) WITH replication = \(replication)")
         connection.close()
+    }
+
+    func carryOut(_ event: OracleEvent) async throws {
+        switch event {
+        case .flush, .compact:
+            for node in cluster.nodes where node.isUp {
+                try await node.command(
+                    .work, event == .flush ? "/flush" : "/compact", [("keyspace", keyspace)], from: cluster.clients)
+            }
+        case .down(let node):
+            cluster.nodes[node - 1].kill()
+            try await cluster.clients.sleep(for: OracleClient.gossipTime)
+        case .up(let node):
+            try await cluster.nodes[node - 1].restart()
+            try await cluster.clients.sleep(for: OracleClient.gossipTime)
+        }
     }
 
     /// The lines of the answer.
@@ -49,9 +68,9 @@ final class OracleClient: @unchecked Sendable {
     }
 
     private func run(_ statement: OracleStatement, into lines: inout [String]) async throws {
-        let connection: CQLConnection = try await connection(for: statement.user ?? user)
+        let connection: CQLConnection = try await connection(to: statement.route.node, for: statement.user ?? user)
         let text: String = OracleText.special(statement.text, keyspace: keyspace)
-        var options = QueryOptions()
+        var options = QueryOptions(consistency: statement.route.consistency)
         let pageSize: Int32 = statement.marks["page"].flatMap { Int32($0) } ?? 5_000
         options.pageSize = pageSize == 0 ? nil : pageSize
         var prepared: PreparedStatement?
@@ -102,19 +121,19 @@ final class OracleClient: @unchecked Sendable {
         return lines
     }
 
-    private func connection(for user: OracleUser?) async throws -> CQLConnection {
-        if let connection = connections[user], connection.isOpen { return connection }
-        let connection: CQLConnection = try await connect(as: user)
+    private func connection(to node: Int, for user: OracleUser?) async throws -> CQLConnection {
+        if let connection = connections[node]?[user], connection.isOpen { return connection }
+        let connection: CQLConnection = try await connect(to: node, as: user)
         _ = try await connection.query("USE \(keyspace)")
-        connections[user] = connection
+        connections[node, default: [:]][user] = connection
         return connection
     }
 
-    private func connect(as user: OracleUser?) async throws -> CQLConnection {
+    private func connect(to node: Int, as user: OracleUser?) async throws -> CQLConnection {
         var options = ConnectionOptions()
         options.credentials = user.map { Credentials(user: $0.name, password: $0.password) }
         options.requestTimeout = .seconds(60)
-        return try await cluster.clients.connect(to: cluster.node, options: options)
+        return try await cluster.clients.connect(to: cluster.nodes[node - 1], options: options)
     }
 }
 

@@ -42,10 +42,19 @@ import Testing
         #expect(Self.chosen.isSubset(of: Self.scripts))
     }
 
+    @Test(arguments: ["@flsh", "@flush 1", "@on 3", "@down", "@up 0", "@consistency MOST", "@nodes 3", "@set a b"])
+    func aMalformedOrMisplacedDirectiveIsRefused(directive: String) {
+        #expect(throws: MalformedDirective(line: 4, text: directive)) {
+            try OracleScript(name: "test", text: "@nodes 2\n> USE k\nok\n\(directive)\n")
+        }
+    }
+
     @Test(arguments: running) func answersAreThoseOfCassandra(script name: String) throws {
         let script = try OracleScript(reading: name)
         let open = OpenDifferences(script: name)
-        let cluster = try SimulatedCluster(seed: 1, shardCount: 2, settings: Self.settings(of: name))
+        let cluster = try SimulatedCluster(
+            seed: 1, nodeCount: script.nodeCount, shardCount: 2,
+            settings: Self.settings(of: name).merging(script.settings) { $1 })
         // The scripts hold times that were past when Cassandra was asked.
         for node in cluster.nodes { node.machine.time.jump(byMicroseconds: 365 * 86_400 * 1_000_000) }
         try cluster.start()
@@ -53,7 +62,10 @@ import Testing
             let client = OracleClient(cluster: cluster, keyspace: "cqltest_" + name, user: Self.users[name])
             try await client.createKeyspace()
             var answers: [[String]] = []
-            for statement in script.statements { answers.append(await client.answer(to: statement)) }
+            for statement in script.statements {
+                for event in statement.events { try await client.carryOut(event) }
+                answers.append(await client.answer(to: statement))
+            }
             return answers
         }
         var differing: Set<String> = []
