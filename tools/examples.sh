@@ -59,7 +59,6 @@ check_version() {
 
 run_examples() {
     local folder=$examples_folder martlet="${MARTLET_BINARY:-$release_binaries/martlet}" failed=0
-    catch_up
     need_build_tools
     need_packages unicode-data
     [ -n "${MARTLET_BINARY:-}" ] || (build_release martlet) || failed=1

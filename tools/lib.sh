@@ -71,6 +71,16 @@ need_packages() {
     } || die "The packages could not be installed: ${missing[*]}"
 }
 
+# need_python_packages FOLDER REQUIREMENTS: makes FOLDER a virtual environment with the packages that the file lists.
+need_python_packages() {
+    cmp -s "$2" "$1/requirements.txt" && return
+    command -v python3 >/dev/null || need_packages python3
+    need_packages python3-venv
+    say "Installing Python packages into ${1##*/}"
+    python3 -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check -r "$2" &&
+        cp "$2" "$1/requirements.txt"
+}
+
 need_swift() {
     command -v swift >/dev/null || die "Swift 6.3 is needed: no swift in PATH. See https://www.swift.org/install/linux/"
 }
@@ -106,12 +116,23 @@ build_release() {
     fi
     need_build_tools
     link_archives
-    say "Building $product (the first time takes some minutes)"
+    say "Building $product (the first build takes about ten minutes on two cores; the counter shows its progress)"
     mkdir -p "$release_folder"
     # The stamp is as old as the start of the build: what is edited meanwhile is built the next time.
     touch "$stamp.new"
     (cd "$root" && tidied swift build "${release_flags[@]}" --product "$product" >&2) || die "The build of $product failed."
     mv "$stamp.new" "$stamp"
+}
+
+# The build that tools/test and tools/simulate share: product code optimised, with assertions and planted bugs.
+checked_folder="$root/.build-test"
+checked_binaries="$checked_folder/debug"
+
+# build_checked ARGUMENT…: brings that build up to date; the arguments go to swift build.
+build_checked() {
+    need_build_tools
+    (cd "$root" && MARTLET_TEST_GATE=1 tidied swift build --scratch-path "$checked_folder" -debug-info-format none \
+        -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
 }
 
 # is_open PORT [ADDRESS]: whether something accepts connections there, by default at 127.0.0.1.
