@@ -216,9 +216,9 @@ let testTargets: [Target] = [
     tests(
         "ServerTests",
         imports: [
-            "Server", "Administration", "Simulation", "SimulatedHost", "Driver", "Query", "CQL", "Cluster",
-            "Storage",
-            "Environment", "DataModel", "Primitives", logging,
+            "Server", "Administration", "Simulation", "SimulatedHost", "Driver", "Query", "CQL", "AntiEntropy",
+            "Cluster",
+            "Storage", "Environment", "DataModel", "Primitives", logging,
         ]),
     tests(
         "EndToEndTests",

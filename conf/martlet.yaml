@@ -57,7 +57,7 @@ upgrade_delay: 1h
 node_name: ''
 
 # Whether a new node fetches the data of its tokens before it takes clients. Without it, the node answers reads with what
-# it has, which is nothing, until it is repaired or rebuilt.
+# it has, which is nothing, until it is repaired or rebuilt. A node that replaces a dead one always fetches.
 auto_bootstrap: true
 
 # The address of the dead node whose place a new node takes at its first start: it gets that node's tokens and its data.

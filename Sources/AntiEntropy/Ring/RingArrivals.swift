@@ -36,9 +36,9 @@ struct RingArrivals: Sendable {
 
     /// Whether nothing that this node has written is still to come to those who gain by a change.
     private func isSettled(_ change: RingChange, in metadata: ClusterMetadata) async -> Bool {
-        let topology = Topology(metadata, local: local)
-        let gainers: [NodeID] = metadata.strategies.flatMap { strategy in
-            topology.moves(of: change.id, strategy).flatMap(\.gainers)
+        let plan = ChangePlan(of: change, in: metadata) { _ in true }
+        let gainers: [NodeID] = plan.groups.flatMap(\.moves).flatMap(plan.receivers).filter {
+            !metadata.lostNodes.contains($0)
         }
         return await keeper.arrive(at: Set(gainers), within: RingArrivals.patience)
     }

@@ -64,8 +64,10 @@ package final class RingBarrier: Sendable {
         _ epoch: UInt64, for change: RingChange, in metadata: ClusterMetadata,
         _ wait: @Sendable ([NodeID]) async throws -> Void
     ) async throws {
-        let topology = Topology(metadata, local: local)
-        let strategies: [ReplicationStrategy] = metadata.guardedStrategies
+        // The change of a dead node begins in any case, so that operators can see and end its waits. Its next barrier, which
+        // comes before any handover, fences this step too.
+        let needsFence: Bool =
+            !change.isForced && !change.isWithoutData && (change.dead == nil || epoch >= change.beganEpoch)
         // One that is not among the members yet has planned nothing, and is asked all the same: it is to receive.
         let members: [NodeID] = metadata.members.filter { $0.state != .left && $0.id != change.dead }.map(\.id)
         var settled: Set<NodeID> = []
@@ -75,12 +77,11 @@ package final class RingBarrier: Sendable {
             settled.formUnion(await ask(.settle, epoch, alive.filter { !settled.contains($0) }))
             if alive.allSatisfy(settled.contains) {
                 sealed.formUnion(await ask(.seal, epoch, settled.sorted().filter { !sealed.contains($0) }))
-                // Whoever forces a change says that the others are gone.
-                if change.isForced || change.isWithoutData { return }
-                if BarrierQuorum(of: change, in: topology, strategies, answered: sealed).missing.isEmpty { return }
             }
             let unsettled: [NodeID] = alive.filter { !settled.contains($0) }
-            let missing: [NodeID] = BarrierQuorum(of: change, in: topology, strategies, answered: sealed).missing
+            let plan = ChangePlan(of: change, in: metadata) { alive.contains($0) }
+            let missing: [NodeID] = needsFence ? plan.unfenced(despite: sealed) : []
+            if unsettled.isEmpty, missing.isEmpty { return }
             try await wait(unsettled.isEmpty ? missing : unsettled)
             try await host.time.sleep(for: RingBarrier.pause)
         }

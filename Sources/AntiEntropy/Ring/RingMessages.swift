@@ -6,6 +6,7 @@ package import Primitives
 ///     ringBarrier   phase 1 (1 settle, 2 seal) │ epoch 8            answered by nothing
 ///     ringPull      change 16                                       answered by a reception
 ///     ringArrival   change 16                                       answered by nothing
+///     ringClear     ranges: count, (after 8, through 8) each        answered by nothing
 ///     reception     state 1 │ held: count, (after 8, through 8) each │ words: length, UTF-8
 package enum RingMessages {
     package enum Phase: UInt8, Sendable {
@@ -41,6 +42,20 @@ package enum RingMessages {
         let epoch: UInt64 = try reader.readUInt64()
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
         return (phase, epoch)
+    }
+
+    package static func encode(_ ranges: RangeSet) -> [UInt8] {
+        var writer = ByteWriter(capacity: 256)
+        writer.write(ranges)
+        return writer.array()
+    }
+
+    package static func decodeRanges(_ body: [UInt8]) throws(DecodingError) -> RangeSet {
+        let span: RawSpan = body.span.bytes
+        var reader = ByteReader(span)
+        let ranges: RangeSet = try reader.readRangeSet(limit: maximumRangeCount)
+        guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
+        return ranges
     }
 
     package static func encode(_ reception: RangeReception) -> [UInt8] {

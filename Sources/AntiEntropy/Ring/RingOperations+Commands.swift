@@ -19,11 +19,23 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     case isSelf
     case notMember
     case timedOut
+    /// A node that was named as lost still answers somebody.
+    case isHeard(NodeID)
+    /// A cleanup has left ranges of these keyspaces, which their new owners may not have.
+    case retainsRanges(keyspaces: [String])
+    /// The ring changed during a cleanup.
+    case interrupted
 
     package var description: String {
         switch self {
         case .noBarrier(let nodes):
             "These nodes have to take part and do not answer: " + nodes.map(\.description).joined(separator: ", ")
+                + ". Start them; if they are lost for good, replace or remove them first"
+        case .isHeard(let node): "Node \(node) is not lost: it still answers another node"
+        case .retainsRanges(let keyspaces):
+            "This node keeps ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new owners. "
+                + "Run 'nodetool rebuild' on those, or 'nodetool cleanup --force' here to delete the ranges anyway"
+        case .interrupted: "The ring changed during the cleanup; run it again when 'nodetool ringchanges' shows none"
         case .isAlive(let node):
             "Node \(node) is alive and owns this ID. Use decommission command to remove it from the ring"
         case .isSelf: "Cannot remove self"
@@ -56,7 +68,8 @@ extension RingOperations {
             var change = RingChange(
                 id: id, kind: replaced == nil ? .join : .replace, node: local, tokens: try tokens(before),
                 replaced: replaced, driver: local)
-            change.isWithoutData = isWithoutData
+            // A replacement takes over a dead node's share of every quorum, so it always streams.
+            change.isWithoutData = isWithoutData && replaced == nil
             var member: Member = entry
             // Two members may not have one token.
             member.tokens = replaced == nil ? change.tokens : []
@@ -92,12 +105,18 @@ extension RingOperations {
             throw RingFailure.isAlive(node)
         }
         let local: NodeID = self.local
-        if let running = parts.log.current?.change(of: node), running.kind == .remove { return running.id }
+        if isForced { try await recoverVotersIfNeeded(without: node) }
+        if let running = parts.log.current?.change(of: node), running.kind == .remove {
+            if isForced { try await takeOver(running.id, isForced: true) }
+            return running.id
+        }
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
         try await begin(within: settings.beginTimeout) { before in
             guard let member = before.member(node) else { throw RingChangeRefused.unknownNode(node) }
             guard member.state == .normal else { throw RingChangeRefused.wrongState(node, member.state) }
             try before.checkDeparture(of: node, isForced: true)
+            let endangered: [String] = before.keyspaces(heldOnlyBy: node)
+            guard isForced || endangered.isEmpty else { throw RingChangeRefused.onlyReplica(keyspaces: endangered) }
             var change = RingChange(id: id, kind: .remove, node: node, tokens: [], driver: local)
             change.isForced = isForced
             return (change, member)
@@ -120,62 +139,6 @@ extension RingOperations {
             return (RingChange(id: id, kind: .move, node: local, tokens: sorted, driver: local), member)
         }
         return id
-    }
-
-    /// Begins a change once everybody works by the last placement: a step must have only neighbours.
-    private func begin(
-        within timeout: Duration, waitsForTurn: Bool = false,
-        _ make: @escaping @Sendable (ClusterMetadata) throws -> (change: RingChange, member: Member)
-    ) async throws {
-        let time: any TimeSource = host.time
-        let deadline: UInt64 = time.monotonicNanoseconds &+ UInt64(max(0, timeout / .nanoseconds(1)))
-        var pauseCount = 0
-        var hasAsked = false
-        await parts.log.refresh()
-        while true {
-            guard let present = parts.log.current, !isStopped else { throw MetadataFailure.notStarted }
-            do {
-                let wanted: (change: RingChange, member: Member) = try make(present)
-                let begun: ClusterMetadata = try present.beginning(wanted.change, wanted.member)
-                try await barrier.pass(present.placementEpoch, for: wanted.change, in: begun) { missing in
-                    if time.monotonicNanoseconds > deadline { throw RingFailure.noBarrier(missing) }
-                    try await self.lookAround(since: present)
-                }
-                if let replaced = wanted.change.replaced { try await waitUntilUnheard(replaced) }
-                _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
-                    guard before.placementEpoch == present.placementEpoch else { throw RingChangeRefused.superseded }
-                    let wanted: (change: RingChange, member: Member) = try make(before)
-                    return try before.beginning(wanted.change, wanted.member)
-                }
-                return
-            } catch RingChangeRefused.superseded {
-                guard time.monotonicNanoseconds < deadline else { throw RingFailure.timedOut }
-            } catch RingChangeRefused.busy(let kind, let node) {
-                guard waitsForTurn || !hasAsked, time.monotonicNanoseconds < deadline else {
-                    throw RingChangeRefused.busy(kind, node)
-                }
-                if !waitsForTurn {
-                    // It may have ended in the moment.
-                    _ = try await parts.log.change(timeout: settings.changeTimeout, provesNoChange: true) { _ in nil }
-                    hasAsked = true
-                    continue
-                }
-            }
-            pauseCount = min(pauseCount + 1, 10)
-            let milliseconds = Int64(50 * pauseCount) + Int64(host.entropy.next() % 100)
-            try await time.sleep(for: .milliseconds(milliseconds))
-            // Nobody tells a node that is no member yet.
-            await parts.log.refresh()
-        }
-    }
-
-    /// While the first barrier is waited for: nobody gossips with a node that is no member yet, nor tells it of changes.
-    private func lookAround(since known: ClusterMetadata) async throws {
-        if known.member(local) == nil {
-            await parts.log.refresh()
-            await findReachable(known.members)
-        }
-        guard parts.log.current?.placementEpoch == known.placementEpoch else { throw RingChangeRefused.superseded }
     }
 
     // MARK: While it goes on
@@ -209,12 +172,13 @@ extension RingOperations {
     /// Ends a change without the data that is still missing.
     package func force(_ id: UUID) async throws { try await takeOver(id, isWithoutData: true) }
 
-    private func takeOver(_ id: UUID, isWithoutData: Bool = false) async throws {
+    func takeOver(_ id: UUID, isForced: Bool = false, isWithoutData: Bool = false) async throws {
         let local: NodeID = self.local
         let isDriven: Bool = parts.log.current?.change(id).map { parts.liveness.isAlive($0.driver) } ?? false
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard let change = before.change(id) else { throw RingChangeRefused.noSuchChange }
-            return try before.driving(id, by: isDriven ? change.driver : local, isWithoutData: isWithoutData)
+            return try before.driving(
+                id, by: isDriven ? change.driver : local, isForced: isForced, isWithoutData: isWithoutData)
         }
     }
 
@@ -229,56 +193,22 @@ extension RingOperations {
 
     /// Takes a node out at once, without its data.
     package func assassinate(_ node: NodeID) async throws {
+        try await recoverVotersIfNeeded(without: node)
+        try await clearWay(forLossOf: node)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { try $0.assassinating(node) }
-    }
-
-    // MARK: Rebuilding
-
-    /// Fetches everything that this node owns from the nodes of a data centre, or from any.
-    ///
-    /// - Parameter keyspaces: all when nil.
-    package func rebuild(from datacenter: String?, keyspaces: [String]?) async throws {
-        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
-        let topology = Topology(metadata, local: local)
-        var pulls: [RangePull.Part] = []
-        for (strategy, names) in metadata.keyspacesByStrategy {
-            let wanted: [String] = names.filter { keyspaces?.contains($0) ?? true }
-            guard !wanted.isEmpty else { continue }
-            var bySource: [NodeID: [RingRange]] = [:]
-            for placed in topology.placement(for: strategy).ranges where placed.replicas.contains(local) {
-                let sources: [NodeID] = placed.replicas.natural.filter { node in
-                    node != local && parts.liveness.isAlive(node)
-                        && (datacenter == nil || topology.member(node)?.datacenter == datacenter)
-                }
-                guard let source = sources.first else {
-                    throw RebuildFailure(keyspace: wanted[0], range: placed.range, datacenter: datacenter)
-                }
-                bySource[source, default: []].append(contentsOf: placed.range.unwrapped)
-            }
-            for (source, ranges) in bySource.sorted(by: { $0.key < $1.key }) {
-                pulls.append(
-                    RangePull.Part(
-                        strategy: strategy, keyspaces: wanted, ranges: RangeSet(ranges), sources: [source]))
-            }
-        }
-        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        try await parts.receiver.pull(RangePull(id: id, title: "Rebuild", parts: pulls)) { _, _ in }
-    }
-}
-
-/// A range that nobody can be asked for.
-package struct RebuildFailure: Error, CustomStringConvertible {
-    package let keyspace: String
-    package let range: RingRange
-    package let datacenter: String?
-
-    package var description: String {
-        "Unable to find sufficient sources for streaming range \(range) in keyspace \(keyspace)"
-            + (datacenter.map { " in data centre \($0)" } ?? "")
     }
 }
 
 extension ClusterMetadata {
+    /// The keyspaces of users of which some range has no replica but a node, or none that is not lost.
+    package func keyspaces(heldOnlyBy node: NodeID) -> [String] {
+        let topology = Topology(self, local: node)
+        return keyspacesByStrategy.filter { strategy, _ in
+            topology.placement(for: strategy).distinctSets.contains { set in
+                set.natural.contains(node) && set.natural.allSatisfy { $0 == node || lostNodes.contains($0) }
+            }
+        }.flatMap(\.keyspaces).filter { !ClusterMetadata.ownKeyspaces.contains($0) }.sorted()
+    }
     /// Refuses what would leave fewer nodes than copies, unless `isForced`; and always what would leave none.
     fileprivate func checkDeparture(of node: NodeID, isForced: Bool) throws {
         let rest: [Member] = members.filter { $0.id != node && $0.state == .normal }

@@ -47,22 +47,22 @@ extension RingOperations {
     /// Waits until everybody works by the last step.
     private func pass(_ change: RingChange, in metadata: ClusterMetadata) async throws {
         try await barrier.pass(change.stepEpoch, for: change, in: metadata) { missing in
-            try await self.wait(for: missing, change)
+            try await self.wait(for: missing, change, in: metadata)
         }
         passed[change.id] = change.stepEpoch
     }
 
-    private func wait(for missing: [NodeID], _ change: RingChange) throws {
-        note(change, "Waiting for " + missing.map(\.description).joined(separator: ", "))
-        guard !isStopped, let present = parts.log.current?.change(change.id), present.driver == local,
-            present.stepEpoch == change.stepEpoch, present.isAborting == change.isAborting
+    private func wait(for missing: [NodeID], _ change: RingChange, in metadata: ClusterMetadata) throws {
+        note(change, change.advice(waitingFor: missing))
+        guard !isStopped, let present = parts.log.current, present.change(change.id) == change,
+            present.lostNodes == metadata.lostNodes, present.members == metadata.members
         else { throw Waiting.isOver }
     }
 
     /// Asks those who gain how far they are, and hands over what all of them hold.
     private func gather(_ change: RingChange, _ remaining: RangeSet, in metadata: ClusterMetadata) async throws {
-        let topology = Topology(metadata, local: local)
-        let gains = RangeSources.gains(change, in: topology, metadata.strategies)
+        let gains: [(node: NodeID, ranges: RangeSet)] = plan(change, in: metadata).gains
+        bypassed[change.id, default: []].formUnion(metadata.members.map(\.id).filter { !isAlive($0) })
         var open = RangeSet()
         var words: [String] = []
         var fetching: [NodeID] = []
@@ -71,7 +71,9 @@ extension RingOperations {
             let held: RangeSet = reception?.held ?? RangeSet()
             open = open.union(needed.subtracting(held))
             if reception?.state != .done { fetching.append(node) }
-            if reception == nil { words.append("\(node) does not answer") }
+            if reception == nil {
+                words.append(isAlive(node) ? "\(node) does not answer" : change.advice(waitingFor: [node]))
+            }
             if let reception, !reception.words.isEmpty { words.append("\(node): \(reception.words)") }
         }
         let ready: RangeSet = remaining.subtracting(open)
@@ -130,8 +132,10 @@ extension RingOperations {
             note(change, words)
             return try await host.time.sleep(for: settings.interval)
         }
+        let down: [NodeID] = parts.log.current?.members.map(\.id).filter { !isAlive($0) } ?? []
+        let bypassed: Set<NodeID> = bypassed[change.id, default: []].union(down)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
-            try before.ending(change.id, after: change.stepEpoch)
+            try before.ending(change.id, after: change.stepEpoch, bypassed: bypassed)
         }
     }
 
@@ -144,7 +148,7 @@ extension RingOperations {
         }
     }
 
-    private func note(_ change: RingChange, _ words: String) {
+    func note(_ change: RingChange, _ words: String) {
         let known: Progress? = progress[change.id]
         report(change, Progress(share: known?.share ?? 0, words: words, fetching: known?.fetching ?? []))
     }

@@ -31,6 +31,8 @@ package actor RingOperations {
         package var forget: @Sendable (NodeID) async -> Void
         /// Is told what a change that this node drives waits for, once for each reason.
         package var waits: @Sendable (RingChange, String) -> Void = { _, _ in }
+        /// The newest formats that all of some nodes know.
+        package var commonFormats: @Sendable ([NodeID]) async -> Formats = { _ in .newest }
 
         package init(
             host: Host, local: NodeID, log: MetadataLog, messenger: any Messenger, liveness: Liveness,
@@ -86,7 +88,10 @@ package actor RingOperations {
     let barrier: RingBarrier
     let receptions: RingReceptions
     let arrivals: RingArrivals
+    let cleaner: RangeCleaner
     private let reachable: ReachableNodes
+    /// Whether a node is up, as far as this one knows.
+    nonisolated let isAlive: @Sendable (NodeID) -> Bool
     var host: Host { parts.host }
     var local: NodeID { parts.local }
     private(set) var isStopped = false
@@ -97,7 +102,11 @@ package actor RingOperations {
     var handedOverAt: [UUID: UInt64] = [:]
     /// Since when the end of each change waits for writes to arrive.
     var arrivalsSince: [UUID: UInt64] = [:]
-    private var isCleaning = false
+    /// The nodes that were down at some time while each change streamed.
+    var bypassed: [UUID: Set<NodeID>] = [:]
+    /// The changes that this node wants to begin, while they wait for their turn.
+    var waitingToBegin: [UUID: RingChange] = [:]
+    var steward: (any BackgroundWork)?
     private var goneNodes: Set<NodeID> = []
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
 
@@ -105,7 +114,11 @@ package actor RingOperations {
         let log: MetadataLog = parts.log
         let liveness: Liveness = parts.liveness
         let reachable = ReachableNodes(parts.host.time)
-        let isAlive: @Sendable (NodeID) -> Bool = { liveness.isAlive($0) || reachable.contains($0) }
+        let local: NodeID = parts.local
+        let isAlive: @Sendable (NodeID) -> Bool = { $0 == local || liveness.isAlive($0) || reachable.contains($0) }
+        self.isAlive = isAlive
+        self.cleaner = RangeCleaner(
+            host: parts.host, local: local, keeper: parts.ranges, delay: settings.cleanupDelay)
         self.parts = parts
         self.settings = settings
         self.reachable = reachable
@@ -122,6 +135,7 @@ package actor RingOperations {
     package nonisolated func register() {
         barrier.register()
         arrivals.register()
+        cleaner.register(on: parts.messenger)
         answerWhoIsHeard()
         let log: MetadataLog = parts.log
         let receptions: RingReceptions = self.receptions
@@ -143,25 +157,27 @@ package actor RingOperations {
 
     package func stop() async {
         isStopped = true
-        let works: [any BackgroundWork] = Array(drives.values)
+        let works: [any BackgroundWork] = Array(drives.values) + [steward].compactMap(\.self)
         drives = [:]
         for work in works { work.cancel() }
         await receptions.stop()
+        await cleaner.stop()
         for work in works { await work.wait() }
     }
 
     // MARK: Following the metadata
 
-    /// Prepares for a value before this node places data by it: while something moves, nothing may be removed.
+    /// Prepares for a value before this node acts by it: what the node comes to own must not be cleaned up.
     package func prepare(for metadata: ClusterMetadata) async {
-        if !metadata.changes.isEmpty { await parts.ranges.keepOnly(nil) }
+        await cleaner.prepare(for: metadata)
     }
 
     /// This node places data by a value now.
     package func follow(_ metadata: ClusterMetadata) async {
         guard !isStopped else { return }
         await receptions.keepOnly(metadata.changes)
-        for id in progress.keys where metadata.change(id) == nil { progress[id] = nil }
+        for id in progress.keys where metadata.change(id) == nil && waitingToBegin[id] == nil { progress[id] = nil }
+        for id in bypassed.keys where metadata.change(id) == nil { bypassed[id] = nil }
         for id in passed.keys where metadata.change(id) == nil { passed[id] = nil }
         for id in handedOverAt.keys where metadata.change(id) == nil { handedOverAt[id] = nil }
         for id in arrivalsSince.keys where metadata.change(id) == nil { arrivalsSince[id] = nil }
@@ -171,7 +187,12 @@ package actor RingOperations {
         let gone: [NodeID] = metadata.members.filter { $0.state == .left && $0.id != local }.map(\.id)
         for node in gone where goneNodes.insert(node).inserted { await parts.forget(node) }
         if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
-        cleanUpLater()
+        stewardReplications()
+        await cleaner.cleanUpLater()
+    }
+
+    func plan(_ change: RingChange, in metadata: ClusterMetadata) -> ChangePlan {
+        ChangePlan(of: change, in: metadata, isAlive: isAlive)
     }
 
     private func drive(_ id: UUID) {
@@ -188,50 +209,9 @@ package actor RingOperations {
         if let change = parts.log.current?.change(id), change.driver == local { drive(id) }
     }
 
-    // MARK: Cleaning up
-
-    /// Tells storage what this node owns, some time after nothing moves any more.
-    private func cleanUpLater() {
-        guard !isCleaning, !isStopped else { return }
-        isCleaning = true
-        host.background.run("clean up after changes of the ring", on: host.loops[0]) { [self] in
-            await cleanUp()
-        }
-    }
-
-    private func cleanUp() async {
-        defer { isCleaning = false }
-        while !isStopped, let before = parts.log.current {
-            do { try await host.time.sleep(for: settings.cleanupDelay) } catch { return }
-            guard let now = parts.log.current, !isStopped else { return }
-            guard now.changes.isEmpty else { return }
-            guard now.placementEpoch == before.placementEpoch, now.schema.epoch == before.schema.epoch else { continue }
-            await parts.ranges.keepOnly(owned(in: now))
-            // What has begun meanwhile must not find that its ranges are not kept.
-            if parts.log.current?.changes.isEmpty == false { await parts.ranges.keepOnly(nil) }
-            return
-        }
-    }
-
     /// What this node owns of each keyspace.
     package nonisolated func owned(in metadata: ClusterMetadata) -> [String: RangeSet] {
-        let topology = Topology(metadata, local: parts.local)
-        var owned: [String: RangeSet] = [:]
-        for (strategy, keyspaces) in metadata.keyspacesByStrategy {
-            let placement: Placement = topology.placement(for: strategy)
-            let ranges = RangeSet(
-                placement.ranges(of: parts.local) + placement.ranges(of: parts.local, pending: true))
-            for keyspace in keyspaces { owned[keyspace] = ranges }
-        }
-        return owned
-    }
-
-    /// Removes at once what keyspaces have beyond what this node owns.
-    package func cleanup(_ keyspaces: [String]?) async throws {
-        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
-        if let change = metadata.changes.first { throw RingChangeRefused.busy(change.kind, change.node) }
-        await parts.ranges.keepOnly(owned(in: metadata))
-        try await parts.ranges.cleanup(keyspaces)
+        metadata.ranges(ownedBy: parts.local)
     }
 
     /// Asks who is there, before this node is a member that hears of it.

@@ -14,6 +14,8 @@ package actor RingReceptions {
         var work: (any BackgroundWork)?
         var words = ""
         var retryAtNanoseconds: UInt64 = 0
+        /// Since when sources are missing.
+        var waitingSinceNanoseconds: UInt64?
     }
 
     private let host: Host
@@ -23,6 +25,9 @@ package actor RingReceptions {
     private var receptions: [UUID: Reception] = [:]
 
     private static let retryNanoseconds: UInt64 = 2_000_000_000
+    /// How long a dead node's successor waits for a replica of its datacenter, which may only be restarting, before it
+    /// streams from all the others instead.
+    private static let localPatienceNanoseconds: UInt64 = 30_000_000_000
 
     package init(
         host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool
@@ -36,14 +41,15 @@ package actor RingReceptions {
     /// Goes on with this node's part of a change, and says how far it is.
     package func proceed(with id: UUID, in metadata: ClusterMetadata) -> RangeReception? {
         guard let change = metadata.change(id), !change.isAborting else { return nil }
-        let groups: [(strategy: ReplicationStrategy, keyspaces: [String])] = metadata.keyspacesByStrategy
-        let topology = Topology(metadata, local: local)
+        let changePlan = ChangePlan(of: change, in: metadata) { [local, isAlive] in $0 == local || isAlive($0) }
+        let groups: [ChangePlan.Group] = changePlan.groups
+        let now: UInt64 = host.time.monotonicNanoseconds
         var reception: Reception = receptions[id] ?? Reception()
-        let alive: @Sendable (NodeID) -> Bool = isAlive
+        let waited: UInt64 = now &- (reception.waitingSinceNanoseconds ?? now)
         func sources() -> RangeSources {
             RangeSources(
-                of: change, for: local, in: topology, groups,
-                held: groups.map { reception.held[$0.strategy] ?? RangeSet() }, isAlive: alive)
+                changePlan, for: local, held: reception.held,
+                isImpatient: waited >= RingReceptions.localPatienceNanoseconds)
         }
         var plan: RangeSources = sources()
         if plan.free.contains(where: { !$0.isEmpty }) {
@@ -61,8 +67,11 @@ package actor RingReceptions {
         #if PLANTS
         // What is to be fetched counts as there.
         if Plant.isOn(.handOverEarly) { return RangeReception(state: .done, held: needed, words: "") }
+        if Plant.isOn(.alterWithoutStreaming), change.kind == .replication {
+            return RangeReception(state: .done, held: needed, words: "")
+        }
         #endif
-        let now: UInt64 = host.time.monotonicNanoseconds
+        if !plan.missing.isEmpty { reception.waitingSinceNanoseconds = reception.waitingSinceNanoseconds ?? now }
         if reception.work == nil, !plan.parts.isEmpty, now >= reception.retryAtNanoseconds {
             reception.words = ""
             reception.work = begin(RangePull(id: id, title: change.title(at: local), parts: plan.parts))
@@ -71,14 +80,10 @@ package actor RingReceptions {
         let held: RangeSet = needed.subtracting(missing)
         if missing.isEmpty { return RangeReception(state: .done, held: held, words: "") }
         if plan.parts.isEmpty, reception.work == nil {
-            return RangeReception(state: .waiting, held: held, words: RingReceptions.waiting(for: plan.missing))
+            return RangeReception(state: .waiting, held: held, words: change.advice(waitingFor: plan.missing))
         }
         return RangeReception(
             state: reception.work == nil ? .waiting : .running, held: held, words: reception.words)
-    }
-
-    private static func waiting(for nodes: [NodeID]) -> String {
-        "Too few of those that have the data are up; missing: " + nodes.map(\.description).joined(separator: ", ")
     }
 
     private func begin(_ pull: RangePull) -> any BackgroundWork {
@@ -132,6 +137,7 @@ extension RingChange {
         case .leave: "Unbootstrap"
         case .remove: "Restore replica count"
         case .move: receiver == node ? "Moving" : "Unbootstrap"
+        case .replication: "Replication change"
         }
     }
 }

@@ -66,6 +66,7 @@ package struct UpgradeStanding: Sendable {
         else { return nil }
         var after: ClusterMetadata = metadata
         after.formats = next
+        if metadata.formats < .replicationChanges, next >= .replicationChanges { after.retainEverything() }
         return after
     }
 }

@@ -212,7 +212,7 @@ package final class GossipLoop: @unchecked Sendable {
 
     private func synAnswered(_ bytes: [UInt8], by id: NodeID) {
         guard let answer = decoded(bytes), isRunning else { return }
-        merge(answer.states)
+        merge(answer.states, from: id)
         carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
         let wanted: [EndpointState] = state.states(wantedBy: answer.digests)
         if !wanted.isEmpty { messenger.send(.gossipAck, message(states: wanted).bytes, to: id) }
@@ -224,7 +224,7 @@ package final class GossipLoop: @unchecked Sendable {
             do {
                 let bytes = try await messenger.request(.hello, hello, to: id, timeout: settings.answerTimeout)
                 guard let self, let answer = decoded(bytes), isRunning else { return }
-                merge(answer.states)
+                merge(answer.states, from: id)
                 carryOut(watch.answered(id, answer.heartbeat, at: time.monotonicNanoseconds))
             } catch {
                 // It is down, or hears of us from others and asks.
@@ -290,15 +290,15 @@ package final class GossipLoop: @unchecked Sendable {
             carryOut(watch.heard(incoming.sender, news.heartbeat, at: now))
             return message(digests: answer.wanted, states: answer.states).bytes
         case .gossipAck:
-            merge(news.states)
+            merge(news.states, from: incoming.sender)
             carryOut(watch.heard(incoming.sender, news.heartbeat, at: now))
             return []
         case .hello:
-            merge(news.states)
+            merge(news.states, from: incoming.sender)
             carryOut(watch.heard(incoming.sender, news.heartbeat, at: now))
             return message(states: [state.own]).bytes
         case .goodbye:
-            merge(news.states.filter { $0.id == incoming.sender })
+            merge(news.states.filter { $0.id == incoming.sender }, from: incoming.sender)
             carryOut(watch.stopped(incoming.sender, news.heartbeat))
             return message().bytes
         default:
@@ -336,9 +336,9 @@ package final class GossipLoop: @unchecked Sendable {
         }
     }
 
-    private func merge(_ states: [EndpointState]) {
+    private func merge(_ states: [EndpointState], from sender: NodeID) {
         let now: UInt64 = time.monotonicNanoseconds
-        for event in state.merge(states, nowSeconds: time.wallSeconds) {
+        for event in state.merge(states, from: sender, nowSeconds: time.wallSeconds) {
             switch event {
             case .heartbeat(let id, let heartbeat):
                 carryOut(watch.heard(id, heartbeat, at: now))

@@ -169,11 +169,15 @@ package struct GossipState: Sendable {
     }
 
     /// Takes over what is newer than what is known; returns what was news, ascending by node.
-    package mutating func merge(_ states: [EndpointState], nowSeconds: Int64) -> [Event] {
+    ///
+    /// - Parameter sender: who sent the states. Its own is taken whatever its generation: a node that once started with a
+    ///   wrong clock keeps counting from there.
+    package mutating func merge(_ states: [EndpointState], from sender: NodeID = .none, nowSeconds: Int64) -> [Event] {
         var events: [Event] = []
         for state in states.sorted(by: { $0.id < $1.id }) where GossipState.contains(members, state.id) {
             let generation: Int32 = state.heartbeat.generation
-            if isTooFarAhead(generation, nowSeconds) {
+            let isVouchedFor: Bool = state.id == sender || self[state.id]?.heartbeat.generation == generation
+            if !isVouchedFor, isTooFarAhead(generation, nowSeconds) {
                 events.append(.refused(state.id, generation: generation))
             } else if state.id == local {
                 passFormerSelf(generation: generation, version: state.version, nowSeconds: nowSeconds)

@@ -50,6 +50,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case ringBarrier = 96
     case ringPull = 97
     case ringArrival = 98
+    case ringClear = 99
 
     // Making replicas equal.
     case repairCut = 128

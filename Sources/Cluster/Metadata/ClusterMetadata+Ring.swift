@@ -5,6 +5,10 @@ package import Primitives
 package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConvertible {
     /// Another change is under way where this one would be.
     case busy(RingChange.Kind, NodeID)
+    /// The replication of a keyspace is being changed.
+    case changingReplication(keyspace: String)
+    /// The node holds the only replica of data of these keyspaces.
+    case onlyReplica(keyspaces: [String])
     case unknownNode(NodeID)
     /// The node is not one that this can be done with.
     case wrongState(NodeID, MemberState)
@@ -26,6 +30,11 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
         switch self {
         case .busy(let kind, let node):
             "Other changes of the ring are in progress: \(kind.words) \(node). Wait for its end, or abort it"
+        case .changingReplication(let keyspace):
+            "The replication of keyspace \(keyspace) is being changed; 'nodetool ringchanges' shows what that waits for"
+        case .onlyReplica(let keyspaces):
+            "This node holds the only replica of data in \(keyspaces.joined(separator: ", ")). Start it again and "
+                + "decommission it, or use 'nodetool removenode --force' to give that data up"
         case .unknownNode(let node): "Host ID \(node) not found"
         case .wrongState(let node, .left): "The node \(node) is out of the ring"
         case .wrongState(let node, let state): "The node \(node) is \(state), and this needs one that is normal"
@@ -42,6 +51,12 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
     }
 }
 
+extension RingChangeRefused {
+    package static func busy(with other: RingChange) -> RingChangeRefused {
+        other.target.map { .changingReplication(keyspace: $0.keyspace) } ?? .busy(other.kind, other.node)
+    }
+}
+
 extension RingChange.Kind {
     /// The change as a sentence says it, before the name of the node.
     package var words: String {
@@ -51,6 +66,7 @@ extension RingChange.Kind {
         case .leave: "the decommission of"
         case .remove: "the removal of"
         case .move: "the move of"
+        case .replication: "the change of replication of"
         }
     }
 }
@@ -67,9 +83,16 @@ extension ClusterMetadata {
     /// Keyspaces of which nobody misses a row: no change of the ring waits for them.
     package static let expendableKeyspaces: Set<String> = ["system_traces", "system_distributed"]
 
-    /// The strategies of keyspaces that are not expendable.
-    package var guardedStrategies: [ReplicationStrategy] {
-        keyspacesByStrategy.filter { !ClusterMetadata.expendableKeyspaces.isSuperset(of: $0.keyspaces) }.map(\.strategy)
+    /// The keyspaces whose data a change moves, by the strategy that places them before it.
+    package func keyspaces(movedBy change: RingChange) -> [(strategy: ReplicationStrategy, keyspaces: [String])] {
+        guard let name = change.target?.keyspace else { return keyspacesByStrategy }
+        return keyspacesByStrategy.filter { $0.keyspaces.contains(name) }.map { ($0.strategy, [name]) }
+    }
+
+    /// The strategies of the keyspaces that a change moves and that are not expendable.
+    package func guardedStrategies(of change: RingChange) -> [ReplicationStrategy] {
+        keyspaces(movedBy: change).filter { !ClusterMetadata.expendableKeyspaces.isSuperset(of: $0.keyspaces) }
+            .map(\.strategy)
     }
 
     /// The keyspaces that all nodes share, by how they are replicated.
@@ -80,7 +103,8 @@ extension ClusterMetadata {
         var found: [(strategy: ReplicationStrategy, keyspaces: [String])] = []
         for keyspace in schema.sortedKeyspaces {
             // A keyspace whose replication says nothing has its data nowhere.
-            guard let strategy = try? ReplicationStrategy(keyspace.replication, datacenters: datacenters),
+            let replication: [String: String] = formerReplications[keyspace.name] ?? keyspace.replication
+            guard let strategy = try? ReplicationStrategy(replication, datacenters: datacenters),
                 strategy != .local
             else { continue }
             if let index = found.firstIndex(where: { $0.strategy == strategy }) {
@@ -117,6 +141,7 @@ extension ClusterMetadata {
         _ change: RingChange, _ member: Member
     ) throws(RingChangeRefused) -> ClusterMetadata {
         for other in changes {
+            guard other.kind != .replication else { throw .busy(with: other) }
             let touched: [NodeID] = [other.node, other.replaced ?? other.node]
             guard !touched.contains(change.node), !touched.contains(change.replaced ?? change.node) else {
                 throw .busy(other.kind, other.node)
@@ -143,7 +168,7 @@ extension ClusterMetadata {
 
     /// The tokens whose replicas a change changes.
     package func affected(by change: RingChange) -> RangeSet {
-        Topology(self, local: .none).affected(by: change.id, strategies)
+        Topology(self, local: .none).affected(by: change.id, keyspaces(movedBy: change).map(\.strategy))
     }
 
     /// The tokens that are still to be handed over by a change.
@@ -165,8 +190,12 @@ extension ClusterMetadata {
 
     /// Ends a change whose tokens have all been handed over.
     ///
-    /// - Parameter step: the step after which all nodes have been waited for.
-    package func ending(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
+    /// - Parameters:
+    ///   - step: the step after which all nodes have been waited for.
+    ///   - bypassed: the nodes that were down at some time while ranges were streamed.
+    package func ending(
+        _ id: UUID, after step: UInt64, bypassed: Set<NodeID> = []
+    ) throws(RingChangeRefused) -> ClusterMetadata {
         guard let change = change(id) else { throw .noSuchChange }
         guard !change.isAborting, change.stepEpoch == step else { throw .superseded }
         let remaining: RangeSet = remaining(of: change)
@@ -177,9 +206,23 @@ extension ClusterMetadata {
         switch change.kind {
         case .join, .replace, .move: after.setState(of: change.node, .normal, tokens: change.tokens)
         case .leave, .remove: after.setState(of: change.node, .left, tokens: [])
+        case .replication: break
         }
+        if let target = change.target { after.place(keyspace: target.keyspace, by: target.options) }
+        after.retain(movedBy: change, in: self, bypassed: bypassed)
+        after.settleReplications()
         after.voters = after.chosenVoters
         return after
+    }
+
+    /// - Parameter before: the metadata in which the change is under way.
+    private mutating func retain(movedBy change: RingChange, in before: ClusterMetadata, bypassed: Set<NodeID>) {
+        let topology = Topology(before, local: .none)
+        for (strategy, keyspaces) in before.keyspaces(movedBy: change) {
+            retain(
+                topology.moves(of: change.id, strategy), of: keyspaces,
+                isStreamed: !change.isWithoutData && !change.isForced, bypassed: bypassed)
+        }
     }
 
     /// Has a change be driven by another node, or with less data; nil when it is.
@@ -234,7 +277,9 @@ extension ClusterMetadata {
         switch change.kind {
         case .join, .replace: after.setState(of: change.node, .left, tokens: [])
         case .leave, .remove, .move: after.setState(of: change.node, .normal, tokens: nil)
+        case .replication: break
         }
+        after.settleReplications()
         after.voters = after.chosenVoters
         return after
     }
@@ -249,14 +294,17 @@ extension ClusterMetadata {
             guard change.node == node else { throw .busy(change.kind, change.node) }
             after.removeChange(change.id)
         }
-        if member.state.isOwner, let other = after.changes.first {
-            let removal = RingChange(
-                id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: node)
-            do {
-                _ = try after.beginning(removal, member)
-            } catch { throw .busy(other.kind, other.node) }
+        var removal = RingChange(id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: node)
+        removal.isWithoutData = true
+        var removing: ClusterMetadata?
+        if member.state.isOwner {
+            do throws(RingChangeRefused) {
+                removing = try after.beginning(removal, member)
+            } catch { throw after.changes.first.map { .busy(with: $0) } ?? error }
         }
         after.setState(of: node, .left, tokens: [])
+        if let removing { after.retain(movedBy: removal, in: removing, bypassed: []) }
+        after.settleReplications()
         after.voters = after.chosenVoters
         return after
     }
@@ -266,5 +314,8 @@ extension ClusterMetadata {
         member.state = state
         member.tokens = tokens ?? member.tokens
         set(member)
+        guard state == .left else { return }
+        retained.forget(node)
+        lostNodes.remove(node)
     }
 }

@@ -25,6 +25,13 @@ package struct ClusterMetadata: Hashable, Sendable {
     package var formats: Formats
     /// Who may do what.
     package var access = AccessRules()
+    /// The replication that still places a keyspace whose replication in the schema is not in effect yet, by keyspace.
+    package private(set) var formerReplications: [String: [String: String]] = [:]
+    /// Ranges that nodes no longer own and must not delete.
+    package var retained = RetainedRanges()
+    /// Members that an operator has declared lost and that are still in the ring. They are not chosen as voters, and
+    /// ring changes do not wait for them.
+    package var lostNodes: Set<NodeID> = []
 
     /// So many changes of the ring may be under way at once, where they do not touch each other.
     package static let maximumChangeCount = 4
@@ -53,8 +60,9 @@ package struct ClusterMetadata: Hashable, Sendable {
     init(
         epoch: UInt64, clusterID: UUID, clusterName: String, members: [Member], voters: [NodeID], schema: Schema,
         changes: [RingChange] = [], placementEpoch: UInt64 = 0, formats: Formats = .first,
-        access: AccessRules = AccessRules()
+        access: AccessRules = AccessRules(), formerReplications: [String: [String: String]] = [:]
     ) {
+        self.formerReplications = formerReplications
         self.access = access
         self.formats = formats
         self.epoch = epoch
@@ -104,9 +112,36 @@ package struct ClusterMetadata: Hashable, Sendable {
     package mutating func set(_ schema: Schema) {
         let shared: [String: KeyspaceDefinition] = ClusterMetadata.shared(schema)
         guard shared != self.schema.keyspaces else { return }
+        for (name, keyspace) in self.schema.keyspaces {
+            guard let altered = shared[name] else {
+                forget(keyspace: name)
+                continue
+            }
+            guard altered.replication != keyspace.replication, formats >= .replicationChanges else { continue }
+            formerReplications[name] = formerReplications[name] ?? keyspace.replication
+        }
         self.schema.keyspaces = shared
+        settleReplications()
         self.schema.epoch = epoch &+ 1
         self.schema.version = SchemaCodec.contentVersion(of: self.schema)
+    }
+
+    private mutating func forget(keyspace name: String) {
+        formerReplications[name] = nil
+        retained.forget(keyspace: name)
+        if let change = replicationChange(of: name) { removeChange(change.id) }
+    }
+
+    /// Places a keyspace by a replication from now on.
+    mutating func place(keyspace name: String, by replication: [String: String]) {
+        if effectiveReplications[name] != replication { placementEpoch = epoch &+ 1 }
+        formerReplications[name] = replication == schema.keyspaces[name]?.replication ? nil : replication
+    }
+
+    /// Moves to an epoch far ahead, past anything that lost voters may have decided on their own.
+    mutating func skip(epochs count: UInt64) {
+        epoch &+= count
+        placementEpoch = epoch
     }
 
     private static func shared(_ schema: Schema) -> [String: KeyspaceDefinition] {

@@ -26,6 +26,7 @@ extension MetadataEntries {
         var placementEpoch: UInt64 = 0
         var parts = SchemaParts()
         var access = AccessRules()
+        var ownership = OwnershipEntries()
         for (key, value) in entries where !(try AccessEntries.take(key, value, into: &access)) {
             let path: [Substring] = MetadataEntries.path(of: key)
             switch (path[0], path.count) {
@@ -46,7 +47,9 @@ extension MetadataEntries {
             case ("keyspace", 2): try parts.addKeyspace(String(path[1]), value)
             case ("type", 3): parts.types.append((String(path[1]), String(path[2]), value))
             case ("table", 3): parts.tables.append((String(path[1]), String(path[2]), value))
-            default: throw .invalid(offset: 0, what: "an unknown key of metadata")
+            default:
+                if try ownership.take(path, value) { continue }
+                throw .invalid(offset: 0, what: "an unknown key of metadata")
             }
         }
         guard let cluster, let voters, var schema else {
@@ -60,18 +63,28 @@ extension MetadataEntries {
             members[index].name = names.removeValue(forKey: members[index].id.description[...]) ?? ""
         }
         guard names.isEmpty else { throw .invalid(offset: 0, what: "names of nodes that are no members") }
-        let known: Set<NodeID> = Set(members.map(\.id))
-        guard !voters.isEmpty, voters.allSatisfy(known.contains) else {
+        var metadata = ClusterMetadata(
+            epoch: epoch, clusterID: cluster.id, clusterName: cluster.name, members: members, voters: voters,
+            schema: schema, changes: changes, placementEpoch: placementEpoch, formats: formats, access: access,
+            formerReplications: ownership.formerReplications)
+        metadata.retained = ownership.retained
+        metadata.lostNodes = ownership.lostNodes
+        try MetadataEntries.checkReferences(metadata)
+        return metadata
+    }
+
+    private static func checkReferences(_ metadata: ClusterMetadata) throws(DecodingError) {
+        let known: Set<NodeID> = Set(metadata.members.map(\.id))
+        guard !metadata.voters.isEmpty, metadata.voters.allSatisfy(known.contains) else {
             throw .invalid(offset: 0, what: "voters that are no members")
         }
-        guard changes.count <= ClusterMetadata.maximumChangeCount,
-            changes.allSatisfy({ known.contains($0.node) && ($0.replaced.map(known.contains) ?? true) })
-        else {
+        let fit: Bool = metadata.changes.allSatisfy { change in
+            if let target = change.target { return metadata.isChangingReplication(of: target.keyspace) }
+            return known.contains(change.node) && (change.replaced.map(known.contains) ?? true)
+        }
+        guard metadata.changes.count <= ClusterMetadata.maximumChangeCount, fit else {
             throw .invalid(offset: 0, what: "changes of the ring that fit no members")
         }
-        return ClusterMetadata(
-            epoch: epoch, clusterID: cluster.id, clusterName: cluster.name, members: members, voters: voters,
-            schema: schema, changes: changes, placementEpoch: placementEpoch, formats: formats, access: access)
     }
 
     private static func nodeName(_ bytes: [UInt8]) throws(DecodingError) -> String {

@@ -15,6 +15,7 @@ import Primitives
 ///     type/KEYSPACE/NAME      nesting 2 │ the type (SchemaCodec)
 ///     table/KEYSPACE/NAME     the table (SchemaCodec)
 ///     role/… and others       who may do what (AccessEntries)
+///     retained/… and others   where data is, beyond tokens and schema (OwnershipEntries)
 ///
 /// Whether a map is metadata shows when it is read: every part must be there, must be what its key says, and must fit
 /// the others.
@@ -136,7 +137,7 @@ struct MetadataEntries: Hashable, Sendable {
             entries.append(("name/\(member.id)", Array(member.name.utf8)))
         }
         for change in metadata.changes { entries.append(("change/\(change.id)", RingChangeCodec.encode(change))) }
-        return entries
+        return entries + OwnershipEntries.all(of: metadata)
     }
 
     static func precedes(_ left: String, _ right: String) -> Bool {

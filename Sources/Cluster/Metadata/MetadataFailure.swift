@@ -32,6 +32,7 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
         case .noMajority(let reachable, let needed, let isUncertain):
             "Only \(reachable) of the \(needed) nodes that must agree on changes of the cluster answered"
                 + MetadataFailure.consequence(isUncertain)
+                + ". Start the nodes that are down; if they are lost for good, run 'nodetool recovervoters'"
         case .contended(let isUncertain):
             "Other changes of the cluster came first each time" + MetadataFailure.consequence(isUncertain)
         case .notStarted: "The node has not found its cluster yet"

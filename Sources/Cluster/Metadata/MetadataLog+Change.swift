@@ -205,7 +205,7 @@ extension MetadataLog {
         }
     }
 
-    private func reply(of voter: NodeID, _ verb: Verb, _ body: [UInt8]) async -> EpochProposal.Reply {
+    func reply(of voter: NodeID, _ verb: Verb, _ body: [UInt8]) async -> EpochProposal.Reply {
         do {
             let answer: [UInt8]
             if voter == identity.id {

@@ -192,7 +192,7 @@ extension MetadataLog {
             updated.native = wanted.native
             updated.releaseVersion = wanted.releaseVersion
             if metadata.namesake(of: wanted.id, called: wanted.name) == nil { updated.name = wanted.name }
-            if updated == entry { return }
+            if updated == entry, !metadata.lostNodes.contains(wanted.id) { return }
             do {
                 _ = try await change(timeout: settings.fetchTimeout) { before in
                     guard var present = before.member(wanted.id) else { return nil }
@@ -202,6 +202,7 @@ extension MetadataLog {
                     if before.namesake(of: wanted.id, called: wanted.name) == nil { present.name = wanted.name }
                     var after: ClusterMetadata = before
                     after.set(present)
+                    after.lostNodes.remove(wanted.id)
                     return after
                 }
             } catch {

@@ -276,8 +276,10 @@ package actor MetadataLog {
     }
 
     private func show(_ value: ClusterMetadata) {
-        // With newer formats the entry may say more.
-        if let before = metadata, before.formats < value.formats {
+        // With newer formats the entry may say more, and a node that was declared lost reports back.
+        if let before = metadata,
+            before.formats < value.formats || value.lostNodes.subtracting(before.lostNodes).contains(identity.id)
+        {
             inBackground("metadata-entry") { log in await log.keepOwnEntry() }
         }
         metadata = value

@@ -42,7 +42,7 @@ package enum VoterChoice {
 extension ClusterMetadata {
     /// The voters that the members should have now. A cluster none of whose members is normal keeps those it has.
     package var chosenVoters: [NodeID] {
-        let chosen: [NodeID] = VoterChoice.voters(for: members, present: voters)
+        let chosen: [NodeID] = VoterChoice.voters(for: members.filter { !lostNodes.contains($0.id) }, present: voters)
         return chosen.isEmpty ? voters : chosen
     }
 }

@@ -29,12 +29,30 @@ public final class ReplicaSet: Sendable {
     package let fingerprint: UInt64
     /// What chose the nodes.
     package let strategy: ReplicationStrategy
+    /// The keyspace whose placement this is part of; nil in a placement that was asked for by strategy alone.
+    package let keyspace: String?
+    /// The keyspace's other replication while it changes: the new one before the handover, the old one after it.
+    package let transition: Transition?
+
+    /// The replicas of a range under a second replication. A consistency level has to be met under both.
+    package struct Transition: Hashable, Sendable {
+        package let strategy: ReplicationStrategy
+        package let replicas: [NodeID]
+
+        package init(strategy: ReplicationStrategy, replicas: [NodeID]) {
+            self.strategy = strategy
+            self.replicas = replicas
+        }
+    }
 
     /// - Parameter datacenters: for every position, its data centre.
     package init(
         natural: [NodeID], pending: [NodeID], datacenters: [String], localDatacenter: String,
-        strategy: ReplicationStrategy = .everywhere, isHandedOver: Bool = false
+        strategy: ReplicationStrategy = .everywhere, isHandedOver: Bool = false, keyspace: String? = nil,
+        transition: Transition? = nil
     ) {
+        self.keyspace = keyspace
+        self.transition = transition
         self.strategy = strategy
         self.natural = natural
         self.pending = pending
@@ -50,15 +68,15 @@ public final class ReplicaSet: Sendable {
         self.counts = counts
         self.countIndexes = indexes
         self.isLocal = datacenters.map { $0 == localDatacenter }
-        self.fingerprint = ReplicaSet.fingerprint(natural, pending)
+        self.fingerprint = ReplicaSet.fingerprint([natural, pending] + (transition.map { [$0.replicas] } ?? []))
         self.local =
             counts.first { $0.datacenter == localDatacenter }
             ?? ReplicaCount(datacenter: localDatacenter, natural: 0, pending: 0)
     }
 
-    private static func fingerprint(_ natural: [NodeID], _ pending: [NodeID]) -> UInt64 {
+    private static func fingerprint(_ groups: [[NodeID]]) -> UInt64 {
         var writer = ByteWriter(capacity: 128)
-        for group in [natural, pending] {
+        for group in groups {
             writer.write(UInt32(clamping: group.count))
             for node in group.sorted() {
                 writer.write(node.uuid.high)

@@ -25,12 +25,16 @@ package struct RingChange: Hashable, Sendable {
         case remove = 4
         /// A node takes other tokens.
         case move = 5
+        /// A keyspace takes another replication. No node's tokens change.
+        case replication = 6
     }
 
     package var id: UUID
     package var kind: Kind
-    /// The node whose tokens change.
+    /// The node whose tokens change; `.none` for `.replication`.
     package var node: NodeID
+    /// The keyspace and its replication afterwards, for `.replication`.
+    package var target: KeyspaceReplication?
     /// Its tokens afterwards, ascending; none when it goes.
     package var tokens: [Token]
     /// The dead node whose place it takes, for `.replace`.
@@ -68,7 +72,7 @@ package struct RingChange: Hashable, Sendable {
         switch kind {
         case .replace: replaced
         case .remove: node
-        case .join, .leave, .move: nil
+        case .join, .leave, .move, .replication: nil
         }
     }
 
@@ -78,6 +82,7 @@ package struct RingChange: Hashable, Sendable {
         case .join, .replace: .joining
         case .leave, .remove: .leaving
         case .move: .moving
+        case .replication: .normal
         }
     }
 }
@@ -87,6 +92,7 @@ package struct RingChange: Hashable, Sendable {
 ///     id 16 │ kind 1 │ flags 1 │ node 16 │ replaced 16, zeros for none │ driver 16 │ began 8 │ step 8
 ///     │ tokens: count, 8 each │ handed over: count, (after 8, through 8) each
 ///     flags: 1 aborting, 2 forced, 4 without data
+///     a change of replication continues: keyspace │ replication options
 enum RingChangeCodec {
     /// Far more than any ring is cut into.
     static let maximumRangeCount = 1 << 18
@@ -105,6 +111,10 @@ enum RingChangeCodec {
         writer.writeLength(change.tokens.count)
         for token in change.tokens { writer.write(token.value) }
         writer.write(change.handedOver)
+        if let target = change.target {
+            writer.writeText(target.keyspace)
+            writer.write(options: target.options)
+        }
         return writer.array()
     }
 
@@ -119,7 +129,7 @@ enum RingChangeCodec {
         guard flags & ~7 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
         let node = NodeID(try reader.readUUID())
         let replaced = NodeID(try reader.readUUID())
-        guard (kind == .replace) == (replaced != .none), node != replaced else {
+        guard (kind == .replace) == (replaced != .none), kind == .replication ? node == .none : node != replaced else {
             throw .invalid(offset: reader.offset, what: "a change that replaces what it cannot")
         }
         let driver = NodeID(try reader.readUUID())
@@ -142,6 +152,10 @@ enum RingChangeCodec {
         change.isForced = flags & 2 != 0
         change.isWithoutData = flags & 4 != 0
         change.handedOver = try reader.readRangeSet(limit: maximumRangeCount)
+        if kind == .replication {
+            let keyspace: String = try reader.readText(limit: MetadataEntries.maximumKeyByteCount)
+            change.target = KeyspaceReplication(keyspace: keyspace, options: try reader.readOptions())
+        }
         try reader.end()
         return change
     }

@@ -4,8 +4,7 @@ import Synchronization
 
 /// The members of one epoch and where they put data.
 ///
-/// Made once for each set of members. Placements are made when they are first asked for and then shared by all
-/// keyspaces of the same strategy.
+/// Made once for each set of members. Placements are made when they are first asked for, and then kept.
 package final class Topology: Sendable {
     /// Ascending by id, all of them, also those that have left.
     package let members: [Member]
@@ -25,16 +24,28 @@ package final class Topology: Sendable {
     private let coming: Mutex<ComingRings>
     /// The numbers of nodes that are dead for good if the changes under way succeed.
     private let dead: [Int]
-    private let placements: Mutex<[ReplicationStrategy: Placement]> = Mutex([:])
+    /// The replication that places each keyspace. It lags behind the schema while data is streamed to new replicas.
+    private let replications: [String: [String: String]]
+    private let placements: Mutex<[PlacementKey: Placement]> = Mutex([:])
+
+    private struct PlacementKey: Hashable {
+        let strategy: ReplicationStrategy
+        let keyspace: String?
+    }
 
     /// - Parameter local: this node, for `LocalStrategy` and for what is "local" about consistency.
     package convenience init(_ metadata: ClusterMetadata, local: NodeID) {
         self.init(
-            members: metadata.members, changes: metadata.changes, epoch: metadata.placementEpoch, local: local)
+            members: metadata.members, changes: metadata.changes, epoch: metadata.placementEpoch,
+            replications: metadata.effectiveReplications, local: local)
     }
 
     /// - Parameter changes: members that are joining or leaving without one of them do so as if there were one.
-    package init(members: [Member], changes: [RingChange] = [], epoch: UInt64 = 0, local: NodeID) {
+    package init(
+        members: [Member], changes: [RingChange] = [], epoch: UInt64 = 0,
+        replications: [String: [String: String]] = [:], local: NodeID
+    ) {
+        self.replications = replications
         let sorted: [Member] = members.sorted { $0.id < $1.id }
         var indexes: [NodeID: Int] = [:]
         for (index, member) in sorted.enumerated() { indexes[member.id] = index }
@@ -79,27 +90,81 @@ package final class Topology: Sendable {
     /// Those that own tokens, ascending by id.
     package var owners: [Member] { ring.members.map { members[$0] } }
 
-    /// Where a keyspace with this replication map has its data.
+    /// Where a keyspace has its data. Use this for every keyspace that exists.
+    ///
+    /// - Parameter replication: the keyspace's map in the schema. It counts only for a keyspace that is not in the
+    ///   cluster metadata, such as a local one.
+    package func placement(
+        forKeyspace keyspace: String, replication: [String: String]
+    ) throws(ReplicationError) -> Placement {
+        guard let effective = replications[keyspace] else { return try placement(for: replication) }
+        let strategy: ReplicationStrategy = try ReplicationStrategy(effective, datacenters: datacenters)
+        return placement(PlacementKey(strategy: strategy, keyspace: keyspace))
+    }
+
+    /// The placement here that corresponds to the one a replica set of another topology belongs to.
+    package func placement(succeeding set: ReplicaSet) -> Placement {
+        guard let keyspace = set.keyspace, let effective = replications[keyspace],
+            let placement = try? placement(forKeyspace: keyspace, replication: effective)
+        else { return placement(for: set.strategy) }
+        return placement
+    }
+
+    /// Where a replication map would put data.
     package func placement(for replication: [String: String]) throws(ReplicationError) -> Placement {
         placement(for: try ReplicationStrategy(replication, datacenters: datacenters))
     }
 
-    /// Where data of this strategy is.
+    /// Where a strategy would put data.
     package func placement(for strategy: ReplicationStrategy) -> Placement {
-        if let known = placements.withLock({ $0[strategy] }) { return known }
-        let made: Placement = makePlacement(strategy)
+        placement(PlacementKey(strategy: strategy, keyspace: nil))
+    }
+
+    private func placement(_ key: PlacementKey) -> Placement {
+        if let known = placements.withLock({ $0[key] }) { return known }
+        let change: RingChange? = changes.first { $0.target != nil && $0.target?.keyspace == key.keyspace }
+        let made: Placement = change.flatMap { makeTransition(key, $0) } ?? makePlacement(key)
         return placements.withLock { placements in
             // Whoever was first wins, so that everybody holds the same sets.
-            if let known = placements[strategy] { return known }
-            placements[strategy] = made
+            if let known = placements[key] { return known }
+            placements[key] = made
             return made
         }
+    }
+
+    /// The strategy that a change of replication leads to; nil for other changes.
+    package func targetStrategy(of change: RingChange) -> ReplicationStrategy? {
+        change.target.flatMap { try? ReplicationStrategy($0.options, datacenters: datacenters) }
     }
 
     /// The part of the ring whose primary replica each node is, from 0 to 1.
     package var primaryShares: [NodeID: Double] { placement(for: .simple(factor: 1)).shares }
 
-    private func makePlacement(_ strategy: ReplicationStrategy) -> Placement {
+    /// The placement of a keyspace whose replication changes. No node's tokens change meanwhile.
+    private func makeTransition(_ key: PlacementKey, _ change: RingChange) -> Placement? {
+        guard let target = targetStrategy(of: change) else { return nil }
+        let (oldRule, newRule): (PlacementRule, PlacementRule) = (rule(for: key.strategy), rule(for: target))
+        let ends: [Token] = Topology.ends([ring], [change.handedOver])
+        var known: [PlacedNodes: ReplicaSet] = [:]
+        let sets: [ReplicaSet] = ends.map { end in
+            let token: Token = Topology.last(through: end)
+            let isHandedOver: Bool = change.handedOver.contains(token)
+            let natural: [Int] = ring.replicas(of: token, isHandedOver ? newRule : oldRule)
+            let other: [Int] = ring.replicas(of: token, isHandedOver ? oldRule : newRule)
+            let transition = ReplicaSet.Transition(
+                strategy: isHandedOver ? key.strategy : target, replicas: other.map { members[$0].id })
+            let nodes = PlacedNodes(
+                natural: natural, pending: other.filter { !natural.contains($0) }, isHandedOver: isHandedOver,
+                transition: transition)
+            let set: ReplicaSet = known[nodes] ?? makeSet(nodes, isHandedOver ? target : key.strategy, key.keyspace)
+            known[nodes] = set
+            return set
+        }
+        return Placement(strategy: key.strategy, ends: ends, sets: sets)
+    }
+
+    private func makePlacement(_ key: PlacementKey) -> Placement {
+        let strategy: ReplicationStrategy = key.strategy
         let rule: PlacementRule = rule(for: strategy)
         var known: [PlacedNodes: ReplicaSet] = [:]
         return coming.withLock { coming in
@@ -118,7 +183,7 @@ package final class Topology: Sendable {
                     }
                 }
                 let nodes = PlacedNodes(natural: natural, pending: pending, isHandedOver: mask != 0 && !pending.isEmpty)
-                let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy)
+                let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy, key.keyspace)
                 known[nodes] = set
                 return set
             }
@@ -159,40 +224,56 @@ package final class Topology: Sendable {
         let natural: [Int]
         let pending: [Int]
         let isHandedOver: Bool
+        var transition: ReplicaSet.Transition?
     }
 
-    private func makeSet(_ nodes: PlacedNodes, _ strategy: ReplicationStrategy) -> ReplicaSet {
+    private func makeSet(_ nodes: PlacedNodes, _ strategy: ReplicationStrategy, _ keyspace: String?) -> ReplicaSet {
         ReplicaSet(
             natural: nodes.natural.map { members[$0].id }, pending: nodes.pending.map { members[$0].id },
             datacenters: (nodes.natural + nodes.pending).map { members[$0].datacenter },
-            localDatacenter: localDatacenter, strategy: strategy, isHandedOver: nodes.isHandedOver)
+            localDatacenter: localDatacenter, strategy: strategy, isHandedOver: nodes.isHandedOver,
+            keyspace: keyspace, transition: nodes.transition)
     }
 
     // MARK: What a change does
 
     /// The ranges whose replicas a change changes, ascending, with who had them before and who has them afterwards.
     /// The dead are among those of before.
+    ///
+    /// - Parameter strategy: for a change of replication, the one that it starts from.
     package func moves(of change: UUID, _ strategy: ReplicationStrategy) -> [RangeMove] {
+        if let target = changes.first(where: { $0.id == change }).flatMap(targetStrategy) {
+            return moves(from: strategy, to: target)
+        }
         let rule: PlacementRule = rule(for: strategy)
         return coming.withLock { coming in
             guard let index = coming.effects.firstIndex(where: { $0.change == change }) else { return [] }
-            let before: TokenRing = coming.ring(0)
-            let after: TokenRing = coming.ring(1 << UInt64(index))
-            let ends: [Token] = Topology.ends([before, after], [])
-            var moves: [RangeMove] = []
-            for (place, end) in ends.enumerated() {
-                let token: Token = Topology.last(through: end)
-                let old: [Int] = before.replicas(of: token, rule)
-                let new: [Int] = after.replicas(of: token, rule)
-                guard Set(old) != Set(new) else { continue }
-                let range = RingRange(after: ends[place == 0 ? ends.count - 1 : place - 1], through: end)
-                moves.append(
-                    contentsOf: range.unwrapped.map { part in
-                        RangeMove(range: part, before: old.map { members[$0].id }, after: new.map { members[$0].id })
-                    })
-            }
-            return RangeMove.joined(moves)
+            return moves(from: (coming.ring(0), rule), to: (coming.ring(1 << UInt64(index)), rule))
         }
+    }
+
+    /// The ranges whose replicas differ between two strategies on the present ring, ascending.
+    package func moves(from old: ReplicationStrategy, to new: ReplicationStrategy) -> [RangeMove] {
+        moves(from: (ring, rule(for: old)), to: (ring, rule(for: new)))
+    }
+
+    private func moves(
+        from before: (ring: TokenRing, rule: PlacementRule), to after: (ring: TokenRing, rule: PlacementRule)
+    ) -> [RangeMove] {
+        let ends: [Token] = Topology.ends([before.ring, after.ring], [])
+        var moves: [RangeMove] = []
+        for (place, end) in ends.enumerated() {
+            let token: Token = Topology.last(through: end)
+            let old: [Int] = before.ring.replicas(of: token, before.rule)
+            let new: [Int] = after.ring.replicas(of: token, after.rule)
+            guard Set(old) != Set(new) else { continue }
+            let range = RingRange(after: ends[place == 0 ? ends.count - 1 : place - 1], through: end)
+            moves.append(
+                contentsOf: range.unwrapped.map { part in
+                    RangeMove(range: part, before: old.map { members[$0].id }, after: new.map { members[$0].id })
+                })
+        }
+        return RangeMove.joined(moves)
     }
 
     /// The tokens whose replicas a change changes, under any of some strategies.

@@ -1,3 +1,4 @@
+package import Cluster
 package import DataModel
 
 /// How many replicas a keyspace is to have, and how many answers a consistency level needs of them.
@@ -19,34 +20,19 @@ package struct ReplicaCounts: Sendable, Hashable {
     package let localFactor: Int
 
     package init(replication: [String: String], localDatacenter: String) {
-        let strategy: Substring = (replication["class"] ?? "").split(separator: ".").last ?? ""
-        switch strategy {
-        case "NetworkTopologyStrategy":
-            let counted: [Datacenter] = replication.compactMap { name, factor in
-                let factor: Int = ReplicaCounts.factor(factor)
-                return name == "class" || factor == 0 ? nil : Datacenter(name: name, factor: factor)
-            }
-            self.datacenters = counted.sorted { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }
-            self.factor = counted.reduce(0) { $0 + $1.factor }
-            self.localFactor = counted.first { $0.name == localDatacenter }?.factor ?? 0
+        self.init((try? ReplicationStrategy(replication)) ?? .local, localDatacenter: localDatacenter)
+    }
+
+    package init(_ strategy: ReplicationStrategy, localDatacenter: String) {
+        self.factor = strategy.totalFactor
+        self.localFactor = strategy.factor(in: localDatacenter) ?? strategy.totalFactor ?? 0
+        if case .networkTopology(let factors) = strategy {
+            self.datacenters = factors.map { Datacenter(name: $0.datacenter, factor: $0.factor) }
             self.knowsDatacenters = true
-        case "SimpleStrategy":
-            let factor: Int = ReplicaCounts.factor(replication["replication_factor"] ?? "1")
-            self.factor = factor
-            self.localFactor = factor
-            self.datacenters = []
-            self.knowsDatacenters = false
-        default:
-            let factor: Int? = strategy == "EverywhereStrategy" ? nil : 1
-            self.factor = factor
-            self.localFactor = factor ?? 0
+        } else {
             self.datacenters = []
             self.knowsDatacenters = false
         }
-    }
-
-    private static func factor(_ text: String) -> Int {
-        Int(text.split(separator: "/").first ?? "") ?? 0
     }
 
     /// How many answers a level waits for.

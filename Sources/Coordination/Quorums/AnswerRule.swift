@@ -28,10 +28,11 @@ public final class AnswerRule: Sendable {
     /// Everybody whose answer counts.
     public let members: UInt64
 
-    package init(_ groups: [Group]) {
+    /// - Parameter needed: for groups that overlap, the fewest answers that can meet them all.
+    package init(_ groups: [Group], needed: Int? = nil) {
         self.first = groups.first ?? Group(members: 0, needed: 0)
         self.others = Array(groups.dropFirst())
-        self.needed = groups.reduce(0) { $0 + $1.needed }
+        self.needed = needed ?? groups.reduce(0) { $0 + $1.needed }
         self.members = groups.reduce(0) { $0 | $1.members }
     }
 
@@ -53,7 +54,9 @@ public final class AnswerRule: Sendable {
     /// How many of the answers count, as errors tell it: in no data centre more than it needs.
     package func received(_ answered: UInt64) -> Int {
         if others.isEmpty { return (answered & first.members).nonzeroBitCount }
-        return ([first] + others).reduce(0) { $0 + min($1.needed, (answered & $1.members).nonzeroBitCount) }
+        let counted: Int = ([first] + others).reduce(0) { $0 + min($1.needed, (answered & $1.members).nonzeroBitCount) }
+        // An answer counts in each group that has it, and groups overlap while the replication changes.
+        return min(counted, (answered & members).nonzeroBitCount, isMet(by: answered) ? needed : needed - 1)
     }
 
     /// What UNAVAILABLE says when those who are alive are too few; nil when they are enough. With several data centres
@@ -86,6 +89,9 @@ extension AnswerRule {
     private static func rule(
         _ level: Consistency, _ set: ReplicaSet, _ counts: ReplicaCounts, includingPending: Bool
     ) -> AnswerRule {
+        if let transition = set.transition {
+            return TransitionRule(set, counts, transition).rule(level, isJoint: includingPending)
+        }
         let positions: Range<Int> = 0..<min(includingPending ? set.count : set.natural.count, maximumReplicaCount)
         func mask(_ isMember: (Int) -> Bool) -> UInt64 {
             positions.reduce(0) { isMember($1) ? $0 | 1 << UInt64($1) : $0 }

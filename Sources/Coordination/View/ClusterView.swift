@@ -18,7 +18,7 @@ public final class ClusterView: @unchecked Sendable {
     private var plans: [ObjectIdentifier: ReplicaPlan] = [:]
     private var rings: [ObjectIdentifier: RingPlans] = [:]
     /// Of the options that were asked for last: a batch or a conditional write asks many times.
-    private var lastPlacement: (replication: [String: String], placement: Placement)?
+    private var lastPlacement: (keyspace: String, replication: [String: String], placement: Placement)?
     /// Plans that were asked for last, by bits of where their sets are: most requests are about a few sets.
     private var recent = InlineArray<8, ReplicaPlan?>(repeating: nil)
 
@@ -65,11 +65,13 @@ public final class ClusterView: @unchecked Sendable {
         return plan
     }
 
-    /// Where a keyspace with these options has its data, in the present topology.
-    func placement(for replication: [String: String]) throws(ReplicationError) -> Placement {
-        if let last = lastPlacement, last.replication == replication { return last.placement }
-        let placement: Placement = try topology.placement(for: replication)
-        lastPlacement = (replication, placement)
+    /// Where a table has its data, in the present topology.
+    func placement(of table: TableReplication) throws(ReplicationError) -> Placement {
+        if let last = lastPlacement, last.keyspace == table.keyspace, last.replication == table.replication {
+            return last.placement
+        }
+        let placement: Placement = try topology.placement(forKeyspace: table.keyspace, replication: table.replication)
+        lastPlacement = (table.keyspace, table.replication, placement)
         return placement
     }
 
@@ -82,6 +84,6 @@ public final class ClusterView: @unchecked Sendable {
 
     /// The same plan by the present placement, for a request that has waited since it was planned.
     package func renewed(_ plan: ReplicaPlan, _ token: Token) -> ReplicaPlan {
-        self.plan(for: topology.placement(for: plan.set.strategy).replicas(of: token), plan.counts)
+        self.plan(for: topology.placement(succeeding: plan.set).replicas(of: token), plan.counts)
     }
 }

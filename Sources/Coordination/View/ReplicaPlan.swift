@@ -38,7 +38,8 @@ public final class ReplicaPlan {
     package init(_ set: ReplicaSet, _ counts: ReplicaCounts, local: NodeID, placement: UInt64 = 0) {
         self.placement = placement
         self.set = set
-        self.counts = counts
+        // The schema's counts are ahead of the placement while a change of replication streams.
+        self.counts = set.keyspace == nil ? counts : ReplicaCounts(set.strategy, localDatacenter: set.local.datacenter)
         self.localPosition = set.position(of: local) ?? -1
         self.everybody = ReplicaPlan.mask(set.count)
         self.readers = ReplicaPlan.mask(set.natural.count)

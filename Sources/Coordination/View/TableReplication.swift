@@ -4,13 +4,15 @@ package import Primitives
 
 /// How one table is replicated: what is needed to write to it without a statement at hand.
 package struct TableReplication: Sendable {
+    package let keyspace: String
     /// The replication map of the table's keyspace, and what its levels ask for.
     package let replication: [String: String]
     package let counts: ReplicaCounts
     /// `gc_grace_seconds` of the table.
     package let graceSeconds: UInt32
 
-    package init(replication: [String: String], counts: ReplicaCounts, graceSeconds: UInt32) {
+    package init(keyspace: String = "", replication: [String: String], counts: ReplicaCounts, graceSeconds: UInt32) {
+        self.keyspace = keyspace
         self.replication = replication
         self.counts = counts
         self.graceSeconds = graceSeconds
@@ -23,6 +25,6 @@ package typealias TableLookup = @Sendable (UUID) -> TableReplication?
 extension ClusterView {
     /// The plan for a partition of a table.
     package func plan(for table: TableReplication, _ token: Token) throws(ReplicationError) -> ReplicaPlan {
-        plan(for: try placement(for: table.replication).replicas(of: token), table.counts)
+        plan(for: try placement(of: table).replicas(of: token), table.counts)
     }
 }

@@ -3,7 +3,7 @@ import DataModel
 
 /// Nodes that come, go and move.
 enum MembershipCommands {
-    static let all: [NodetoolCommand] = departures + aborts + arrivals + data
+    static let all: [NodetoolCommand] = departures + aborts + arrivals + recoveries + data
 
     private static func node(_ text: String?) -> [HTTPRequest.Parameter] { .given(["node": text]) }
 
@@ -29,7 +29,7 @@ enum MembershipCommands {
             "removenode", "Take a dead node out of the ring, show how that goes, take it back, or end it at once",
             operands: "ID | status | force | abort", 1...1,
             options: [
-                .init(["-f", "--force"], "Take what is there where too few of those are up that have the data.")
+                .init(["-f", "--force"], "Go on even if it held the only replica, or too few other replicas are up.")
             ] + NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
             switch call.operands[0] {
@@ -100,6 +100,23 @@ enum MembershipCommands {
         },
     ]
 
+    private static let recoveries: [NodetoolCommand] = [
+        NodetoolCommand(
+            "forceringchange", "Let a ring change that waits for dead nodes go on with the replicas that are up",
+            operands: "[CHANGE | KEYSPACE]", 0...1, options: NodetoolCall.workOptions
+        ) { (call) throws(AdminClientError) in
+            NodetoolOutput(try await call.operate("/ring/proceed", .given(["change": call.operands.first])), "")
+        },
+        NodetoolCommand(
+            "recovervoters",
+            "Choose new metadata voters after a majority of them is lost for good; name all dead nodes",
+            operands: "ADDRESS | ID…", 1...1_000
+        ) { (call) throws(AdminClientError) in
+            try await call.post("/ring/recovervoters", .many("node", call.operands))
+            return .done
+        },
+    ]
+
     private static let data: [NodetoolCommand] = [
         NodetoolCommand(
             "rebuild", "Fetch all that this node owns from others, such as those of another datacenter",
@@ -114,10 +131,13 @@ enum MembershipCommands {
         NodetoolCommand(
             "cleanup", "Remove at once what this node has and does not own any more; otherwise that happens by itself",
             operands: "[KEYSPACE…]", 0...1_000,
-            options: [.init(["-j", "--jobs"], value: "N", "Taken and not used: every shard does one at a time.")]
-                + NodetoolCall.workOptions
+            options: [
+                .init(["-j", "--jobs"], value: "N", "Taken and not used: every shard does one at a time."),
+                .init(["-f", "--force"], "Also delete ranges that were never streamed to their new owners."),
+            ] + NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
-            NodetoolOutput(try await call.operate("/cleanup", .many("keyspace", call.operands)), "")
+            let force: [HTTPRequest.Parameter] = .given(["force": call.has("-f") ? "true" : nil])
+            return NodetoolOutput(try await call.operate("/cleanup", .many("keyspace", call.operands) + force), "")
         },
         NodetoolCommand(
             "streams", "What is on its way between this node and others for changes of the ring, and what was lately",
@@ -145,11 +165,11 @@ enum MembershipText {
         let changes: [JSONValue] = json["changes"].elements
         if changes.isEmpty { return "No changes of the ring are in progress.\n" }
         return changes.map { change in
-            var line: String =
-                "\(change["kind"].plainText) \(change["address"].plainText) (\(change["node"].plainText))"
+            var line: String = "\(change["kind"].plainText) \(change["address"].plainText)"
+            if change["keyspace"] == .null { line += " (\(change["node"].plainText))" }
             if change["is_aborting"].isTrue { line += ", being taken back" }
-            line += ", driven by \(change["driver"].plainText)"
-            if change["share"] != .null {
+            line += change["is_queued"].isTrue ? ", queued" : ", driven by \(change["driver"].plainText)"
+            if change["share"] != .null, !change["is_queued"].isTrue {
                 line += ", \(FigureText.percent(change["share"].decimalValue, places: 1)) handed over"
             }
             let words: String = change["waits_for"].plainText

@@ -116,7 +116,7 @@ public final class CompiledTable: Sendable {
         self.replicas = replicas
         self.replication = replication
         self.tableReplication = TableReplication(
-            replication: replication, counts: replicas,
+            keyspace: definition.keyspace, replication: replication, counts: replicas,
             graceSeconds: UInt32(clamping: definition.options.gcGraceSeconds))
         self.readPolicy = ReadPolicy(
             speculation: SpeculativeRetry(definition.options.speculativeRetry),

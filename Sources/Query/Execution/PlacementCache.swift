@@ -41,7 +41,8 @@ final class PlacementCache {
             found = same
         } else {
             do throws(ReplicationError) {
-                found = Entry(table, try view.topology.placement(for: table.replication))
+                let keyspace: String = table.definition.keyspace
+                found = Entry(table, try view.topology.placement(forKeyspace: keyspace, replication: table.replication))
             } catch { throw .serverError(message: error.description) }
             known[ObjectIdentifier(table)] = found
         }
@@ -70,7 +71,7 @@ final class PlacementCache {
 
     /// Whether reads may be answered by the same nodes.
     private static func isSame(_ one: ReplicaSet, _ other: ReplicaSet) -> Bool {
-        one === other || one.natural.count == other.natural.count && Set(one.natural) == Set(other.natural)
+        one === other || one.fingerprint == other.fingerprint && one.isHandedOver == other.isHandedOver
     }
 }
 

@@ -72,7 +72,7 @@ public final class NodeContext: @unchecked Sendable {
     ) -> ClusterDescription {
         var ownership: [String: [String]] = [:]
         if let name = context.keyspace, let keyspace = schema.keyspace(name), !keyspace.isVirtual,
-            let placement = try? topology.placement(for: keyspace.replication)
+            let placement = try? topology.placement(forKeyspace: keyspace.name, replication: keyspace.replication)
         {
             for placed in placement.ranges {
                 ownership[placed.range.end.description] = placed.replicas.natural.compactMap { id in

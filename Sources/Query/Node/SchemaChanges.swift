@@ -19,6 +19,9 @@ package final class SchemaChanges: Sendable {
     private let identifiers: TimeUUIDSource
     private let defaultCompaction: DefaultCompaction?
 
+    private static let longestPlacementWait: Duration = .seconds(4)
+    private static let placementPause: Duration = .milliseconds(20)
+
     /// - Parameters:
     ///   - timeout: how long a change may take (`request_timeout`). It is tried for a shorter time, so that the client is
     ///     still there to hear whether anything was changed when no majority agrees.
@@ -79,7 +82,23 @@ package final class SchemaChanges: Sendable {
             throw CQLError.serverError(message: "This statement does not change the schema")
         }
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
-        return QueryResult(.schemaChange(event), warnings: transition.warnings)
+        var warnings: [String] = transition.warnings
+        if case .keyspace = event.target, try await !isPlaced(event.keyspace) {
+            warnings.append(
+                "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
+                    + "'nodetool ringchanges' shows the progress.")
+        }
+        return QueryResult(.schemaChange(event), warnings: warnings)
+    }
+
+    /// Waits a little for a keyspace's replication to take effect, which is quick unless it has much data.
+    private func isPlaced(_ keyspace: String) async throws -> Bool {
+        for _ in 0..<Int(min(timeout / 2, SchemaChanges.longestPlacementWait) / SchemaChanges.placementPause) {
+            guard let present = log.current else { break }
+            if !present.isChangingReplication(of: keyspace), applied?.obstacle(to: present.epoch) == nil { return true }
+            try await time.sleep(for: SchemaChanges.placementPause)
+        }
+        return log.current?.isChangingReplication(of: keyspace) != true
     }
 
     /// Gives whoever has made something all rights to it, and takes away the rights to what is gone.
@@ -107,9 +126,9 @@ package final class SchemaChanges: Sendable {
         }
     }
 
-    /// Refuses to move data by two rules at once: of a keyspace and of the ring.
+    /// Refuses to move data by two rules at once, of a keyspace and of the ring, where the former cannot wait its turn.
     private static func checkRing(_ before: ClusterMetadata, _ after: Schema) throws(CQLError) {
-        if before.changes.isEmpty { return }
+        if before.changes.isEmpty || before.formats >= .replicationChanges { return }
         for keyspace in before.schema.sortedKeyspaces {
             guard let altered = after.keyspace(keyspace.name), altered.replication != keyspace.replication else {
                 continue

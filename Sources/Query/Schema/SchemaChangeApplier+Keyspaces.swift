@@ -1,4 +1,5 @@
 internal import CQL
+internal import Cluster
 internal import DataModel
 
 /// CREATE, ALTER and DROP KEYSPACE.
@@ -57,7 +58,8 @@ extension SchemaChangeApplier {
         outcome.keyspace = keyspace
         outcome.warnings = strategy.warnings(keyspace: name, context: context)
         let isAlone: Bool = context.dataCenters.values.reduce(0, +) <= 1
-        if !isAlone, let warning = SchemaChangeApplier.repairWarning(from: before, to: strategy.map) {
+        let isStreamed: Bool = context.formats >= .replicationChanges
+        if !isAlone, !isStreamed, let warning = SchemaChangeApplier.repairWarning(from: before, to: strategy.map) {
             outcome.warnings.append("\(warning) Run 'nodetool repair --full \(name)'.")
         }
         return outcome

@@ -145,7 +145,8 @@ extension LiveAdministration {
         }
         let token: Token = try PartitionKeyText.token(of: key, columns)
         let topology = Topology(metadata, local: NodeID(parts.local.hostID))
-        guard let placement = try? topology.placement(for: definition.replication) else {
+        guard let placement = try? topology.placement(forKeyspace: definition.name, replication: definition.replication)
+        else {
             throw .invalid("The keyspace \(keyspace) has no replicas.")
         }
         return ReplicasReport(
@@ -185,7 +186,9 @@ private struct Ownership {
             }
             chosen = users.first ?? schema.keyspace("system_traces")
         }
-        let placement: Placement? = chosen.flatMap { try? topology.placement(for: $0.replication) }
+        let placement: Placement? = chosen.flatMap {
+            try? topology.placement(forKeyspace: $0.name, replication: $0.replication)
+        }
         if placement?.strategy == .local {
             shares = nil
             note = "Ownership values for keyspaces with LocalStrategy are meaningless"

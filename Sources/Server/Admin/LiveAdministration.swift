@@ -95,7 +95,10 @@ final class LiveAdministration: NodeAdministration {
             }
             let condition: NodeCondition = parts.condition.current
             guard await parts.door.isOpen else {
-                let advice = "takes no clients (nodetool enablebinary)"
+                let state: MemberState? = metadata.member(NodeID(parts.local.hostID))?.state
+                let advice: String =
+                    state == nil || state == .joining
+                    ? "is joining the ring (nodetool ringchanges)" : "takes no clients (nodetool enablebinary)"
                 return Readiness(isReady: false, reason: "The node \(condition.isServing ? advice : "\(condition)").")
             }
             guard metadata.member(NodeID(parts.local.hostID))?.state == .normal else {

@@ -40,6 +40,7 @@ actor MetadataFollower {
     private var latest: ClusterMetadata?
     private var members: [Member]?
     private var placementEpoch: UInt64 = 0
+    private var replications: [String: [String: String]] = [:]
     private var schema: Schema?
     private var access: AccessRules?
     private var fileForm: SSTableForm?
@@ -94,11 +95,14 @@ actor MetadataFollower {
                 try await parts.storage.setFileForm(SSTableForm(metadata.formats))
                 fileForm = SSTableForm(metadata.formats)
             }
-            if members != metadata.members || placementEpoch != metadata.placementEpoch {
-                await parts.ring.prepare(for: metadata)
-                try await follow(metadata, parts)
+            await parts.ring.prepare(for: metadata)
+            let effective: [String: [String: String]] = metadata.effectiveReplications
+            if members != metadata.members || placementEpoch != metadata.placementEpoch || replications != effective {
+                try await parts.coordination.take(Topology(metadata, local: NodeID(local.hostID)))
+                if members != metadata.members { await followMembers(metadata, parts) }
                 members = metadata.members
                 placementEpoch = metadata.placementEpoch
+                replications = effective
             }
             if schema != metadata.schema {
                 try await parts.schema.follow(metadata.schema)
@@ -152,11 +156,10 @@ actor MetadataFollower {
         }
     }
 
-    private func follow(_ metadata: ClusterMetadata, _ parts: Parts) async throws {
+    private func followMembers(_ metadata: ClusterMetadata, _ parts: Parts) async {
         let members: [Member] = metadata.members
         let local = NodeID(self.local.hostID)
         let liveness: Liveness = parts.gossip.liveness
-        try await parts.coordination.take(Topology(metadata, local: local))
         parts.gossip.setMembers(members, seeds: parts.seeds.latest)
         await parts.hints.setMembers(members) { liveness.isAlive($0) }
         let otherCount: Int = members.count { $0.state != .left && $0.id != local }

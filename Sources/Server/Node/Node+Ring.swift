@@ -48,5 +48,7 @@ extension Node {
     package var isRemoving: Bool { parts.metadata.current?.changes.contains { $0.kind == .remove } == true }
 
     /// Whether the ring is changing, as far as this node knows.
-    package var isRingChanging: Bool { parts.metadata.current?.changes.isEmpty == false }
+    package var isRingChanging: Bool {
+        parts.metadata.current.map { !$0.changes.isEmpty || !$0.formerReplications.isEmpty } ?? false
+    }
 }

@@ -45,12 +45,7 @@ extension NodeStart {
     private func checkCopies(
         of member: Member, called name: String, in known: ClusterMetadata
     ) throws(ConfigurationError) {
-        let topology = Topology(known, local: member.id)
-        let alone: [String] = known.schema.sortedKeyspaces.filter { !SystemKeyspaceNames.isSystem($0.name) }
-            .filter { keyspace in
-                guard let placement = try? topology.placement(for: keyspace.replication) else { return false }
-                return placement.distinctSets.contains { $0.natural == [member.id] }
-            }.map(\.name)
+        let alone: [String] = known.keyspaces(heldOnlyBy: member.id)
         if alone.isEmpty { return }
         throw ConfigurationError(
             "The dead node \(name) has the only copy of data of \(alone.joined(separator: ", ")). Start it again if its disk is "

@@ -27,7 +27,13 @@ extension NodeStart {
         parts.waits = { change, words in
             log.info(
                 "A change of the ring waits",
-                metadata: ["change": "\(change.kind.words) \(change.node)", "reason": "\(words)"])
+                metadata: ["change": "\(change.words)", "reason": "\(words)"])
+        }
+        parts.commonFormats = { [metadata = place.metadata, gossip = data.gossip] nodes in
+            guard let present = metadata.current else { return .first }
+            let standing = UpgradeStanding(present, told: await gossip.endpoints()) { _ in true }
+            // A node that has not been heard from is refused for that, and not for its release.
+            return standing.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
         }
         let ring = RingOperations(parts)
         ring.register()

@@ -87,6 +87,17 @@ import Testing
         #expect(right.merge([former.own], nowSeconds: now).isEmpty)
     }
 
+    @Test func aNodeIsBelievedAboutItsOwnGeneration() {
+        let generation = Int32(now + 2 * GossipState.maximumGenerationLead)
+        var right = state(b)
+        var news = EndpointState(id: a, heartbeat: Heartbeat(generation: generation, milliseconds: 0), version: 1)
+        _ = right.merge([news], from: a, nowSeconds: now)
+        #expect(right[a] == news)
+        news.version = 2
+        _ = right.merge([news], nowSeconds: now)
+        #expect(right[a]?.version == 2)
+    }
+
     @Test func aGenerationOfMoreThanAYearAheadIsRefused() {
         let limit = Int32(now + GossipState.maximumGenerationLead)
         var right = state(b)

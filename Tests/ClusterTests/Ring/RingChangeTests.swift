@@ -15,7 +15,8 @@ struct ChangingRing {
     init?(_ generator: inout SeededGenerator, _ strategy: ReplicationStrategy) {
         let all: [Member] = randomMembers(&generator)
         guard all.count > 1 else { return nil }
-        let kind: RingChange.Kind = RingChange.Kind.allCases[generator.below(RingChange.Kind.allCases.count)]
+        let kinds: [RingChange.Kind] = RingChange.Kind.allCases.filter { $0 != .replication }
+        let kind: RingChange.Kind = kinds[generator.below(kinds.count)]
         var before: [Member] = all
         var node: Member = all[all.count - 1]
         var replaced: NodeID?
@@ -28,6 +29,7 @@ struct ChangingRing {
             tokens = before[0].tokens
             node.datacenter = before[0].datacenter
             node.rack = before[0].rack
+        case .replication: return nil
         case .leave, .remove: tokens = []
         case .move: tokens = (0..<(1 + generator.below(8))).map { _ in Token(generator.token()) }.sorted()
         }

@@ -143,13 +143,10 @@ import Testing
             "ALTER KEYSPACE a WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 1, "
                 + "'dc2': 4}")
         #expect(sandbox.schema.keyspace("a")?.replication["dc1"] == "3")
-        #expect(
-            altered.warnings.last
-                == "When increasing replication factor you need to run a full (-full) repair to distribute the data. "
-                + "Run 'nodetool repair --full a'.")
+        #expect(!altered.warnings.contains { $0.contains("repair") })
     }
 
-    /// Whoever lets nodes own data that they do not have is told of it, and nobody else.
+    /// Before formats 5 nothing is streamed: whoever lets nodes own data that they do not have is told of it.
     @Test(arguments: [
         (
             "'class': 'SimpleStrategy', 'replication_factor': 2", "'class': 'SimpleStrategy', 'replication_factor': 3",
@@ -175,6 +172,7 @@ import Testing
     ])
     func whoeverNeedsAFullRepairIsTold(before: String, after: String, isTold: Bool) throws {
         var sandbox = try SchemaSandbox()
+        sandbox.formats = .indexes
         sandbox.dataCenters = ["dc1": 3, "dc2": 2]
         try sandbox.apply("CREATE KEYSPACE a WITH replication = {\(before)}")
         let altered = try sandbox.apply("ALTER KEYSPACE a WITH replication = {\(after)}")

@@ -230,7 +230,8 @@ extension LiveAdministration {
             throw .invalid("The keyspace \(name) does not exist.")
         }
         let topology = Topology(metadata, local: NodeID(parts.local.hostID))
-        guard let placement = try? topology.placement(for: keyspace.replication) else {
+        guard let placement = try? topology.placement(forKeyspace: keyspace.name, replication: keyspace.replication)
+        else {
             throw .invalid("The keyspace \(name) has no replicas.")
         }
         let ranges: [JSONValue] = placement.ranges.map { placed in

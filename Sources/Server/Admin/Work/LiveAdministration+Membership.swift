@@ -9,7 +9,7 @@ import Query
 
 /// Nodes that come, go and move, as operators see them and have it done.
 extension LiveAdministration {
-    var membershipRoutes: [AdminRoute] { departureRoutes + changeRoutes + dataRoutes }
+    var membershipRoutes: [AdminRoute] { departureRoutes + changeRoutes + recoveryRoutes + dataRoutes }
 
     private var departureRoutes: [AdminRoute] {
         [
@@ -56,6 +56,10 @@ extension LiveAdministration {
             },
             .work("/ring/abort") { (request) throws(AdminFailure) in
                 let change: RingChange = try self.chosenChange(request)
+                if let target = change.target {
+                    throw .invalid(
+                        "To take this change back, ALTER KEYSPACE \(target.keyspace) to its former replication.")
+                }
                 let ring: RingOperations = try self.current().parts.ring
                 return self.operations.begin("abort") { _ in
                     try await ring.abort(change.id)
@@ -75,6 +79,37 @@ extension LiveAdministration {
         ]
     }
 
+    private var recoveryRoutes: [AdminRoute] {
+        [
+            .work("/ring/proceed") { (request) throws(AdminFailure) in
+                let name: String? = request.parameter("change")
+                return try self.change("change of the ring") { ring in
+                    let found: [RingOperations.Report] = await ring.reports.filter { report in
+                        guard let name else { return !report.words.isEmpty }
+                        return name == report.change.id.description || name == report.change.target?.keyspace
+                    }
+                    guard let report = found.first else {
+                        throw AdminFailure.invalid("No such change of the ring is waiting.")
+                    }
+                    guard found.count == 1 else {
+                        throw AdminFailure.invalid(
+                            "Several changes of the ring are waiting: name one by its id or keyspace.")
+                    }
+                    return try await ring.goOnWithoutMissingReplicas(report)
+                }
+            },
+            .change("/ring/recovervoters") { (request) throws(AdminFailure) in
+                var named: Set<NodeID> = []
+                for text in request.parameters("node") { named.insert(try self.node(named: text)) }
+                guard !named.isEmpty else { throw .invalid("The parameter node is needed.") }
+                let (parts, metadata): (Node.Parts, ClusterMetadata) = try self.current()
+                do { try await parts.ring.recoverVoters(without: named) } catch {
+                    throw .unavailable(LiveAdministration.withAddresses("\(error).", metadata))
+                }
+            },
+        ]
+    }
+
     private var dataRoutes: [AdminRoute] {
         [
             .work("/ring/rebuild") { (request) throws(AdminFailure) in
@@ -89,7 +124,9 @@ extension LiveAdministration {
                 }
                 return self.operations.begin("rebuild") { operation in
                     LiveAdministration.measure(operation, parts.streams)
-                    try await parts.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names)
+                    try await parts.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names) {
+                        operation.note(LiveAdministration.withAddresses($0, metadata))
+                    }
                     return .object([])
                 }
             },
@@ -99,8 +136,11 @@ extension LiveAdministration {
                 for name in names where metadata.schema.keyspace(name) == nil {
                     throw .invalid("The keyspace \(name) does not exist.")
                 }
-                return self.operations.begin("cleanup") { _ in
-                    try await parts.ring.cleanup(names.isEmpty ? nil : names)
+                let isForced: Bool = request.parameter("force") == "true"
+                return self.operations.begin("cleanup") { operation in
+                    try await parts.ring.cleanup(names.isEmpty ? nil : names, isForced: isForced) {
+                        operation.note(LiveAdministration.withAddresses($0, metadata))
+                    }
                     return .object([])
                 }
             },
@@ -114,11 +154,7 @@ extension LiveAdministration {
 
     func ringChanges() async throws(AdminFailure) -> [JSONValue] {
         let (parts, metadata) = try current()
-        var changes: [JSONValue] = []
-        for change in metadata.changes {
-            changes.append(LiveAdministration.json(change, await parts.ring.progress(of: change.id), metadata))
-        }
-        return changes
+        return await parts.ring.reports.map { LiveAdministration.json($0, metadata) }
     }
 
     func streamReports() async throws(AdminFailure) -> [JSONValue] {
@@ -171,6 +207,10 @@ extension LiveAdministration {
     /// The node that a request names, by id or by address.
     private func node(_ request: HTTPRequest) throws(AdminFailure) -> NodeID {
         guard let text = request.parameter("node") else { throw .invalid("The parameter node is needed.") }
+        return try node(named: text)
+    }
+
+    private func node(named text: String) throws(AdminFailure) -> NodeID {
         let members: [Member] = try current().metadata.members
         let found: [Member] = members.filter { member in
             member.id.description == text
@@ -182,20 +222,22 @@ extension LiveAdministration {
         return member.id
     }
 
-    private static func json(
-        _ change: RingChange, _ progress: RingOperations.Progress?, _ metadata: ClusterMetadata
-    ) -> JSONValue {
+    private static func json(_ report: RingOperations.Report, _ metadata: ClusterMetadata) -> JSONValue {
+        let (change, progress): (RingChange, RingOperations.Progress?) = (report.change, report.progress)
         func address(_ node: NodeID) -> JSONValue {
             .string(metadata.member(node)?.internode.hostText ?? node.description)
         }
         return .record([
             "id": .string(change.id.description), "kind": .string("\(change.kind)"),
-            "node": .string(change.node.description), "address": address(change.node),
+            "node": .string(change.node.description),
+            "address": change.target.map { .string($0.keyspace) } ?? address(change.node),
+            "keyspace": .optional(change.target?.keyspace), "is_queued": .boolean(report.isQueued),
             "replaced": change.replaced.map { .string($0.description) } ?? .null, "driver": address(change.driver),
             "is_aborting": .boolean(change.isAborting), "tokens": .array(change.tokens.map { .big($0.value) }),
             "handed_over_ranges": .integer(change.handedOver.count),
             "share": .decimal(progress?.share ?? LiveAdministration.share(of: change, metadata)),
-            "waits_for": .optional(progress.map { withAddresses($0.words, metadata) }),
+            "waits_for": .optional(
+                progress == nil && report.words.isEmpty ? nil : withAddresses(report.words, metadata)),
             "fetching": .array((progress?.fetching ?? []).map(address)),
         ])
     }

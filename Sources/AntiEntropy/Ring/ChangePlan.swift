@@ -1,0 +1,180 @@
+package import Cluster
+import DataModel
+
+/// What a ring change asks of whom, given which nodes are up: who receives which ranges, from where, and without whom
+/// it cannot go on. A pure value; every node can compute it from the metadata.
+package struct ChangePlan: Sendable {
+    package let change: RingChange
+    package let topology: Topology
+    /// The keyspaces that the change moves, by the strategy that places them before it, with the ranges that move.
+    package let groups: [Group]
+    /// Nodes that are dead for good as far as this change goes: nobody waits for them.
+    package let lost: Set<NodeID>
+    let isAlive: @Sendable (NodeID) -> Bool
+
+    package struct Group: Sendable {
+        package let strategy: ReplicationStrategy
+        package let keyspaces: [String]
+        package let moves: [RangeMove]
+
+        /// Whether nobody would miss its rows, so that no change waits for them.
+        var isExpendable: Bool { ClusterMetadata.expendableKeyspaces.isSuperset(of: keyspaces) }
+    }
+
+    /// - Parameter metadata: has the change among those under way.
+    package init(
+        of change: RingChange, in metadata: ClusterMetadata, isAlive: @escaping @Sendable (NodeID) -> Bool
+    ) {
+        let topology = Topology(metadata, local: .none)
+        self.change = change
+        self.topology = topology
+        self.isAlive = isAlive
+        self.groups = metadata.keyspaces(movedBy: change).map { strategy, keyspaces in
+            Group(strategy: strategy, keyspaces: keyspaces, moves: topology.moves(of: change.id, strategy))
+        }
+        var lost: Set<NodeID> = metadata.lostNodes.filter { !isAlive($0) }
+        if let dead = change.dead { lost.insert(dead) }
+        self.lost = lost
+    }
+
+    /// The replicas that fetch a range.
+    ///
+    /// When a change of replication takes replicas away, those that stay fetch too: a quorum of the old replicas need not
+    /// include a quorum of the new ones.
+    func receivers(of move: RangeMove) -> [NodeID] {
+        change.kind == .replication && !move.losers.isEmpty ? move.after : move.gainers
+    }
+
+    /// The nodes that still have to fetch something, ascending, and what. Nodes that are down and are not waited for are
+    /// left out.
+    package var gains: [(node: NodeID, ranges: RangeSet)] {
+        var gains: [NodeID: [RingRange]] = [:]
+        for group in groups {
+            for move in group.moves {
+                for node in receivers(of: move) where !lost.contains(node) {
+                    guard isAlive(node) || !(group.isExpendable || change.isForced) else { continue }
+                    gains[node, default: []].append(move.range)
+                }
+            }
+        }
+        return gains.sorted { $0.key < $1.key }.map { ($0.key, RangeSet($0.value).subtracting(change.handedOver)) }
+            .filter { !$0.1.isEmpty }
+    }
+
+    /// The old replicas of a range that nobody waits for: the lost ones, and those of a dead datacenter that a change of
+    /// replication removes, unless they are the only ones.
+    func excused(of move: RangeMove) -> Set<NodeID> {
+        guard let target = topology.targetStrategy(of: change) else { return lost }
+        let removed: [NodeID] = move.before.filter { node in
+            guard let datacenter = topology.member(node)?.datacenter, target.factor(in: datacenter) == 0 else {
+                return false
+            }
+            return !topology.members(in: datacenter).contains { isAlive($0.id) }
+        }
+        return removed.count == move.before.count ? lost : lost.union(removed)
+    }
+
+    /// Where a node fetches a range from.
+    ///
+    /// A replica that the receiver takes over from has all that is needed: every quorum afterwards then holds as much as the
+    /// quorum before in which the one stood for the other. Otherwise the sources have to intersect every quorum.
+    ///
+    /// - Parameter isImpatient: whether a dead node's successor stops waiting for its own datacenter.
+    /// - Returns: the sources, or else those that are down and needed.
+    func sources(
+        of move: RangeMove, in group: Group, for receiver: NodeID, isImpatient: Bool = false
+    ) -> (sources: [NodeID], missing: [NodeID]) {
+        var assigned: [NodeID] = []
+        if change.kind == .replication {
+            // Each replica that goes is read by one that stays, for the writes that only it has.
+            assigned = move.losers.indices.filter { move.after[$0 % move.after.count] == receiver }
+                .map { move.losers[$0] }.filter(isAlive)
+        } else if let predecessor = predecessor(of: receiver, in: move, group.strategy) {
+            return ([predecessor], [])
+        }
+        let cover = QuorumCover(
+            replicas: move.before, for: receiver, lost: excused(of: move), preferred: assigned,
+            strategy: group.strategy, in: topology, isAlive: isAlive)
+        let isEnough: Bool =
+            cover.missing.isEmpty || change.isForced || group.isExpendable
+            || isImpatient && change.dead != nil && cover.coversGlobalQuorums
+        return isEnough ? (Set(cover.sources + assigned).sorted(), []) : ([], cover.missing)
+    }
+
+    /// The replica that gives a range up to a node, if it is up.
+    private func predecessor(of receiver: NodeID, in move: RangeMove, _ strategy: ReplicationStrategy) -> NodeID? {
+        func isNear(_ node: NodeID) -> Bool {
+            guard case .networkTopology = strategy else { return true }
+            return topology.member(node)?.datacenter == topology.member(receiver)?.datacenter
+        }
+        let losers: [NodeID] = move.losers.filter(isNear)
+        guard let place = move.gainers.filter(isNear).firstIndex(of: receiver), place < losers.count,
+            !lost.contains(losers[place]), isAlive(losers[place])
+        else { return nil }
+        return losers[place]
+    }
+
+    /// The nodes that are down and without which the change cannot end, ascending.
+    package var obstacles: [NodeID] {
+        if change.isForced || change.isWithoutData { return [] }
+        let alive: Set<NodeID> = Set(topology.members.map(\.id).filter(isAlive))
+        var obstacles: Set<NodeID> = Set(unfenced(despite: alive))
+        for group in groups where !group.isExpendable && !change.isAborting {
+            for move in group.moves where !change.handedOver.contains(RangeSet([move.range])) {
+                for node in receivers(of: move) where !lost.contains(node) {
+                    obstacles.formUnion(isAlive(node) ? sources(of: move, in: group, for: node).missing : [node])
+                }
+            }
+        }
+        return obstacles.sorted()
+    }
+}
+
+/// Whether enough nodes have taken a step of a ring change for the next one.
+extension ChangePlan {
+    /// The nodes whose answer is missing, ascending; none when no request planned by an older step can reach a quorum.
+    ///
+    /// - Parameter sealed: those that work by the step now, and refuse what is older than it.
+    package func unfenced(despite sealed: Set<NodeID>) -> [NodeID] {
+        // Every step of a change of replication writes to the old replicas as before, so going back to them is safe.
+        if change.kind == .replication, change.isAborting { return [] }
+        var missing: Set<NodeID> = []
+        for group in groups where !group.isExpendable {
+            for move in group.moves {
+                for replicas in change.kind == .replication ? [move.before] : [move.before, move.after] {
+                    missing.formUnion(unfenced(replicas, group.strategy, excused(of: move), sealed))
+                }
+            }
+        }
+        return missing.sorted()
+    }
+
+    private func unfenced(
+        _ replicas: [NodeID], _ strategy: ReplicationStrategy, _ excused: Set<NodeID>, _ sealed: Set<NodeID>
+    ) -> [NodeID] {
+        var datacenters: [String: [NodeID]] = ["": replicas]
+        if case .networkTopology = strategy {
+            datacenters = Dictionary(grouping: replicas) { topology.member($0)?.datacenter ?? "" }
+        }
+        let isFencedGlobally: Bool = replicas.count { !sealed.contains($0) } <= replicas.count / 2
+        // QUORUM counts all datacenters together, LOCAL_QUORUM each alone: a majority of each is one of all.
+        return datacenters.values.flatMap { nodes -> [NodeID] in
+            let remaining: [NodeID] = nodes.filter { !excused.contains($0) }
+            let silent: [NodeID] = remaining.filter { !sealed.contains($0) }
+            if remaining.count - silent.count >= min(nodes.count / 2 + 1, remaining.count) { return [] }
+            // The silent ones reach a local quorum only with the dead node, which answers nobody.
+            let isHarmless: Bool = change.dead != nil && isFencedGlobally && silent.count <= nodes.count / 2
+            return isHarmless ? [] : silent
+        }
+    }
+}
+
+extension RingChange {
+    /// Tells an operator that a change waits for nodes that are down, and how to end the wait.
+    package func advice(waitingFor nodes: [NodeID]) -> String {
+        let names: String = nodes.map(\.description).joined(separator: ", ")
+        let replacement: String = kind == .join || kind == .leave || kind == .move ? "" : "replace or remove it, or "
+        return "Waiting for \(names). Start what is down; if a node is lost for good, \(replacement)run "
+            + "'nodetool forceringchange' to go on with the replicas that are up"
+    }
+}

@@ -1,0 +1,54 @@
+package import Cluster
+import Environment
+
+/// The replicas of a range to stream from so that every write a quorum acknowledged is among what arrives.
+///
+/// The sources intersect every QUORUM of all datacenters together, and every LOCAL_QUORUM of the receiver's datacenter.
+/// Bootstrap, replacement, removal, changes of replication and self-healing all choose their sources here.
+package struct QuorumCover: Sendable {
+    /// The replicas that are up and not lost, best first.
+    package let available: [NodeID]
+    /// The fewest of them that intersect every quorum, ascending; all of them when they are too few.
+    package let sources: [NodeID]
+    /// The replicas that are down and are needed, ascending; empty when the sources are enough.
+    package let missing: [NodeID]
+    /// Whether the available replicas intersect every QUORUM, if not every LOCAL_QUORUM.
+    package let coversGlobalQuorums: Bool
+
+    /// - Parameters:
+    ///   - replicas: those that held the range, the lost ones among them.
+    ///   - receiver: counts as a source of its own if it is among the replicas and is not lost.
+    ///   - lost: replicas whose data is gone. A quorum of nothing but these cannot be intersected, and is not waited for.
+    ///   - preferred: taken before others.
+    package init(
+        replicas: [NodeID], for receiver: NodeID, lost: Set<NodeID>, preferred: [NodeID] = [],
+        strategy: ReplicationStrategy, in topology: Topology, isAlive: (NodeID) -> Bool
+    ) {
+        var near: [NodeID] = replicas
+        if case .networkTopology = strategy {
+            near = replicas.filter { topology.member($0)?.datacenter == topology.member(receiver)?.datacenter }
+        }
+        #if PLANTS
+        let replicas: [NodeID] = Plant.isOn(.ignoreRemoteSources) && !near.isEmpty ? near : replicas
+        #endif
+        let remaining: [NodeID] = replicas.filter { !lost.contains($0) }
+        let remainingNear: [NodeID] = remaining.filter(near.contains)
+        // A set of (n + 1) / 2 intersects every majority of n.
+        let needed: Int = min((replicas.count + 1) / 2, remaining.count)
+        let neededNear: Int = min(near.count / 2 + 1, remainingNear.count)
+        let alive: [NodeID] = remaining.filter { $0 == receiver || isAlive($0) }
+        let first: [NodeID] =
+            alive.filter { $0 == receiver } + alive.filter { $0 != receiver && preferred.contains($0) }
+        let rest: [NodeID] = alive.filter { !first.contains($0) }
+        let ranked: [NodeID] = first + rest.filter(near.contains) + rest.filter { !near.contains($0) }
+        var chosen: [NodeID] = Array(ranked.filter(near.contains).prefix(neededNear))
+        let isCoveredNear: Bool = chosen.count == neededNear
+        chosen += ranked.filter { !chosen.contains($0) }.prefix(max(0, needed - chosen.count))
+        let isCovered: Bool = chosen.count >= needed
+        let wanted: [NodeID] = isCovered ? (isCoveredNear ? [] : remainingNear) : remaining
+        self.coversGlobalQuorums = isCovered
+        self.missing = wanted.filter { !alive.contains($0) }.sorted()
+        self.available = ranked.filter { $0 != receiver }
+        self.sources = (isCovered && isCoveredNear ? chosen : ranked).filter { $0 != receiver }.sorted()
+    }
+}

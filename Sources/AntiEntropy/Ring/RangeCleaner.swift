@@ -1,0 +1,219 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// Decides which tokens storage may delete: those that this node neither owns nor retains (`RetainedRanges`).
+///
+/// Storage is told what to keep some time after the last change, and that is withdrawn before the node acts by any metadata
+/// under which it has to keep more.
+actor RangeCleaner {
+    /// How much goes of what the node does not own.
+    enum Extent: Hashable {
+        /// What was streamed to its new owners.
+        case streamed
+        /// Also the unconfirmed ranges among these.
+        case unconfirmed(RangeSet)
+        case everything
+    }
+
+    private let host: Host
+    private let local: NodeID
+    private let keeper: any RangeKeeper
+    private let delay: Duration
+    /// The metadata that the node acts by, or is about to.
+    private var metadata: ClusterMetadata?
+    /// What storage was told to keep, by keyspace; nil for everything.
+    private var inForce: [String: RangeSet]?
+    private var withdrawalCount = 0
+    /// What was in force when a cleanup of all keyspaces last ran to its end.
+    private var cleaned: [String: RangeSet]?
+    private var timer: (any BackgroundWork)?
+    private var clearing: (any BackgroundWork)?
+    private var clearingFailure: String?
+    private var isStopped = false
+    private var isTelling = false
+    private var waiting: [UnsafeContinuation<Void, Never>] = []
+
+    /// How long a request to clear ranges is held before it is refused for now.
+    private static let clearingPatience: Duration = .seconds(2)
+    private static let clearingPause: Duration = .milliseconds(20)
+
+    init(host: Host, local: NodeID, keeper: any RangeKeeper, delay: Duration) {
+        self.host = host
+        self.local = local
+        self.keeper = keeper
+        self.delay = delay
+    }
+
+    func prepare(for metadata: ClusterMetadata) async {
+        await enter()
+        defer { leave() }
+        let before: ClusterMetadata? = self.metadata
+        self.metadata = metadata
+        guard let inForce, let before, !RangeCleaner.placesAlike(before, metadata) else { return }
+        let needed: [String: RangeSet] = kept(in: metadata, .streamed)
+        if inForce.allSatisfy({ name, ranges in needed[name].map(ranges.contains) ?? true }) { return }
+        await withdraw()
+    }
+
+    private static func placesAlike(_ one: ClusterMetadata, _ other: ClusterMetadata) -> Bool {
+        one.placementEpoch == other.placementEpoch && one.retained == other.retained
+            && one.effectiveReplications == other.effectiveReplications
+    }
+
+    func stop() async {
+        isStopped = true
+        let works: [any BackgroundWork] = [timer, clearing].compactMap(\.self)
+        for work in works { work.cancel() }
+    }
+
+    // MARK: By itself
+
+    /// Has storage delete what was streamed away, some time after nothing moves any more.
+    func cleanUpLater() {
+        guard timer == nil, !isStopped else { return }
+        timer = host.background.run("clean up after changes of the ring", on: host.loops[0]) { [self] in
+            await cleanUpWhenQuiet()
+        }
+    }
+
+    private func cleanUpWhenQuiet() async {
+        while !isStopped, let before = metadata {
+            do { try await host.time.sleep(for: delay) } catch { break }
+            // Earlier formats do not record whether a range was streamed.
+            guard let now = metadata, !isStopped, now.changes.isEmpty, now.formats >= .replicationChanges else { break }
+            guard RangeCleaner.placesAlike(before, now) else { continue }
+            await tell(.streamed)
+            if metadata?.epoch == now.epoch { break }
+        }
+        timer = nil
+    }
+
+    // MARK: At once
+
+    /// Deletes now. Returns false when the ring changed meanwhile, so that some of it may be left.
+    func clean(_ keyspaces: [String]?, _ extent: Extent) async throws -> Bool {
+        let told: [String: RangeSet]? = await tell(extent, of: keyspaces)
+        let count: Int = withdrawalCount
+        try await keeper.cleanup(keyspaces)
+        guard count == withdrawalCount, inForce == told else { return false }
+        if keyspaces == nil { cleaned = told }
+        return true
+    }
+
+    /// Has this node clear ranges before a change makes it own them again: rows from its earlier ownership have missed the
+    /// deletions since. Called once, before messages come.
+    nonisolated func register(on messenger: any Messenger) {
+        messenger.handle(.ringClear) { [self] message in
+            let ranges: RangeSet
+            do {
+                ranges = try RingMessages.decodeRanges(message.body)
+            } catch { throw Refusal(code: RingMessages.refusesMalformed, reason: "\(error)") }
+            if let obstacle = try await clear(ranges) {
+                throw Refusal(code: RingMessages.refusesUnsettled, reason: obstacle)
+            }
+            return []
+        }
+    }
+
+    /// Goes on with clearing ranges; returns what is still in the way, or nil when they are clear.
+    func clear(_ ranges: RangeSet) async throws -> String? {
+        for _ in 0..<Int(RangeCleaner.clearingPatience / RangeCleaner.clearingPause) {
+            guard let metadata, !isStopped else { return "it is starting or stopping" }
+            if cleaned == kept(in: metadata, .unconfirmed(ranges)) { return nil }
+            if let failure = clearingFailure {
+                clearingFailure = nil
+                return "it cannot clean up the ranges that it is to own again: \(failure)"
+            }
+            if clearing == nil {
+                clearing = host.background.run("clear ranges", on: host.loops[0]) { [self] in await runClearing(ranges)
+                }
+            }
+            try await host.time.sleep(for: RangeCleaner.clearingPause)
+        }
+        return "it is cleaning up the ranges that it is to own again"
+    }
+
+    private func runClearing(_ ranges: RangeSet) async {
+        do { _ = try await clean(nil, .unconfirmed(ranges)) } catch { clearingFailure = "\(error)" }
+        clearing = nil
+    }
+
+    // MARK: Storage
+
+    /// - Parameter keyspaces: those that `extent` is for; others lose only what was streamed.
+    @discardableResult
+    private func tell(_ extent: Extent, of keyspaces: [String]? = nil) async -> [String: RangeSet]? {
+        await enter()
+        defer { leave() }
+        guard let metadata else { return nil }
+        var wanted: [String: RangeSet] = kept(in: metadata, extent)
+        if let keyspaces {
+            let isRecorded: Bool = metadata.formats >= .replicationChanges
+            for (name, ranges) in kept(in: metadata, .streamed) where !keyspaces.contains(name) {
+                wanted[name] = isRecorded ? ranges : nil
+            }
+        }
+        if wanted != inForce { cleaned = nil }
+        inForce = wanted
+        await keeper.keepOnly(wanted)
+        return wanted
+    }
+
+    private func withdraw() async {
+        inForce = nil
+        cleaned = nil
+        withdrawalCount += 1
+        await keeper.keepOnly(nil)
+    }
+
+    private func kept(in metadata: ClusterMetadata, _ extent: Extent) -> [String: RangeSet] {
+        var kept: [String: RangeSet] = metadata.ranges(ownedBy: local)
+        #if PLANTS
+        if Plant.isOn(.cleanUpWithoutProof) { return kept }
+        #endif
+        for (name, owned) in kept {
+            let retained: RetainedRanges.Entry = metadata.retained[name, local]
+            switch extent {
+            case .streamed: kept[name] = owned.union(retained.unstreamed).union(retained.unconfirmed)
+            case .unconfirmed(let ranges):
+                kept[name] = owned.union(retained.unstreamed).union(retained.unconfirmed.subtracting(ranges))
+            case .everything: break
+            }
+        }
+        return kept
+    }
+
+    // An actor lets others in at every await; what storage is told must not overlap.
+    private func enter() async {
+        guard isTelling else {
+            isTelling = true
+            return
+        }
+        await withUnsafeContinuation { waiting.append($0) }
+    }
+
+    private func leave() {
+        if waiting.isEmpty { isTelling = false } else { waiting.removeFirst().resume() }
+    }
+}
+
+extension ClusterMetadata {
+    /// The tokens of each keyspace that a node owns or is about to own.
+    func ranges(ownedBy node: NodeID) -> [String: RangeSet] {
+        let topology = Topology(self, local: node)
+        func ranges(_ placement: Placement) -> RangeSet {
+            RangeSet(placement.ranges(of: node) + placement.ranges(of: node, pending: true))
+        }
+        var owned: [String: RangeSet] = [:]
+        for (strategy, keyspaces) in keyspacesByStrategy {
+            let placed: RangeSet = ranges(topology.placement(for: strategy))
+            for keyspace in keyspaces {
+                let target: ReplicationStrategy? = replicationChange(of: keyspace).flatMap(topology.targetStrategy)
+                owned[keyspace] = target.map { placed.union(ranges(topology.placement(for: $0))) } ?? placed
+            }
+        }
+        return owned
+    }
+}

@@ -1,0 +1,159 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// How a ring change gets its turn.
+///
+///     changes of replication first ─▶ barrier ─▶ receivers clear what they held earlier ─▶ decided
+extension RingOperations {
+    typealias Proposal = @Sendable (ClusterMetadata) throws -> (change: RingChange, begun: ClusterMetadata)
+
+    private static let clearTimeout: Duration = .seconds(5)
+
+    /// Begins the change of a node.
+    func begin(
+        within timeout: Duration, waitsForTurn: Bool = false,
+        _ make: @escaping @Sendable (ClusterMetadata) throws -> (change: RingChange, member: Member)
+    ) async throws {
+        try await begin(within: timeout, waitsForTurn: waitsForTurn, yieldsToReplication: true) { before in
+            let wanted: (change: RingChange, member: Member) = try make(before)
+            let begun: ClusterMetadata = try before.beginning(wanted.change, wanted.member)
+            return (begun.change(wanted.change.id) ?? wanted.change, begun)
+        } dead: { before in
+            (try? make(before))?.change.dead
+        }
+    }
+
+    /// Begins a change once everybody works by the last placement: a step must have only neighbours.
+    ///
+    /// - Parameter dead: the node that the change declares dead, if any.
+    func begin(
+        within timeout: Duration, waitsForTurn: Bool, yieldsToReplication: Bool, _ propose: @escaping Proposal,
+        dead: (ClusterMetadata) -> NodeID? = { _ in nil }
+    ) async throws {
+        let time: any TimeSource = host.time
+        let limit = UInt64(max(0, timeout / .nanoseconds(1)))
+        var deadline: UInt64 = time.monotonicNanoseconds &+ limit
+        var pauseCount = 0
+        var hasAsked = false
+        await parts.log.refresh()
+        while true {
+            guard let present = parts.log.current, !isStopped else { throw MetadataFailure.notStarted }
+            if present.member(local) == nil { await findReachable(present.members) }
+            do {
+                if yieldsToReplication, !replicationsInProgress(in: present).isEmpty {
+                    deadline = time.monotonicNanoseconds &+ limit
+                } else {
+                    if let node = dead(present), try await clearWay(forLossOf: node) { continue }
+                    return try await attempt(propose, from: present, until: deadline)
+                }
+            } catch RingChangeRefused.superseded {
+                guard time.monotonicNanoseconds < deadline else { throw RingFailure.timedOut }
+            } catch let refusal as RingChangeRefused where refusal.isAboutTurn {
+                // The changes of dead nodes get each other unstuck, so the one in the way is going to end.
+                let mayWait: Bool = waitsForTurn || dead(present).map(present.lostNodes.contains) == true
+                guard mayWait || !hasAsked, time.monotonicNanoseconds < deadline else { throw refusal }
+                if !mayWait {
+                    // It may have ended in the moment.
+                    _ = try await parts.log.change(timeout: settings.changeTimeout, provesNoChange: true) { _ in nil }
+                    hasAsked = true
+                    continue
+                }
+            }
+            pauseCount = min(pauseCount + 1, 10)
+            let milliseconds = Int64(50 * pauseCount) + Int64(host.entropy.next() % 100)
+            try await time.sleep(for: .milliseconds(milliseconds))
+            // Nobody tells a node that is no member yet.
+            await parts.log.refresh()
+        }
+    }
+
+    private func attempt(_ propose: @escaping Proposal, from present: ClusterMetadata, until deadline: UInt64)
+        async throws
+    {
+        let time: any TimeSource = host.time
+        let (change, begun): (RingChange, ClusterMetadata) = try propose(present)
+        waitingToBegin[change.id] = change
+        defer {
+            waitingToBegin[change.id] = nil
+            if parts.log.current?.change(change.id) == nil { progress[change.id] = nil }
+        }
+        try await barrier.pass(present.placementEpoch, for: change, in: begun) { missing in
+            if time.monotonicNanoseconds > deadline { throw RingFailure.noBarrier(missing) }
+            let names: String = missing.map(\.description).joined(separator: ", ")
+            await self.note(change, "Waiting for \(names) to answer before the change begins")
+            try await self.lookAround(since: present)
+        }
+        if let replaced = change.replaced { try await waitUntilUnheard(replaced) }
+        try await clearGainers(of: change, in: begun, since: present)
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+            guard before.placementEpoch == present.placementEpoch else { throw RingChangeRefused.superseded }
+            return try propose(before).begun
+        }
+    }
+
+    /// While the first barrier is waited for: nobody gossips with a node that is no member yet, nor tells it of changes.
+    private func lookAround(since known: ClusterMetadata) async throws {
+        if known.member(local) == nil {
+            await parts.log.refresh()
+            await findReachable(known.members)
+        }
+        guard !isStopped, parts.log.current?.placementEpoch == known.placementEpoch else {
+            throw RingChangeRefused.superseded
+        }
+    }
+
+    /// Has the members that gain ranges delete what they still hold of them from an earlier ownership.
+    private func clearGainers(of change: RingChange, in begun: ClusterMetadata, since present: ClusterMetadata)
+        async throws
+    {
+        guard present.formats >= .replicationChanges else { return }
+        var gains: [NodeID: [RingRange]] = [:]
+        for group in plan(change, in: begun).groups where !group.isExpendable {
+            for move in group.moves {
+                for node in move.gainers where present.member(node) != nil {
+                    gains[node, default: []].append(move.range)
+                }
+            }
+        }
+        let wanted: [NodeID: RangeSet] = gains.mapValues { RangeSet($0) }
+        var open: [NodeID] = wanted.keys.sorted()
+        while case let asked = open.filter(isAlive), !asked.isEmpty {
+            let done: [NodeID] = await NodePoll(host: host, name: "clear ranges").agreeing(among: asked) { node in
+                await self.isCleared(wanted[node] ?? RangeSet(), at: node, for: change)
+            }
+            open.removeAll(where: done.contains)
+            if done.count == asked.count { continue }
+            try await host.time.sleep(for: settings.interval)
+            try await lookAround(since: present)
+        }
+    }
+
+    private func isCleared(_ ranges: RangeSet, at node: NodeID, for change: RingChange) async -> Bool {
+        let obstacle: String
+        do {
+            guard node == local else {
+                _ = try await parts.messenger.request(
+                    .ringClear, RingMessages.encode(ranges), to: node, timeout: RingOperations.clearTimeout)
+                return true
+            }
+            guard let words = try await cleaner.clear(ranges) else { return true }
+            obstacle = words
+        } catch MessageFailure.refused(_, _, let reason) {
+            obstacle = reason
+        } catch { obstacle = "\(error)" }
+        note(change, "Waiting for \(node): \(obstacle)")
+        return false
+    }
+}
+
+extension RingChangeRefused {
+    /// Whether another change is in the way, and nothing else.
+    fileprivate var isAboutTurn: Bool {
+        switch self {
+        case .busy, .changingReplication: true
+        default: false
+        }
+    }
+}

@@ -1,0 +1,55 @@
+package import Cluster
+import Environment
+import Primitives
+
+/// What keeps lost nodes from blocking their own removal.
+extension RingOperations {
+    /// Chooses new metadata voters when a majority of them is lost for good.
+    package func recoverVoters(without lost: Set<NodeID>) async throws {
+        guard !lost.contains(local) else { throw RingFailure.isSelf }
+        for node in lost.sorted() {
+            guard parts.log.current?.member(node) != nil else { throw RingChangeRefused.unknownNode(node) }
+            if parts.liveness.isAlive(node) { throw RingFailure.isHeard(node) }
+            if await isHeard(node) { throw RingFailure.isHeard(node) }
+        }
+        let survivors: [NodeID] = parts.log.current?.survivors(lost) ?? []
+        try await parts.log.recoverVoters(without: lost, formats: await parts.commonFormats(survivors))
+    }
+
+    /// Recovers the voters if the loss of one node, which an operator has just confirmed, takes the majority away.
+    func recoverVotersIfNeeded(without node: NodeID) async throws {
+        guard parts.log.current?.hasLostMajority(without: [node]) == true else { return }
+        do { try await recoverVoters(without: [node]) } catch VoterRecoveryRefused.hasMajority {
+            // The voters have changed meanwhile.
+        }
+    }
+
+    /// Unblocks the changes that wait for a node which is about to be removed or replaced, since they are in the way of that.
+    ///
+    /// A change of replication is taken back and begins again afterwards. Changes of other nodes are told that the node is lost.
+    ///
+    /// - Returns: whether the metadata has changed.
+    @discardableResult
+    func clearWay(forLossOf node: NodeID) async throws -> Bool {
+        guard let metadata = parts.log.current, metadata.formats >= .replicationChanges else { return false }
+        let blocked: [RingChange] = metadata.changes.filter {
+            $0.node != node && !plan($0, in: metadata).obstacles.isEmpty
+        }
+        let replications: [RingChange] = blocked.filter { $0.kind == .replication }
+        for change in replications { try await abort(change.id) }
+        for change in replications { _ = try await end(of: change.id) }
+        if !replications.isEmpty { return true }
+        guard !metadata.lostNodes.contains(node), !isAlive(node),
+            blocked.contains(where: { plan($0, in: metadata).obstacles.contains(node) })
+        else { return false }
+        try await waitUntilUnheard(node)
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+            guard let member = before.member(node), member.state != .left else { return nil }
+            var after: ClusterMetadata = before
+            after.lostNodes.insert(node)
+            after.voters = after.chosenVoters
+            return after
+        }
+        return true
+    }
+}

@@ -1,0 +1,137 @@
+package import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// What operators do about the ranges of one node: fetch them again, and delete those that it does not own.
+extension RingOperations {
+    /// Fetches everything that this node owns from the nodes of a datacenter, or from any.
+    ///
+    /// - Parameters:
+    ///   - keyspaces: all when nil.
+    ///   - tell: is told what the rebuild waits for.
+    package func rebuild(
+        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void = { _ in }
+    ) async throws {
+        try await waitForReplication(of: keyspaces, tell)
+        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
+        let plan = try RebuildPlan(of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
+        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
+        try await parts.receiver.pull(RangePull(id: id, title: "Rebuild", parts: plan.parts)) { _, _ in }
+        if plan.recovered.isEmpty { return }
+        // An owner has them now, so `cleanup` may delete them. Other owners may not, so nothing does by itself.
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+            var after: ClusterMetadata = before
+            for (keyspace, node, ranges) in plan.recovered {
+                var entry: RetainedRanges.Entry = before.retained[keyspace, node]
+                entry.unconfirmed = entry.unconfirmed.union(entry.unstreamed.intersection(ranges))
+                entry.unstreamed = entry.unstreamed.subtracting(ranges)
+                after.retained[keyspace, node] = entry
+            }
+            return after
+        }
+    }
+
+    /// Removes at once what keyspaces have beyond what this node owns.
+    ///
+    /// - Parameter isForced: whether that includes ranges which were never streamed to their new owners.
+    /// - Throws: `RingFailure.retainsRanges` when it has left such ranges, after it has removed the others.
+    package func cleanup(
+        _ keyspaces: [String]?, isForced: Bool = false, _ tell: @Sendable (String) -> Void = { _ in }
+    ) async throws {
+        try await waitForReplication(of: keyspaces, tell)
+        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
+        if let change = metadata.changes.first(where: { $0.target == nil }) {
+            throw RingChangeRefused.busy(with: change)
+        }
+        let isSettled: Bool = await parts.keeper.settle(at: metadata.placementEpoch, within: settings.changeTimeout)
+        guard isSettled, try await cleaner.clean(keyspaces, isForced ? .everything : .unconfirmed(.wholeRing)) else {
+            throw RingFailure.interrupted
+        }
+        let local: NodeID = self.local
+        let names: [String] = (keyspaces ?? metadata.schema.keyspaces.keys.sorted())
+        let unstreamed: [String] = names.filter { !metadata.retained[$0, local].unstreamed.isEmpty }
+        guard isForced || unstreamed.isEmpty else { throw RingFailure.retainsRanges(keyspaces: unstreamed) }
+        guard names.contains(where: { !metadata.retained[$0, local].isEmpty }) else { return }
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+            var after: ClusterMetadata = before
+            for name in names where before.retained[name, local] == metadata.retained[name, local] {
+                after.retained[name, local] = .none
+            }
+            return after
+        }
+    }
+}
+
+/// Where a rebuild fetches each range from.
+struct RebuildPlan: Sendable {
+    private(set) var parts: [RangePull.Part] = []
+    /// What it fetches from former owners that never streamed it.
+    private(set) var recovered: [(keyspace: String, node: NodeID, ranges: RangeSet)] = []
+
+    init(
+        of local: NodeID, from datacenter: String?, keyspaces: [String]?, in metadata: ClusterMetadata,
+        isAlive: (NodeID) -> Bool
+    ) throws(RebuildFailure) {
+        let topology = Topology(metadata, local: local)
+        for (strategy, names) in metadata.keyspacesByStrategy {
+            for name in names where keyspaces?.contains(name) ?? true {
+                let keepers: [(node: NodeID, ranges: RangeSet)] = metadata.members
+                    .map { ($0.id, metadata.retained[name, $0.id].unstreamed) }.filter {
+                        $0.0 != local && !$0.1.isEmpty
+                    }
+                var bySources: [[NodeID]: [RingRange]] = [:]
+                for placed in topology.placement(for: strategy).ranges where placed.replicas.contains(local) {
+                    let failure = RebuildFailure(keyspace: name, range: placed.range, datacenter: datacenter)
+                    var open = RangeSet([placed.range])
+                    for keeper in keepers {
+                        let common: RangeSet = keeper.ranges.intersection(RangeSet([placed.range]))
+                        if common.isEmpty { continue }
+                        guard isAlive(keeper.node) else { throw failure }
+                        bySources[[keeper.node], default: []] += common.ranges
+                        recovered.append((name, keeper.node, common))
+                        open = open.subtracting(common)
+                    }
+                    let sources: [NodeID] = RebuildPlan.sources(placed.replicas, local, datacenter, topology, isAlive)
+                    if !sources.isEmpty { bySources[sources, default: []] += placed.range.unwrapped }
+                    let isExcused: Bool = open.isEmpty || ClusterMetadata.ownKeyspaces.contains(name)
+                    guard !sources.isEmpty || isExcused else { throw failure }
+                }
+                for (sources, ranges) in bySources.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
+                    parts.append(
+                        RangePull.Part(
+                            strategy: strategy, keyspaces: [name], ranges: RangeSet(ranges), sources: sources))
+                }
+            }
+        }
+    }
+
+    /// The replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, those of other
+    /// datacenters come first: the node's own may be as empty as the node.
+    private static func sources(
+        _ set: ReplicaSet, _ local: NodeID, _ datacenter: String?, _ topology: Topology, _ isAlive: (NodeID) -> Bool
+    ) -> [NodeID] {
+        var replicas: [NodeID] = set.natural
+        if let datacenter {
+            replicas = replicas.filter { topology.member($0)?.datacenter == datacenter }
+        } else {
+            let remote: [NodeID] = replicas.filter { topology.member($0)?.datacenter != topology.localDatacenter }
+            if remote.contains(where: isAlive) { replicas = remote }
+        }
+        return QuorumCover(
+            replicas: replicas, for: local, lost: [local], strategy: set.strategy, in: topology, isAlive: isAlive
+        ).sources
+    }
+}
+
+/// A range that nobody can be asked for.
+package struct RebuildFailure: Error, CustomStringConvertible {
+    package let keyspace: String
+    package let range: RingRange
+    package let datacenter: String?
+
+    package var description: String {
+        "Unable to find sufficient sources for streaming range \(range) in keyspace \(keyspace)"
+            + (datacenter.map { " in datacenter \($0)" } ?? "")
+    }
+}

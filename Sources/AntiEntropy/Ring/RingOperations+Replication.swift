@@ -1,0 +1,147 @@
+package import Cluster
+import DataModel
+import Environment
+package import Primitives
+
+/// Puts the replications of the schema into effect. The member with the lowest id that is up does it, so that it needs no
+/// operator and survives any node.
+extension RingOperations {
+    /// A ring change as operators see it.
+    package struct Report: Sendable {
+        package let change: RingChange
+        /// Whether it has yet to begin.
+        package let isQueued: Bool
+        /// How far it is; known only to the node that drives it.
+        package let progress: Progress?
+        /// What it waits for; empty for nothing.
+        package let words: String
+    }
+
+    private static let stewardTimeout: Duration = .seconds(5)
+
+    func stewardReplications() {
+        guard steward == nil, !isStopped, parts.log.current?.formerReplications.isEmpty == false else { return }
+        steward = host.background.run("change replications", on: host.loops[0]) { [self] in await runSteward() }
+    }
+
+    private func runSteward() async {
+        defer { steward = nil }
+        while !isStopped, let metadata = parts.log.current, !metadata.formerReplications.isEmpty {
+            if metadata.members.first(where: { $0.state == .normal && isAlive($0.id) })?.id == local {
+                for keyspace in metadata.formerReplications.keys.sorted() {
+                    do { try await steer(keyspace) } catch {
+                        // It is tried again in the next round, and `reports` says meanwhile what it waits for.
+                    }
+                }
+            }
+            do { try await host.time.sleep(for: settings.interval) } catch { return }
+        }
+    }
+
+    private func steer(_ keyspace: String) async throws {
+        guard let metadata = parts.log.current else { return }
+        guard let running = metadata.replicationChange(of: keyspace) else {
+            guard let target = metadata.queuedReplications.first(where: { $0.keyspace == keyspace }),
+                obstacles(to: target, in: metadata) == []
+            else { return }
+            try await begin(target, isForced: false)
+            return
+        }
+        let wanted: [String: String]? = metadata.schema.keyspace(keyspace)?.replication
+        let isOutdated: Bool =
+            wanted != running.target?.options
+            && (wanted == metadata.formerReplications[keyspace] || !plan(running, in: metadata).obstacles.isEmpty)
+        if isOutdated, !running.isAborting {
+            try await abort(running.id)
+        } else {
+            try await resume(running.id)
+        }
+    }
+
+    @discardableResult
+    private func begin(_ target: KeyspaceReplication, isForced: Bool) async throws -> UUID {
+        var proposed = RingChange(
+            id: .version4(high: host.entropy.next(), low: host.entropy.next()), to: target, driver: local)
+        proposed.isForced = isForced
+        let change: RingChange = proposed
+        try await begin(within: RingOperations.stewardTimeout, waitsForTurn: false, yieldsToReplication: false) {
+            before in
+            let begun: ClusterMetadata = try before.beginning(replication: change)
+            return (begun.change(change.id) ?? change, begun)
+        }
+        return change.id
+    }
+
+    /// The nodes that are down and that a queued replication needs; nil while other changes have the turn.
+    private func obstacles(to target: KeyspaceReplication, in metadata: ClusterMetadata) -> [NodeID]? {
+        let change = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+        return (try? metadata.beginning(replication: change)).map { plan(change, in: $0).obstacles }
+    }
+
+    /// Stands for the id of a change that has not begun.
+    private static let queuedID = UUID(high: 0, low: 0)
+
+    /// The keyspaces whose change of replication has the turn and is going to end by itself.
+    func replicationsInProgress(in metadata: ClusterMetadata) -> [String] {
+        let running: [RingChange] = metadata.changes.filter {
+            $0.target != nil && plan($0, in: metadata).obstacles.isEmpty
+        }
+        let queued: [KeyspaceReplication] = metadata.queuedReplications.filter { obstacles(to: $0, in: metadata) == [] }
+        return (running.compactMap(\.target) + queued).map(\.keyspace)
+    }
+
+    /// Returns once the replication of some keyspaces, or of all when nil, is in effect.
+    ///
+    /// - Parameter tell: is told what that waits for.
+    package func waitForReplication(of keyspaces: [String]?, _ tell: @Sendable (String) -> Void) async throws {
+        while let report = reports.first(where: {
+            $0.change.target.map { keyspaces?.contains($0.keyspace) ?? true } == true
+        }) {
+            guard !isStopped else { throw MetadataFailure.stopped }
+            tell("Waiting for \(report.change.words)" + (report.words.isEmpty ? "" : ". \(report.words)"))
+            try await host.time.sleep(for: settings.interval)
+        }
+    }
+
+    /// The changes that are under way, then those that wait for their turn.
+    package var reports: [Report] {
+        guard let metadata = parts.log.current else { return [] }
+        var reports: [Report] = metadata.changes.map { change in
+            Report(
+                change: change, isQueued: false, progress: progress[change.id], words: words(for: change, in: metadata))
+        }
+        for target in metadata.queuedReplications {
+            let change = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+            let beginning: String? = waitingToBegin.values.first { $0.target == target }.flatMap {
+                progress[$0.id]?.words
+            }
+            let words: String =
+                obstacles(to: target, in: metadata).map { $0.isEmpty ? beginning ?? "" : change.advice(waitingFor: $0) }
+                ?? "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
+            reports.append(Report(change: change, isQueued: true, progress: nil, words: words))
+        }
+        for change in waitingToBegin.values.sorted(by: { $0.node < $1.node })
+        where change.target == nil && metadata.change(change.id) == nil {
+            reports.append(
+                Report(change: change, isQueued: true, progress: nil, words: progress[change.id]?.words ?? ""))
+        }
+        return reports
+    }
+
+    private func words(for change: RingChange, in metadata: ClusterMetadata) -> String {
+        if let words = progress[change.id]?.words, !words.isEmpty { return words }
+        let obstacles: [NodeID] = plan(change, in: metadata).obstacles
+        if !obstacles.isEmpty { return change.advice(waitingFor: obstacles) }
+        guard !isAlive(change.driver), change.kind != .replication else { return "" }
+        return "Its driver \(change.driver) is down. Start it, or run 'nodetool bootstrap resume' to drive it from here"
+    }
+
+    /// Lets a change, under way or queued, go on with the replicas that are up.
+    ///
+    /// - Returns: the id of the change.
+    package func goOnWithoutMissingReplicas(_ report: Report) async throws -> UUID {
+        if report.isQueued, let target = report.change.target { return try await begin(target, isForced: true) }
+        try await takeOver(report.change.id, isForced: true)
+        return report.change.id
+    }
+}

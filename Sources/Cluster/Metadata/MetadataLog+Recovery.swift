@@ -1,0 +1,99 @@
+import Environment
+import Primitives
+
+/// Why the voters were not replaced. Nothing was changed.
+package enum VoterRecoveryRefused: Error, Equatable, Sendable, CustomStringConvertible {
+    /// Enough voters are left to decide in the usual way.
+    case hasMajority
+    /// Members that were not declared lost and do not answer. They may know decisions that the others do not.
+    case unaccounted([NodeID])
+    /// A surviving member runs a release that cannot record lost nodes.
+    case olderRelease
+
+    package var description: String {
+        switch self {
+        case .hasMajority: "A majority of the metadata voters is left, so there is nothing to recover"
+        case .unaccounted(let nodes):
+            "These nodes do not answer: \(nodes.map(\.description).joined(separator: ", ")). Start them, or name them "
+                + "in 'nodetool recovervoters' if they are lost too"
+        case .olderRelease: "All surviving nodes must run release 1.4 or later; upgrade them first"
+        }
+    }
+}
+
+/// The way out when a majority of the voters is lost for good.
+extension MetadataLog {
+    /// More epochs than lost voters can have decided unseen, so that one that returns adopts the survivors' metadata.
+    private static let recoveryEpochGap: UInt64 = 1_000_000
+    /// Outranks every ballot of an ordinary proposer.
+    private static let recoveryRound: UInt64 = 1 << 48
+
+    /// Chooses new voters among the survivors, without a vote. This is safe only if the lost nodes really are dead.
+    ///
+    /// Every other member has to answer. The result depends on nothing but their metadata, so two survivors that do this at
+    /// once arrive at the same value.
+    ///
+    /// - Parameter formats: the newest that all survivors know.
+    package func recoverVoters(without lost: Set<NodeID>, formats: Formats) async throws {
+        await enter(.propose)
+        defer { leave(.propose) }
+        var before: ClusterMetadata = try await newestAmongSurvivors(lost)
+        try MetadataLog.checkLoss(of: lost, in: before)
+        guard formats >= .replicationChanges else { throw VoterRecoveryRefused.olderRelease }
+        // The lost voters may have chosen this edit and told a client.
+        if let edit = try await acceptedBySurvivors(lost, before) { before = try before.applying(edit) }
+        var after: ClusterMetadata = before
+        after.skip(epochs: MetadataLog.recoveryEpochGap)
+        if after.formats < .replicationChanges {
+            after.formats = .replicationChanges
+            after.retainEverything()
+        }
+        after.lostNodes.formUnion(lost.filter { before.member($0).map { $0.state != .left } ?? false })
+        after.voters = after.chosenVoters
+        if !lost.isDisjoint(with: after.voters) { after.voters = [after.survivors(lost).first ?? identity.id] }
+        try await adopt(after)
+        await delivered(after.epoch)
+    }
+
+    private static func checkLoss(of lost: Set<NodeID>, in metadata: ClusterMetadata) throws(VoterRecoveryRefused) {
+        guard metadata.hasLostMajority(without: lost) else { throw .hasMajority }
+    }
+
+    private func newestAmongSurvivors(_ lost: Set<NodeID>) async throws -> ClusterMetadata {
+        var asked: Set<NodeID> = []
+        var silent: [NodeID] = []
+        // What one of them knows may include further members.
+        while let node = metadata?.survivors(lost).first(where: { !asked.contains($0) }) {
+            asked.insert(node)
+            if await !catchUp(from: node) { silent.append(node) }
+        }
+        guard let metadata else { throw MetadataFailure.notStarted }
+        silent = silent.filter(metadata.survivors(lost).contains)
+        guard silent.isEmpty else { throw VoterRecoveryRefused.unaccounted(silent) }
+        return metadata
+    }
+
+    private func acceptedBySurvivors(_ lost: Set<NodeID>, _ before: ClusterMetadata) async throws -> MetadataEdit? {
+        let ballot = MetadataBallot(round: MetadataLog.recoveryRound, node: .none, nonce: 0)
+        let prepare = MetadataMessages.Prepare(clusterID: before.clusterID, epoch: before.epoch + 1, ballot: ballot)
+        var last: AcceptedEdit?
+        for voter in before.voters where !lost.contains(voter) {
+            let reply: EpochProposal.Reply = await reply(of: voter, .metadataPrepare, MetadataMessages.encode(prepare))
+            guard case .answer(.promised(let accepted)) = reply else { throw VoterRecoveryRefused.unaccounted([voter]) }
+            if let accepted, accepted.ballot > last?.ballot ?? .none { last = accepted }
+        }
+        return last?.edit
+    }
+}
+
+extension ClusterMetadata {
+    /// Whether nothing can ever be decided again once some nodes are gone.
+    package func hasLostMajority(without lost: Set<NodeID>) -> Bool {
+        voters.count { !lost.contains($0) } < majority
+    }
+
+    /// The members that have neither left nor are lost, ascending.
+    package func survivors(_ lost: Set<NodeID>) -> [NodeID] {
+        members.filter { $0.state != .left && !lost.contains($0.id) && !lostNodes.contains($0.id) }.map(\.id)
+    }
+}

@@ -1,0 +1,53 @@
+import DataModel
+import Primitives
+
+/// The metadata entries of formats 5 that say where data is, beyond the tokens and the schema.
+///
+///     replication/KEYSPACE       the former replication map: count, then each key and value
+///     retained/KEYSPACE/ID       node 16 │ unstreamed ranges │ unconfirmed ranges
+///     lost/ID                    node 16
+struct OwnershipEntries {
+    private(set) var formerReplications: [String: [String: String]] = [:]
+    private(set) var retained = RetainedRanges()
+    private(set) var lostNodes: Set<NodeID> = []
+
+    static func all(of metadata: ClusterMetadata) -> [(key: String, value: [UInt8])] {
+        var entries: [(key: String, value: [UInt8])] = metadata.lostNodes.map { ("lost/\($0)", $0.uuid.bytes) }
+        var writer = ByteWriter()
+        for (keyspace, options) in metadata.formerReplications {
+            writer.removeAll()
+            writer.write(options: options)
+            entries.append(("replication/\(keyspace)", writer.array()))
+        }
+        for (key, entry) in metadata.retained.entries {
+            writer.removeAll()
+            writer.write(key.node.uuid.bytes)
+            writer.write(entry.unstreamed)
+            writer.write(entry.unconfirmed)
+            entries.append(("retained/\(key.keyspace)/\(key.node)", writer.array()))
+        }
+        return entries
+    }
+
+    /// Reads an entry; returns false when it is of another kind.
+    mutating func take(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
+        let span: RawSpan = value.span.bytes
+        var reader = ByteReader(span)
+        switch (path[0], path.count) {
+        case ("replication", 2): formerReplications[String(path[1])] = try reader.readOptions()
+        case ("retained", 3):
+            let node = NodeID(try reader.readUUID())
+            guard path[2] == node.description else { throw MetadataEntries.mismatch }
+            let unstreamed: RangeSet = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
+            let unconfirmed: RangeSet = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
+            retained[String(path[1]), node] = RetainedRanges.Entry(unstreamed: unstreamed, unconfirmed: unconfirmed)
+        case ("lost", 2):
+            let node = NodeID(try reader.readUUID())
+            guard path[1] == node.description else { throw MetadataEntries.mismatch }
+            lostNodes.insert(node)
+        default: return false
+        }
+        try reader.end()
+        return true
+    }
+}

@@ -1,0 +1,85 @@
+import DataModel
+import Primitives
+
+/// The ranges that nodes gave up without proof that the new owners have their rows.
+///
+/// A range leaves a node through a ring change. When the change streamed it, that is the proof, and the node deletes
+/// it. Everything else is recorded here, in the same metadata edit that takes the range away.
+package struct RetainedRanges: Hashable, Sendable {
+    package struct Key: Hashable, Sendable {
+        package let keyspace: String
+        package let node: NodeID
+    }
+
+    package struct Entry: Hashable, Sendable {
+        /// The new owners may have nothing of these. Only `nodetool cleanup --force` deletes them.
+        package var unstreamed = RangeSet()
+        /// The new owners got these from other replicas, while this one was down, or before there were records.
+        /// `nodetool cleanup` deletes them, and so does the node before it owns them again.
+        package var unconfirmed = RangeSet()
+
+        package static let none = Entry()
+
+        package var isEmpty: Bool { unstreamed.isEmpty && unconfirmed.isEmpty }
+
+        package mutating func subtract(_ ranges: RangeSet) {
+            unstreamed = unstreamed.subtracting(ranges)
+            unconfirmed = unconfirmed.subtracting(ranges)
+        }
+    }
+
+    package private(set) var entries: [Key: Entry] = [:]
+
+    package init() {}
+
+    package subscript(keyspace: String, node: NodeID) -> Entry {
+        get { entries[Key(keyspace: keyspace, node: node)] ?? Entry() }
+        set { entries[Key(keyspace: keyspace, node: node)] = newValue.isEmpty ? nil : newValue }
+    }
+
+    mutating func forget(keyspace: String) { entries = entries.filter { $0.key.keyspace != keyspace } }
+
+    mutating func forget(_ node: NodeID) { entries = entries.filter { $0.key.node != node } }
+}
+
+extension ClusterMetadata {
+    /// Records what nodes retain when ranges of keyspaces change their replicas.
+    ///
+    /// - Parameters:
+    ///   - isStreamed: whether the new owners have fetched the ranges from enough replicas.
+    ///   - bypassed: nodes that could not be streamed from.
+    mutating func retain(_ moves: [RangeMove], of keyspaces: [String], isStreamed: Bool, bypassed: Set<NodeID>) {
+        guard formats >= .replicationChanges else { return }
+        var moved: [NodeID: [RingRange]] = [:]
+        var unstreamed: [NodeID: [RingRange]] = [:]
+        var unconfirmed: [NodeID: [RingRange]] = [:]
+        for move in moves {
+            for node in move.gainers + move.losers { moved[node, default: []].append(move.range) }
+            for node in move.losers {
+                if !isStreamed || move.after.isEmpty {
+                    unstreamed[node, default: []].append(move.range)
+                } else if bypassed.contains(node) {
+                    unconfirmed[node, default: []].append(move.range)
+                }
+            }
+        }
+        for keyspace in keyspaces where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
+            for (node, ranges) in moved where member(node)?.state != .left {
+                var entry: RetainedRanges.Entry = retained[keyspace, node]
+                entry.subtract(RangeSet(ranges))
+                entry.unstreamed = entry.unstreamed.union(RangeSet(unstreamed[node] ?? []))
+                entry.unconfirmed = entry.unconfirmed.union(RangeSet(unconfirmed[node] ?? []))
+                retained[keyspace, node] = entry
+            }
+        }
+    }
+
+    /// Has all nodes retain what they hold: earlier formats do not record how ranges changed their owners.
+    mutating func retainEverything() {
+        for keyspace in schema.keyspaces.keys where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
+            for member in members where member.state != .left {
+                retained[keyspace, member.id].unconfirmed = .wholeRing
+            }
+        }
+    }
+}

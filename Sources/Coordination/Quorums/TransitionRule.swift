@@ -1,0 +1,62 @@
+import Cluster
+import DataModel
+
+/// What a consistency level asks while the replication of a keyspace changes.
+///
+/// Counting pending replicas on top does not work here, because the size of a quorum changes too. Writes meet the level
+/// under the old and under the new replication, so readers of either see them.
+struct TransitionRule {
+    /// The replicas under one of the two replications, as positions in the set.
+    private struct Side {
+        let positions: [Int]
+        let counts: ReplicaCounts
+    }
+
+    private let set: ReplicaSet
+    private let natural: Side
+    private let other: Side
+
+    init(_ set: ReplicaSet, _ counts: ReplicaCounts, _ transition: ReplicaSet.Transition) {
+        self.set = set
+        self.natural = Side(positions: Array(set.natural.indices), counts: counts)
+        self.other = Side(
+            positions: transition.replicas.compactMap(set.position),
+            counts: ReplicaCounts(transition.strategy, localDatacenter: set.local.datacenter))
+    }
+
+    /// - Parameter isJoint: whether the level has to be met under both replications, or only by the natural replicas.
+    func rule(_ level: Consistency, isJoint: Bool) -> AnswerRule {
+        guard isJoint else { return AnswerRule(groups(level, natural)) }
+        if level == .any { return AnswerRule([AnswerRule.Group(members: mask(Array(0..<set.count)), needed: 1)]) }
+        let sides: [[AnswerRule.Group]] = [natural, other].filter { !$0.positions.isEmpty }.map { groups(level, $0) }
+        guard let first = sides.first, let last = sides.last else { return AnswerRule(groups(level, natural)) }
+        let needed: Int = max(first.reduce(0) { $0 + $1.needed }, last.reduce(0) { $0 + $1.needed })
+        return AnswerRule(first + last.filter { !first.contains($0) }, needed: needed)
+    }
+
+    private func groups(_ level: Consistency, _ side: Side) -> [AnswerRule.Group] {
+        if level == .eachQuorum, !side.counts.datacenters.isEmpty {
+            return side.counts.datacenters.map { datacenter in
+                let members: [Int] = side.positions.filter { set.datacenter(at: $0) == datacenter.name }
+                return AnswerRule.Group(members: mask(members), needed: datacenter.factor / 2 + 1)
+            }
+        }
+        var level: Consistency = level == .eachQuorum ? .quorum : level
+        var members: [Int] = side.positions
+        if level.isDatacenterLocal, side.counts.knowsDatacenters {
+            let local: [Int] = members.filter { set.isLocal[$0] }
+            // In a datacenter that is being added or removed, the side without local replicas answers as a whole.
+            if local.isEmpty, set.isLocal.contains(true) {
+                level = level == .localOne ? .one : .quorum
+            } else {
+                members = local
+            }
+        }
+        let needed: Int = side.counts.required(level, nodeCount: side.positions.count)
+        return [AnswerRule.Group(members: mask(members), needed: max(1, needed))]
+    }
+
+    private func mask(_ positions: [Int]) -> UInt64 {
+        positions.reduce(0) { $1 < AnswerRule.maximumReplicaCount ? $0 | 1 << UInt64($1) : $0 }
+    }
+}

@@ -1,0 +1,112 @@
+import AntiEntropy
+import Cluster
+import DataModel
+import Environment
+import SimulatedHost
+import Simulation
+import Testing
+
+@testable import Server
+
+/// Nodes that are lost for good: their successors get every row, and no loss is a dead end.
+@Suite struct LostNodeTests {
+    private let all = OperatedCluster.rowCount
+
+    @Test(arguments: ["true", "false"]) func aReplacementStreamsFromAnotherDatacenter(autoBootstrap: String) throws {
+        try OperatedCluster.run(
+            ["east", "north", "west", "west"], running: 3, replication: "'east': 1, 'north': 1, 'west': 1",
+            settings: ["auto_bootstrap": autoBootstrap]
+        ) { nodes in
+            try await nodes.fill(.all)
+            try await nodes.kill(2)
+            try await nodes.replace(2, by: 3)
+            #expect(try await nodes.count(at: 3, .localOne) == all)
+        }
+    }
+
+    @Test func aReplacementGetsWhatAQuorumAcrossDatacentersAcknowledged() throws {
+        try OperatedCluster.run(
+            ["east", "east", "east", "west", "west", "west"], running: 5, replication: "'east': 3, 'west': 2"
+        ) { nodes in
+            try await nodes.kill(2, 4)
+            try await nodes.fill(.quorum)
+            try await nodes.restart(2, 4)
+            try await nodes.kill(3)
+            try await nodes.replace(3, by: 5)
+            try await nodes.kill(0, 1)
+            #expect(try await nodes.count(at: 2, .quorum) == all)
+        }
+    }
+
+    @Test func theOnlyReplicaIsGivenUpOnlyByForce() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "1") { nodes in
+            let dead = try nodes.id(2)
+            try await nodes.kill(2)
+            await #expect(throws: RingChangeRefused.onlyReplica(keyspaces: ["k"])) {
+                try await nodes.ring { try await $0.remove(dead) }
+            }
+            #expect(try await nodes[0].carryOut { try await $0.remove(dead.uuid, isForced: true) })
+        }
+    }
+
+    @Test func twoLostVotersOfThreeAreRecoveredAndReplaced() throws {
+        try OperatedCluster.run(["a", "a", "a", "a", "a"], running: 3, replication: "3") { nodes in
+            try await nodes.fill(.all)
+            let (one, other) = (try nodes.id(1), try nodes.id(2))
+            await #expect(throws: RingFailure.isHeard(one)) {
+                try await nodes.ring { try await $0.recoverVoters(without: [one]) }
+            }
+            try await nodes.kill(1, 2)
+            await #expect(throws: VoterRecoveryRefused.unaccounted([other])) {
+                try await nodes.ring { try await $0.recoverVoters(without: [one]) }
+            }
+            try await nodes.ring { try await $0.recoverVoters(without: [one, other]) }
+            try await nodes.query("CREATE TABLE k.u (id int PRIMARY KEY)")
+            try await nodes.replace(1, by: 3)
+            try await nodes.replace(2, by: 4)
+            try await nodes.kill(0)
+            #expect(try await nodes.count(at: 3, .quorum) == all)
+        }
+    }
+
+    @Test func votersAreNotRecoveredWhileTheyHaveAMajority() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            let dead = try nodes.id(2)
+            try await nodes.kill(2)
+            await #expect(throws: VoterRecoveryRefused.hasMajority) {
+                try await nodes.ring { try await $0.recoverVoters(without: [dead]) }
+            }
+        }
+    }
+
+    @Test func aVoterThatWasTakenForLostFollowsTheSurvivorsWhenItReturns() throws {
+        try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
+            let voter = try nodes.id(0)
+            try await nodes.kill(0)
+            try await nodes.ring(at: 1) { try await $0.recoverVoters(without: [voter]) }
+            try await nodes.query("CREATE TABLE k.u (id int PRIMARY KEY)", at: 1)
+            try await nodes.restart(0)
+            try await nodes.query("INSERT INTO k.u (id) VALUES (1)", at: 0, .all)
+            #expect(nodes[1].running?.parts.metadata.current?.lostNodes == [])
+        }
+    }
+
+    @Test func twoDeadReplicasOfOneRangeAreReplacedTogether() throws {
+        try OperatedCluster.run(
+            ["east", "east", "east", "west", "west", "west", "west", "west"], running: 6, replication: "'west': 3"
+        ) { nodes in
+            try await nodes.fill(at: 3, .all)
+            try await nodes.kill(4, 5)
+            let first = LoopWork("replace", on: nodes.cluster.clients.host.loops[0], of: nodes.cluster.clients.host) {
+                try await nodes.replace(4, by: 6)
+            }
+            try await nodes.wait(45)
+            let report = try #require(try await nodes.ring { await $0.reports }.first)
+            #expect(report.words.contains("forceringchange"))
+            try await nodes.replace(5, by: 7)
+            try await first.value()
+            try await nodes.kill(3)
+            #expect(try await nodes.count(at: 7, .quorum) == all)
+        }
+    }
+}

@@ -1,0 +1,111 @@
+import AntiEntropy
+import CQL
+import Cluster
+import DataModel
+import Driver
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+@testable import Server
+
+/// Whole nodes in datacenters with the table `k.t`, without hints or continuous repair to hide what an operation loses.
+struct OperatedCluster: Sendable {
+    static let rowCount = 24
+
+    let cluster: SimulatedCluster
+
+    /// Starts the first `running` nodes, creates the table and runs `body`.
+    static func run(
+        _ datacenters: [String], running: Int? = nil, replication: String, settings: [String: String] = [:],
+        _ body: @escaping @Sendable (OperatedCluster) async throws -> Void
+    ) throws {
+        let quiet = ["continuous_repair": "false", "hinted_handoff_enabled": "false", "num_tokens": "4"]
+        let cluster = try SimulatedCluster(
+            seed: 32, nodeCount: datacenters.count, shardCount: 1, settings: quiet.merging(settings) { $1 })
+        for (node, name) in zip(cluster.nodes, datacenters) { try node.configuration.set("data_center", name) }
+        try cluster.run { cluster in
+            for node in cluster.nodes.prefix(running ?? datacenters.count) { try await node.start() }
+            let operated = OperatedCluster(cluster: cluster)
+            try await operated.wait(2)
+            try await operated.query("CREATE KEYSPACE k WITH replication = \(options(replication))")
+            try await operated.query("CREATE TABLE k.t (id int PRIMARY KEY, v int) WITH read_repair = 'NONE'")
+            try await body(operated)
+        }
+    }
+
+    /// `3` is SimpleStrategy, `'east': 3` NetworkTopologyStrategy.
+    static func options(_ replication: String) -> String {
+        Int(replication) == nil
+            ? "{'class': 'NetworkTopologyStrategy', \(replication)}"
+            : "{'class': 'SimpleStrategy', 'replication_factor': \(replication)}"
+    }
+
+    subscript(index: Int) -> SimulatedNode { cluster.nodes[index] }
+
+    func wait(_ seconds: Int) async throws { try await cluster.clients.sleep(for: .seconds(seconds)) }
+
+    func query(_ texts: String..., at index: Int = 0, _ level: Consistency = .one) async throws {
+        try await query(texts, at: index, level)
+    }
+
+    private func query(_ texts: [String], at index: Int, _ level: Consistency) async throws {
+        let client = try await cluster.clients.connect(to: self[index])
+        defer { client.close() }
+        for text in texts { _ = try await client.query(text, options: QueryOptions(consistency: level)) }
+    }
+
+    func alter(_ replication: String, at index: Int = 0) async throws {
+        try await query("ALTER KEYSPACE k WITH replication = \(Self.options(replication))", at: index)
+    }
+
+    func fill(at index: Int = 0, _ level: Consistency) async throws {
+        try await query((0..<Self.rowCount).map { "INSERT INTO k.t (id, v) VALUES (\($0), 1)" }, at: index, level)
+    }
+
+    func count(at index: Int = 0, _ level: Consistency) async throws -> Int {
+        let client = try await cluster.clients.connect(to: self[index])
+        defer { client.close() }
+        return try await client.query("SELECT id FROM k.t", options: QueryOptions(consistency: level)).rows.count
+    }
+
+    /// Kills nodes and waits until the others have noticed.
+    func kill(_ indexes: Int...) async throws {
+        for index in indexes { self[index].kill() }
+        try await wait(15)
+    }
+
+    func restart(_ indexes: Int...) async throws {
+        for index in indexes { try await self[index].restart() }
+        try await wait(3)
+    }
+
+    func replace(_ dead: Int, by index: Int) async throws {
+        try self[index].configuration.set("replace_address_first_boot", self[dead].address.hostText)
+        try await self[index].start()
+    }
+
+    func id(_ index: Int) throws -> NodeID { NodeID(try #require(self[index].running?.hostID)) }
+
+    func ring<Value: Sendable>(
+        at index: Int = 0, _ body: @escaping @Sendable (RingOperations) async throws -> Value
+    ) async throws -> Value {
+        try await self[index].carryOut { try await body($0.parts.ring) }
+    }
+
+    /// Waits until no change is queued or under way.
+    func settle(at index: Int = 0) async throws {
+        for _ in 0..<120 where self[index].running?.isRingChanging == true { try await wait(1) }
+        try #require(self[index].running?.isRingChanging == false)
+        try await wait(1)
+    }
+
+    /// Lets the automatic cleanup run on all nodes that are up.
+    func letCleanupRun() async throws {
+        for node in cluster.nodes where node.isUp { try await node.carryOut { try await $0.parts.engine.flush() } }
+        try await wait(70)
+    }
+}

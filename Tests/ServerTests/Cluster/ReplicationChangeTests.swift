@@ -1,0 +1,132 @@
+import AntiEntropy
+import Cluster
+import DataModel
+import Simulation
+import Storage
+import Testing
+
+@testable import Server
+
+/// ALTER KEYSPACE streams the data itself.
+@Suite struct ReplicationChangeTests {
+    private let all = OperatedCluster.rowCount
+
+    @Test func aHigherReplicationFactorNeedsNoRepair() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "1") { nodes in
+            try await nodes.fill(.one)
+            try await nodes.alter("3")
+            #expect(try await nodes.count(.quorum) == all)
+            try await nodes.settle()
+            try await nodes.kill(0, 1)
+            #expect(try await nodes.count(at: 2, .one) == all)
+        }
+    }
+
+    @Test func aLowerReplicationFactorKeepsWhatTheRemainingReplicaHadMissed() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.kill(2)
+            try await nodes.fill(.quorum)
+            try await nodes.restart(2)
+            try await nodes.alter("1")
+            try await nodes.settle()
+            try await nodes.letCleanupRun()
+            #expect(try await nodes.count(.quorum) == all)
+        }
+    }
+
+    @Test func aDatacenterIsAddedByOneStatementAndRebuildWaitsItsTurn() throws {
+        try OperatedCluster.run(["east", "west", "west"], replication: "'east': 1") { nodes in
+            try await nodes.fill(.one)
+            try await nodes.letCleanupRun()
+            try await nodes.alter("'east': 1, 'west': 2")
+            #expect(try await nodes.count(at: 1, .localQuorum) == all)
+            try await nodes.ring(at: 1) { try await $0.rebuild(from: "east", keyspaces: nil) }
+            try await nodes.letCleanupRun()
+            try await nodes.kill(0, 1)
+            #expect(try await nodes.count(at: 2, .localOne) == all)
+        }
+    }
+
+    @Test func aDeadDatacenterIsRemoved() throws {
+        try OperatedCluster.run(["east", "east", "west"], replication: "'east': 2, 'west': 1") { nodes in
+            try await nodes.fill(.all)
+            try await nodes.kill(2)
+            try await nodes.alter("'east': 2")
+            try await nodes.settle()
+            #expect(try await nodes.count(.all) == all)
+        }
+    }
+
+    @Test func aChangeThatNeedsADeadNodeSaysSoAndGoesOnAfterItsReplacement() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], running: 3, replication: "2") { nodes in
+            try await nodes.fill(.all)
+            let dead = try nodes.id(2)
+            try await nodes.kill(2)
+            try await nodes.alter("3")
+            let report = try #require(try await nodes.ring(at: 1) { await $0.reports }.first)
+            #expect(report.isQueued && report.words.contains("\(dead)") && report.words.contains("forceringchange"))
+            try await nodes.replace(2, by: 3)
+            try await nodes.settle()
+            try await nodes.kill(0, 1)
+            #expect(try await nodes.count(at: 3, .one) == all)
+        }
+    }
+
+    @Test func aQueuedChangeIsTakenBackByAnotherStatement() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "2") { nodes in
+            try await nodes.kill(2)
+            try await nodes.alter("3")
+            #expect(nodes[0].running?.isRingChanging == true)
+            try await nodes.alter("2")
+            #expect(nodes[0].running?.isRingChanging == false)
+        }
+    }
+
+    @Test func rowsOfAnEarlierOwnershipDoNotComeBack() throws {
+        try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
+            try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
+            try await nodes.fill(.all)
+            try await nodes.alter("1")
+            try await nodes.settle()
+            for id in 0..<all { try await nodes.query("DELETE FROM k.t WHERE id = \(id)", at: 0, .all) }
+            try await nodes.wait(2)
+            for index in 0..<2 {
+                try await nodes[index].carryOut { node in
+                    let table = try #require(node.parts.metadata.current?.schema.keyspace("k")?.tables["t"])
+                    try await node.parts.engine.flush()
+                    try await node.parts.engine.compact(table: table.id)
+                }
+            }
+            try await nodes.alter("2")
+            try await nodes.settle()
+            #expect(try await nodes.count(.all) == 0)
+        }
+    }
+
+    @Test func rangesThatWereNeverStreamedAreNotCleanedUp() throws {
+        let settings = ["auto_bootstrap": "false"]
+        try OperatedCluster.run(["a", "a"], running: 1, replication: "1", settings: settings) { nodes in
+            try await nodes.fill(.one)
+            try await nodes[1].start()
+            try await nodes.letCleanupRun()
+            #expect(try await nodes.count(.one) < all)
+            await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
+                try await nodes.ring { try await $0.cleanup(nil) }
+            }
+            try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: nil) }
+            try await nodes.ring { try await $0.cleanup(nil) }
+            #expect(try await nodes.count(.one) == all)
+        }
+    }
+
+    @Test func aJoinWithoutStreamingCanBeUndone() throws {
+        let settings = ["auto_bootstrap": "false"]
+        try OperatedCluster.run(["a", "a"], running: 1, replication: "1", settings: settings) { nodes in
+            try await nodes.fill(.one)
+            try await nodes[1].start()
+            try await nodes.letCleanupRun()
+            #expect(try await nodes[1].carryOut { try await $0.decommission(isForced: true) })
+            #expect(try await nodes.count(.one) == all)
+        }
+    }
+}
