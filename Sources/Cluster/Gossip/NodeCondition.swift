@@ -11,6 +11,10 @@ package struct NodeCondition: Hashable, Sendable, CustomStringConvertible {
         case time
         /// It does not see enough others for changes of the cluster.
         case majority
+        /// Its cluster metadata is out of date: it refuses writes and requests that need authorization.
+        case metadata
+        /// It has lost data of some tables: other replicas answer for it there.
+        case data
     }
 
     private var reasons: [Lack: String] = [:]
@@ -25,11 +29,31 @@ package struct NodeCondition: Hashable, Sendable, CustomStringConvertible {
     package var isWell: Bool { reasons.isEmpty }
 
     /// Whether the node does what clients and other nodes ask of it. Without a majority it still does.
-    package var isServing: Bool { reasons[.writes] == nil && reasons[.time] == nil }
+    package var isServing: Bool { reasons[.writes] == nil && reasons[.time] == nil && reasons[.metadata] == nil }
 
     /// The reasons, as people read them.
     package var description: String {
         Lack.allCases.compactMap { reasons[$0] }.joined(separator: "; ")
+    }
+
+    // MARK: Incomplete data
+
+    private static let namedTableLimit = 3
+
+    /// The reason for `.data`; nil without tables.
+    ///
+    /// - Parameter tables: as `keyspace.table`.
+    package static func reason(incomplete tables: [String]) -> String? {
+        if tables.isEmpty { return nil }
+        let names: String = tables.count > namedTableLimit ? "\(tables.count) tables" : tables.joined(separator: ", ")
+        return "has incomplete data of \(names) (see nodetool verify --status there)"
+    }
+
+    /// Whether the node has lost data of a keyspace. If it does not name its tables, every keyspace counts.
+    package func isIncomplete(keyspace: String) -> Bool {
+        guard let reason = reasons[.data] else { return false }
+        let named: [Substring] = reason.split(separator: " ").filter { $0.contains(".") }
+        return named.isEmpty || named.contains { $0.hasPrefix(keyspace + ".") }
     }
 
     // MARK: In gossip

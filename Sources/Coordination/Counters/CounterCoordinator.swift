@@ -9,10 +9,10 @@ import Storage
 ///     deltas ─▶ leader: lock the partition ─▶ read its own count ─▶ add ─▶ apply here ─▶ contexts to the replicas
 ///                                                                            └─▶ both the level and this node's log
 ///
-/// A leader adds to the count that its own storage has under its host id. That is right after a restart too: nobody else
-/// writes under this id, whatever was acknowledged is in the log before the acknowledgement, and a node that has lost its
-/// disk comes back with another id. What only others have of this node's counts is then not acknowledged, or the log's
-/// mode allows its loss; the next count has a greater number than theirs (`CountNumbers`), so that they take it.
+/// A leader adds to the count that its own storage has under its counter id, and the result replaces that count on all
+/// replicas (`CountNumbers`). That is right after a restart too: nobody else writes under this id, and whatever was
+/// acknowledged is in the log before the acknowledgement. A node that may have lost data counts under a new id
+/// (`TableStore.counterID`), and does not lead while its range is incomplete.
 ///
 /// Nothing in here is tried twice once it may have counted: a lost answer is a time-out of unknown outcome.
 ///
@@ -49,12 +49,13 @@ package final class CounterCoordinator: @unchecked Sendable {
         if let shortage = rule.shortage(alive: alive) {
             throw .unavailable(level, required: shortage.required, alive: shortage.alive)
         }
-        if plan.isLocalReader {
+        if plan.isLocalReader, !isIncomplete(for: deltas) {
             return try await lead(deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         }
         var refusal = CoordinationFailure.unavailable(level, required: rule.needed, alive: 0)
         let allowed: UInt64 = level.isDatacenterLocal ? rule.members : plan.readers
-        for position in leaders(plan, alive & plan.readers & allowed) {
+        for position in leaders(plan, alive & plan.readers & allowed)
+        where plan.set.node(at: position) != view.local {
             let leader = AwaitedLeader()
             let link: PeerLink = view.messages.link(to: plan.set.node(at: position), lane: .data)
             let outcome: SendOutcome = link.begin(
@@ -67,9 +68,21 @@ package final class CounterCoordinator: @unchecked Sendable {
             let limit: UInt32 = timeoutMilliseconds - min(timeoutMilliseconds / 10, 250)
             CounterRequest(level: level, limitMilliseconds: limit, deltas: deltas).write(to: &link.output)
             link.end()
-            return try end(await leader.wait(), level, rule, plan.set.node(at: position))
+            do throws(CoordinationFailure) {
+                return try end(await leader.wait(), level, rule, plan.set.node(at: position))
+            } catch {
+                // That replica has counted nothing, so the next one may.
+                guard case .unavailable = error else { throw error }
+                refusal = error
+            }
         }
         throw refusal
+    }
+
+    /// Whether this replica has lost data of the partition's range.
+    private func isIncomplete(for deltas: [UInt8]) -> Bool {
+        guard let id = UUID(deltas.span.bytes), let token = Token(ofMutation: deltas.span.bytes) else { return false }
+        return replica.store.table(id)?.isIncomplete(token) ?? false
     }
 
     /// Who may lead, in the order in which they are asked: those of this data centre, then the others; among equals by
@@ -126,6 +139,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         } catch { throw outcome.failure(.unknown) }
         guard plan.isLocalReader else { throw outcome.failure(.unknown) }
         guard let table = replica.store.table(deltas.table) else { throw outcome.failure(.incompatibleSchema) }
+        if table.isIncomplete(deltas.token) { throw .unavailable(level, required: rule.needed, alive: 0) }
         trace?.add("Reading counter values and adding to them")
         let (mutation, position) = try await count(deltas, table, deadline, outcome)
         trace?.addWrite(to: table)
@@ -169,7 +183,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     /// What this node has counted, from memory where that suffices.
     private func stored(_ deltas: CounterDeltas, _ table: TableStore) async throws(StorageError) -> CounterShards {
         if let found = try storedInMemory(deltas, table) { return found }
-        var found = CounterShards(node: view.local.uuid)
+        var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let cursor: ReadCursor = table.cursor(
             ReadCommand(
                 partitions: .one(token: deltas.token, key: deltas.key), slices: deltas.rows.map { .row($0) }))
@@ -184,7 +198,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     private func storedInMemory(_ deltas: CounterDeltas, _ table: TableStore) throws(StorageError) -> CounterShards? {
-        var found = CounterShards(node: view.local.uuid)
+        var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let key: [UInt8] = deltas.key
         if deltas.countsInStaticRow {
             switch try table.readStaticRow(token: deltas.token, key: key.span.bytes, scratch: &scratch) {
@@ -219,7 +233,8 @@ package final class CounterCoordinator: @unchecked Sendable {
 /// the leader's next one, which starts from what the leader has.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
-private final class CounterOutcome: Awaited<CoordinationFailure?>, WriteObserver, DurabilityWaiter, @unchecked Sendable {
+private final class CounterOutcome: Awaited<CoordinationFailure?>, WriteObserver, DurabilityWaiter, @unchecked Sendable
+{
     private let level: Consistency
     private let rule: AnswerRule
     private let local: NodeID

@@ -1,4 +1,5 @@
 package import DataModel
+import Storage
 
 /// The statements that would make parts of a schema again, as DESCRIBE shows them.
 ///
@@ -209,7 +210,9 @@ private struct TableText {
 extension TableOptions {
     /// Each option as `name = value`, in the order in which they are shown.
     fileprivate var statementTexts: [String] {
-        let shownExtensions: [String] = extensions.keys.filter { $0 != TableOptions.tombstoneGCName }.sorted()
+        let shownExtensions: [String] = extensions.keys.filter {
+            $0 != TableOptions.tombstoneGCName && $0 != TableOptions.incarnationName
+        }.sorted()
         let extensionEntries: [String] = shownExtensions.map { key in
             "\(StatementText.quoted(key)): 0x\((extensions[key] ?? []).hexadecimalText)"
         }

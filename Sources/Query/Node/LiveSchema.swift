@@ -44,6 +44,11 @@ package actor LiveSchema {
         let schema: Schema = LiveSchema.whole(shared)
         let difference = SchemaDifference(from: catalog.schema, to: schema)
         for table in difference.createdTables {
+            if gone.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
+                // The id of a dropped table. Storage can tell their rows apart only by an incarnation.
+                if table.incarnation == 0 { try await group.engine.dropTable(id: table.id) }
+                gone.removeAll { $0 == table.id }
+            }
             if !unpublished.contains(table.id) { unpublished.append(table.id) }
             try await group.engine.createTable(
                 table, isLogged: schema.keyspaces[table.keyspace]?.durableWrites ?? true)
@@ -55,7 +60,7 @@ package actor LiveSchema {
         catalog = next
         // What an earlier call made and could not publish was made again by this one, or is no longer wanted.
         let created: Set<UUID> = Set(difference.createdTables.map(\.id))
-        gone += difference.droppedTables.map(\.id) + unpublished.filter { !created.contains($0) }
+        gone += (difference.droppedTables.map(\.id) + unpublished).filter { !created.contains($0) }
         unpublished = []
         await removeGoneTables()
         for event in difference.events { tellClients(event) }

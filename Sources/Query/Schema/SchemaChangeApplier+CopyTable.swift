@@ -1,5 +1,6 @@
 internal import CQL
 internal import DataModel
+internal import Storage
 
 /// CREATE TABLE … LIKE: another table with the same columns and options, and nothing in it.
 extension SchemaChangeApplier {
@@ -24,7 +25,8 @@ extension SchemaChangeApplier {
             throw .invalid(message: "A table with user-defined types cannot be copied into another keyspace")
         }
         let columns: [ColumnDefinition] = copiedColumns(of: source, statement, in: keyspace)
-        let options = try source.options.applying(try PropertyMap(statement.properties), isNew: false)
+        var options = try source.options.applying(try PropertyMap(statement.properties), isNew: false)
+        options.extensions[TableOptions.incarnationName] = nil
         keyspace.tables[name] = TableDefinition(
             keyspace: keyspaceName, name: name, id: context.newTableID, columns: columns, options: options,
             nextColumnID: source.nextColumnID)

@@ -1,6 +1,8 @@
 internal import CQL
+internal import Cluster
 internal import DataModel
 internal import Primitives
+internal import Storage
 
 /// CREATE TABLE and DROP TABLE.
 extension SchemaChangeApplier {
@@ -37,6 +39,9 @@ extension SchemaChangeApplier {
         }
         options = try options.applying(properties, isNew: true)
         let id = try tableID(properties)
+        if id != context.newTableID, context.formats >= .storageRecords {
+            options.noteRecreation(epoch: schema.epoch &+ 1, atMicroseconds: context.nowMicroseconds)
+        }
         var columns = try columns(of: layout, table: name, keyspace: keyspace)
         try mask(&columns, as: statement.columns, in: keyspace)
         for declaration in statement.columns where !declaration.checks.isEmpty {

@@ -1,5 +1,6 @@
 internal import CQL
 internal import DataModel
+internal import Storage
 
 /// The properties of CREATE TABLE and ALTER TABLE.
 extension TableOptions {
@@ -45,13 +46,15 @@ extension TableOptions {
             guard let entries = properties.entries("extensions") else {
                 throw .syntaxError(message: "Invalid value for property 'extensions'. It should be a map.")
             }
-            extensions = extensions.filter { $0.key == TableOptions.tombstoneGCName }
+            extensions = extensions.filter {
+                $0.key == TableOptions.tombstoneGCName || $0.key == TableOptions.incarnationName
+            }
             for entry in entries {
                 guard let bytes = entry.value.blobBytes else {
                     throw .syntaxError(
                         message: "Invalid value for extension '\(entry.key.rawText)'. It should be a blob")
                 }
-                extensions[entry.key.rawText] = bytes
+                if entry.key.rawText != TableOptions.incarnationName { extensions[entry.key.rawText] = bytes }
             }
         }
         if let map = try properties.map("tombstone_gc") { tombstoneGC = try TombstoneGCOptions.normalized(map) }

@@ -1,4 +1,5 @@
 internal import DataModel
+internal import Storage
 
 /// The tables of `system_schema`: the schema as rows, from which drivers build it again.
 ///
@@ -66,7 +67,7 @@ enum SchemaTables {
             "crc_check_chance": NativeValue.double(options.crcCheckChance),
             "dclocal_read_repair_chance": NativeValue.double(0),
             "default_time_to_live": NativeValue.int(options.defaultTimeToLive),
-            "extensions": NativeValue.map(options.extensions),
+            "extensions": NativeValue.map(options.extensions.filter { $0.key != TableOptions.incarnationName }),
             "gc_grace_seconds": NativeValue.int(options.gcGraceSeconds),
             "max_index_interval": NativeValue.int(options.maxIndexInterval),
             "memtable_flush_period_in_ms": NativeValue.int(options.memtableFlushPeriodMilliseconds),

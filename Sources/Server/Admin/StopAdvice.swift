@@ -29,6 +29,8 @@ struct StopQuestion {
     /// Whether a node is up and stores what it is sent.
     let isUsable: (NodeID) -> Bool
     let name: (NodeID) -> String
+    /// Whether a node has lost data of a keyspace, so that it cannot answer reads of it.
+    var isIncomplete: (NodeID, String) -> Bool = { _, _ in false }
 
     /// What cannot be had by waiting comes first, so that nobody waits for it.
     var advice: StopAdvice {
@@ -66,8 +68,13 @@ struct StopQuestion {
                 "Without this node the keyspace \(keyspace) has too few copies for \(level): it needs \(required), and there "
                     + "are \(others.count) others.")
         }
-        let missing: [NodeID] = others.filter { !isUsable($0) }
+        let missing: [NodeID] = others.filter { !isUsable($0) || isIncomplete($0, keyspace) }
         if others.count - missing.count >= required { return .yes }
+        if let healing = missing.first(where: { isUsable($0) }) {
+            return .notNow(
+                "Without this node a part of the keyspace \(keyspace) would be below \(level), since \(name(healing)) "
+                    + "has incomplete data; nodetool verify --status there says what it waits for.")
+        }
         return .notNow(
             "Without this node a part of the keyspace \(keyspace) would be below \(level), since "
                 + "\(missing.map(name).sorted().joined(separator: ", ")) cannot serve it now.")

@@ -24,7 +24,13 @@ final class ConditionKeeper: Sendable {
             return (before, condition)
         }
         guard before != reason else { return }
-        gossip.publish(.condition, after.text)
+        var published: NodeCondition = after
+        gossip.publish(.condition, published.text)
+        // Another thread may have published a later value in between.
+        while case let latest = current, latest != published {
+            gossip.publish(.condition, latest.text)
+            published = latest
+        }
         if let reason, before == nil {
             log.error(
                 "The node cannot do all of its work", metadata: ["lack": "\(lack.rawValue)", "reason": "\(reason)"])

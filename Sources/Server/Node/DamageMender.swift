@@ -116,7 +116,7 @@ final class DamageMender: Sendable {
         if let lost = file.lost { _ = try plan(file.table, lost) }
         let fetched = Mutex<(lost: TokenRanges, obstacle: (any Error)?)>((TokenRanges.none, nil))
         do {
-            try await parts.engine.mend(file) { [self] (lost) throws(StorageError) in
+            try await parts.engine.mend(file) { [self] (lost, _) throws(StorageError) in
                 fetched.withLock { $0.lost = lost }
                 do {
                     try await fetch(try plan(file.table, lost), includesPaxos: file.table == SystemTables.paxos.id)
@@ -124,6 +124,7 @@ final class DamageMender: Sendable {
                     fetched.withLock { $0.obstacle = error }
                     throw .cancelled
                 }
+                return HealingProof()
             }
         } catch {
             throw fetched.withLock { $0.obstacle } ?? error

@@ -43,7 +43,7 @@ actor MetadataFollower {
     private var replications: [String: [String: String]] = [:]
     private var schema: Schema?
     private var access: AccessRules?
-    private var fileForm: SSTableForm?
+    private var formats: Formats?
     private var isRetrying = false
     private var isBusy = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
@@ -91,9 +91,10 @@ actor MetadataFollower {
             access = metadata.access
         }
         do {
-            if fileForm != SSTableForm(metadata.formats) {
+            if formats != metadata.formats {
                 try await parts.storage.setFileForm(SSTableForm(metadata.formats))
-                fileForm = SSTableForm(metadata.formats)
+                try await parts.storage.setWritesRecords(metadata.formats >= .storageRecords)
+                formats = metadata.formats
             }
             await parts.ring.prepare(for: metadata)
             let effective: [String: [String: String]] = metadata.effectiveReplications

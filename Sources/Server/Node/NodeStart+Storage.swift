@@ -10,8 +10,11 @@ import Storage
 
 /// How a node opens what it has stored, and what follows when its disk fails.
 extension NodeStart {
-    /// - Parameter formats: those that the cluster writes.
-    func openStorage(_ schema: Schema, _ repair: NodeRepair, _ formats: Formats) async throws -> StorageEngine {
+    /// - Parameter metadata: what the schema comes from.
+    func openStorage(
+        _ schema: Schema, _ repair: NodeRepair, _ metadata: ClusterMetadata?
+    ) async throws -> StorageEngine {
+        let formats: Formats = metadata?.formats ?? .first
         var tables: [TableDefinition] = []
         var unlogged: [UUID] = []
         for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
@@ -22,29 +25,44 @@ extension NodeStart {
         }
         var options: StorageOptions = configuration.storage
         options.fileForm = SSTableForm(formats)
+        options.writesRecords = formats >= .storageRecords
+        options.hasIncrementalBackups = configuration.boolean("incremental_backups")
+        // Nobody misses the writes of a table that was dropped, or traces and the repair history.
+        let needed: Set<UUID> = Set(tables.map(\.id))
+        let expendable: Set<UUID> = Set(tables.filter { SystemKeyspaceNames.isReplicated($0.keyspace) }.map(\.id))
         let engine = try await StorageEngine.open(
-            options, host: host, tables: tables, purgeRule: repair.purgeRule, logLoss: { repair.logLoss(of: $0) },
+            options, host: host, tables: tables, purgeRule: repair.purgeRule,
+            logLoss: { needed.contains($0) && !expendable.contains($0) ? repair.logLoss(of: $0) : .bearable },
             isLocked: true, events: storage.hear)
         open.add(.storage) { await engine.close() }
         for id in unlogged { try await engine.setLogged(false, table: id) }
+        if engine.wasInterrupted { try await engine.renewCounterIDs(of: unlogged) }
         for note in engine.openingNotes {
             logs.logger("storage").warning("The commit log was not as expected", metadata: ["note": "\(note)"])
         }
-        try await tellOrphans(engine)
+        if let cluster = metadata?.clusterID { await dropOrphans(engine, cluster) }
         return engine
     }
 
-    /// Says which tables have data here and are in no schema: a DROP TABLE that this node did not live to carry out. They
-    /// are left to the operator, because a schema that was lost looks the same.
-    func tellOrphans(_ engine: StorageEngine) async throws {
-        for table in try await engine.orphanTables() {
-            let statistics: TableStatistics = try await engine.statistics(of: table)
-            logs.logger("storage").warning(
-                "A table has data and is in no schema; nobody reads it, and nothing removes it by itself",
-                metadata: [
-                    "table.id": "\(table)", "bytes": "\(statistics.diskByteCount &+ statistics.memtableByteCount)",
-                    "data.directory": "\(configuration.dataDirectory)",
-                ])
+    /// Removes the tables that were dropped while this node was down. What fails is tried again at the next start.
+    private func dropOrphans(_ engine: StorageEngine, _ cluster: UUID) async {
+        let log: Logger = logs.logger("storage")
+        do throws(StorageError) {
+            let (tables, isProven): ([UUID], Bool) = try await engine.dropOrphans(cluster: cluster)
+            for table in tables where isProven {
+                log.notice(
+                    "Removed a table that was dropped while the node was down", metadata: ["table.id": "\(table)"])
+            }
+            for table in tables where !isProven {
+                log.warning(
+                    "A table had data and is not in the schema; its SSTables are now in a snapshot named orphan-…",
+                    metadata: ["table.id": "\(table)", "data.directory": "\(configuration.dataDirectory)"])
+            }
+            try await engine.recordOrigin(cluster: cluster)
+        } catch {
+            log.warning(
+                "Data of dropped tables could not be checked or removed; the next start tries again",
+                metadata: ["reason": "\(StorageFailure.words(error))"])
         }
     }
 
@@ -53,7 +71,16 @@ extension NodeStart {
     }
 
     func makeMender(_ streams: NodeStreams, _ data: DataParts, _ repair: NodeRepair) -> DamageMender {
-        DamageMender(
+        let (health, condition): (StorageHealth, ConditionKeeper) = (streams.engine.health, data.condition)
+        storage.whenDamageChanges { [weak health] in
+            // Shards report from their own threads: the last one to note must have seen the last change.
+            var noted: [String]?
+            while let tables = health?.incompleteTables, tables != noted {
+                condition.note(.data, NodeCondition.reason(incomplete: tables))
+                noted = tables
+            }
+        }
+        return DamageMender(
             DamageMender.Parts(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
                 liveness: data.gossip.liveness, log: logs.logger("storage")))

@@ -68,7 +68,7 @@ struct NodeStart {
         let schema: Schema = LiveSchema.whole(place.metadata.current?.schema ?? Schema())
         let repair = try await NodeRepair.open(
             directory: folder + "/metadata", host: host, local: NodeID(local.hostID), metadata: place.metadata)
-        let engine = try await openStorage(schema, repair, place.metadata.current?.formats ?? .first)
+        let engine = try await openStorage(schema, repair, place.metadata.current)
         let catalog = Catalog(schema, localDatacenter: local.dataCenter)
         let data = try await coordinate(local, place, engine, repair)
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)

@@ -18,6 +18,7 @@ final class StorageWatch: Sendable {
         var whenLogFails: (@Sendable () -> Void)?
         var whenRefusing: (@Sendable (StorageError?) -> Void)?
         var whenLost: (@Sendable (SetAsideFile) -> Void)?
+        var whenDamageChanges: (@Sendable () -> Void)?
         /// What was lost before anybody listened.
         var lost: [SetAsideFile] = []
     }
@@ -56,7 +57,21 @@ final class StorageWatch: Sendable {
         for file in former { act(file) }
     }
 
+    /// Has `act` called now, and whenever the set of incomplete ranges may have changed.
+    func whenDamageChanges(_ act: @escaping @Sendable () -> Void) {
+        state.withLock { $0.whenDamageChanges = act }
+        act()
+    }
+
     func hear(_ event: StorageEvent) {
+        tell(event)
+        switch event {
+        case .fileSetAside, .tokensLost, .damageResolved: state.withLock { $0.whenDamageChanges }?()
+        default: break
+        }
+    }
+
+    private func tell(_ event: StorageEvent) {
         switch event {
         case .flushFailed(let table, let error):
             warn("Writes cannot be put into files; it is tried again each second", "flush", table, error)
@@ -96,6 +111,8 @@ final class StorageWatch: Sendable {
                     "reason": "\(StorageFailure.words(file.reason))",
                 ])
         case .tokensLost(let file): lost(file)
+        case .damageResolved: break
+        case .snapshotsGaveWay(let names): snapshotsGaveWay(names)
         case .patrolFailed(let shard, let error):
             say(
                 .error, "Files cannot be read to look for damage; it is tried again every minute",
@@ -110,6 +127,12 @@ final class StorageWatch: Sendable {
                 "Nothing of a damaged file was lost: it is whole again",
                 metadata: ["sstable.path": "\(file.path)", "table.name": "\(file.name)"])
         }
+    }
+
+    private func snapshotsGaveWay(_ names: [String]) {
+        log.warning(
+            "Automatic snapshots were removed early because the disk is short of space",
+            metadata: ["snapshots": "\(names.joined(separator: ", "))"])
     }
 
     private func logFailed(_ error: StorageError) {

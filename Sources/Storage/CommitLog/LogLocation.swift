@@ -39,13 +39,15 @@ package struct LogLocation: Equatable, Sendable {
         return writer.array()
     }
 
+    func lists(_ segment: UInt64) -> Bool { firstSegment <= segment && segment <= lastSegment }
+
     /// What is missing of the log, nil when nothing is.
     ///
     /// - Parameter present: the segments that are in `directory`, ascending.
     func loss(in present: [UInt64], of directory: String) -> StorageError? {
         guard firstSegment <= lastSegment else { return nil }
         // A release that does not know of this has had the log since.
-        if let newest = present.last, newest > lastSegment &+ 1 { return nil }
+        if let oldest = present.first, oldest > lastSegment &+ 1 { return nil }
         let range: ClosedRange<UInt64> = firstSegment...lastSegment
         if directory != self.directory, !present.contains(where: { range.contains($0) }) {
             return .damaged(

@@ -102,7 +102,7 @@ package struct LogReplay: ~Copyable {
             replay.outcome.absence = loss
         }
         for id in segments { try await replay.read(id, deliver) }
-        replay.measure()
+        replay.measure(known)
         try replay.judge(options.failurePolicy)
         return replay.outcome
     }
@@ -263,8 +263,8 @@ package struct LogReplay: ~Copyable {
     }
 
     /// Holds the files against each other: a process that dies, and a loss of power, leave none out and none shorter.
-    private mutating func measure() {
-        for finding in lengths.findings(evidence) {
+    private mutating func measure(_ known: LogLocation?) {
+        for finding in lengths.findings(evidence, known) {
             let path: String = directory + "/" + LogFormat.segmentName(finding.segment)
             if finding.isLoss {
                 losses.append(.damaged(file: path, offset: finding.offset, reason: finding.reason))

@@ -38,7 +38,8 @@ struct SegmentLengths {
         entries[last].isLastWhole = isWhole
     }
 
-    func findings(_ evidence: DurabilityEvidence) -> [Finding] {
+    /// - Parameter location: names the segments that are known to have been made in full.
+    func findings(_ evidence: DurabilityEvidence, _ location: LogLocation?) -> [Finding] {
         var found: [Finding] = []
         var isOrdered = false
         for (index, entry) in entries.enumerated() {
@@ -50,6 +51,11 @@ struct SegmentLengths {
             isOrdered = isOrdered || entry.declaredByteCount > 0
             if let finding = SegmentLengths.finding(entry, nextSays: evidence.end(of: entry.segment)) {
                 found.append(finding)
+            } else if entry.byteCount < LogFormat.firstChunkOffset + ChunkHead.byteCount,
+                location?.lists(entry.segment) == true
+            {
+                let reason: String = "the file has \(entry.byteCount) bytes, fewer than any segment"
+                found.append(Finding(segment: entry.segment, offset: entry.byteCount, reason: reason))
             }
         }
         return found
@@ -60,8 +66,9 @@ struct SegmentLengths {
         guard entry.byteCount < wanted else { return nil }
         let size: String = entry.declaredByteCount > 0 ? "\(wanted)" : "at least \(wanted)"
         let reason: String = "the file has \(entry.byteCount) bytes, and had \(size)"
-        // The cut went through the room that its last chunk had left.
-        let isComplete: Bool = entry.end > entry.byteCount && entry.isLastWhole && end <= entry.end
+        // The cut went through the room that its last chunk had left. Only the next segment can say that no chunk
+        // followed.
+        let isComplete: Bool = entry.end > entry.byteCount && entry.isLastWhole && end > 0 && end <= entry.end
         if isComplete {
             return Finding(segment: entry.segment, reason: reason + "; no record of it is missing", isLoss: false)
         }

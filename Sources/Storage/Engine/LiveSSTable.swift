@@ -12,6 +12,9 @@ struct LiveSSTable: Sendable {
     let maximumTimestamp: Int64
 
     init(_ table: SSTable, entry: ShardManifest.File) {
+        var entry: ShardManifest.File = entry
+        // The statistics of a salvaged file describe only what is left of it.
+        if table.flaw == nil { entry.deletions = DeletionSummary(table.statistics) }
         self.table = table
         self.entry = entry
         self.maximumTimestamp = table.statistics.maxTimestamp
@@ -24,11 +27,13 @@ struct LiveSSTable: Sendable {
     ///
     /// - Parameter tokens: those that it stands for; nil for all of the shard.
     static func open(
-        _ description: SSTableDescription, tokens: ClosedRange<Token>? = nil, in shard: ShardStore
+        _ description: SSTableDescription, tokens: ClosedRange<Token>? = nil, firstWriteSeconds: Int64 = .min,
+        in shard: ShardStore
     ) async throws(StorageError) -> LiveSSTable {
-        let entry = ShardManifest.File(
+        var entry = ShardManifest.File(
             generation: description.generation, byteCount: UInt64(description.byteCount),
             tokens: tokens ?? shard.tokens)
+        entry.firstWriteSeconds = firstWriteSeconds
         return try await open(entry, folder: shard.folder, disk: shard.host.disk)
     }
 
@@ -47,7 +52,8 @@ struct LiveSSTable: Sendable {
             // See ShardStore.setAsideLog.
             let reason: String =
                 entry.byteCount == 0
-                ? "it stands for writes that a damaged commit log had" : "the manifest lists it, and it is missing"
+                ? "it stands for data lost with a commit log segment or a shard folder"
+                : "the manifest lists it, and it is missing"
             throw .damaged(file: path, offset: 0, reason: reason)
         } catch .disk(let error) where error.isUnreadable {
             throw .damaged(file: path, offset: 0, reason: "the disk cannot read it (\(error))")

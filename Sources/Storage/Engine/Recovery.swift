@@ -17,6 +17,11 @@ final class Recovery: @unchecked Sendable {
     private(set) var replayedCount = 0
     /// Records that no table took when they were written either.
     private(set) var refusedCount = 0
+    /// No record of the log was written before this second.
+    var logStartSeconds: Int64 = .min
+    /// Records that are not replayed because their shard has lost its manifest, and with it the knowledge of what was
+    /// truncated. Other replicas have them.
+    var skipped: Set<DirtyTable> = []
 
     init(shards: [ShardStore], layout: ShardLayout, host: Host) {
         self.shards = shards
@@ -45,6 +50,8 @@ final class Recovery: @unchecked Sendable {
                     }
                 }
                 store.replaceSSTables(removing: [], adding: files)
+                // Manifests of earlier formats lack the summaries of tombstones; the next edit records them.
+                shard.manifest.replace(files.map(\.generation), with: files.map(\.entry), in: table.id)
             }
         }
     }
@@ -72,10 +79,12 @@ final class Recovery: @unchecked Sendable {
             return
         }
         if isFlushed(table, writer: writer, position) { return }
+        if skipped.contains(DirtyTable(shard: writer, table: table)) { return }
         let shard: ShardStore = shards[slices.shard(of: token)]
         if shard.manifest.table(table)?.isDropped == true { return }
         let store: TableStore = store(of: table, in: shard)
         let memtable: Memtable = store.memtable ?? store.makeMemtable()
+        store.firstWriteSeconds = logStartSeconds
         let before: Int = memtable.byteCount
         do throws(StorageError) {
             try memtable.apply(mutation)
@@ -140,7 +149,7 @@ final class Recovery: @unchecked Sendable {
     private func store(of table: UUID, in shard: ShardStore) -> TableStore {
         if let store = shard.table(table) { return store }
         let definition = TableDefinition(
-            keyspace: "", name: table.description, id: table, columns: [], nextColumnID: 0)
+            keyspace: "unknown", name: "unknown", id: table, columns: [], nextColumnID: 0)
         let store = TableStore(definition, isLogged: true, isOrphan: true, shard: shard)
         shard.addTable(store)
         return store

@@ -13,6 +13,12 @@ struct ShardFolders {
     let dataDirectory: String
     /// Is told of files that were damaged and are whole again.
     let health: StorageHealth
+    /// Whether manifests may have what formats 5 add.
+    var writesRecords = false
+    /// Whether every shard is known to have had a manifest (`DataOrigin`).
+    var hadManifests = false
+    /// Makes the manifest of a shard that has lost its own, from its index and its tokens.
+    var replacement: (Int, ClosedRange<Token>) -> ShardManifest = { shard, _ in ShardManifest(shard: shard) }
 
     private var layoutFile: ManifestFile {
         ManifestFile(
@@ -40,7 +46,7 @@ struct ShardFolders {
         try await removeOtherLayouts(than: layout)
         var manifests: [ShardManifest] = []
         for shard in 0..<layout.shardCount {
-            manifests.append(try await openFolder(folder(of: shard, in: layout), shard: shard))
+            manifests.append(try await openFolder(of: shard, in: layout))
         }
         if layout.shardCount != shardCount {
             (layout, manifests) = try await reslice(layout, manifests, shardCount: shardCount)
@@ -83,10 +89,20 @@ struct ShardFolders {
         }
     }
 
+    private func makeFolder(_ folder: String, of layout: ShardLayout) async throws(DiskError) {
+        try await disk.createDirectory(folder)
+        try await disk.syncDirectory(dataDirectory + "/" + layout.folderName)
+        try await disk.syncDirectory(dataDirectory)
+    }
+
     /// Reads a shard's manifest and removes the files that it does not list.
-    private func openFolder(_ folder: String, shard: Int) async throws(StorageError) -> ShardManifest {
+    private func openFolder(of shard: Int, in layout: ShardLayout) async throws(StorageError) -> ShardManifest {
+        let folder: String = folder(of: shard, in: layout)
+        let isMissing: Bool
         do throws(DiskError) {
-            try await disk.createDirectory(folder)
+            // The folders are durable before the layout names them.
+            isMissing = try await disk.kind(of: folder) == nil
+            if isMissing { try await makeFolder(folder, of: layout) }
         } catch {
             throw StorageError(error)
         }
@@ -95,7 +111,10 @@ struct ShardFolders {
                 throw .damaged(
                     file: folder + "/manifest", offset: 0, reason: "it is missing, and there are SSTables beside it")
             }
-            return ShardManifest(shard: shard)
+            guard isMissing || hadManifests else { return ShardManifest(shard: shard) }
+            let made: ShardManifest = replacement(shard, ShardSlices(count: layout.shardCount).tokens(of: shard))
+            try await manifestFile(folder).write(made.encoded(withRecords: writesRecords))
+            return made
         }
         var listed: Set<UInt64> = []
         for table in manifest.tables { listed.formUnion(table.files.map(\.generation)) }
@@ -141,7 +160,15 @@ struct ShardFolders {
             let source: String = folder(of: manifest.shard, in: old)
             for table in manifest.tables {
                 for shard in next.indices {
-                    next[shard].change(table.id) { $0.isDropped = $0.isDropped || table.isDropped }
+                    next[shard].change(table.id) { entry in
+                        entry.isDropped = entry.isDropped || table.isDropped
+                        // A shard that has not recorded the incarnation yet may hold the rows of a predecessor.
+                        entry.incarnation = manifests.map { $0.table(table.id)?.incarnation ?? 0 }.min() ?? 0
+                        // Some of the new shard's tokens have stale counts under each of the old ids.
+                        if table.counterSalt != 0 {
+                            entry.counterSalt = max(entry.counterSalt, table.counterSalt &+ 1)
+                        }
+                    }
                 }
                 for file in table.files {
                     try await link(file, of: table.id, from: source, into: &next, layout, slices)
@@ -150,7 +177,7 @@ struct ShardFolders {
         }
         for shard in next.indices {
             // Writing the manifest makes the names in its folder durable, those of the links too.
-            try await manifestFile(folder(of: shard, in: layout)).write(next[shard].encoded())
+            try await manifestFile(folder(of: shard, in: layout)).write(next[shard].encoded(withRecords: writesRecords))
         }
         try await layoutFile.write(layout.encoded())
         return (layout, next)
@@ -166,8 +193,9 @@ struct ShardFolders {
             guard slice.overlaps(tokens) else { continue }
             let generation: UInt64 = manifests[shard].nextGeneration
             manifests[shard].nextGeneration += 1
-            let entry = ShardManifest.File(
-                generation: generation, byteCount: file.byteCount, tokens: slice.clamped(to: file.tokens))
+            var entry: ShardManifest.File = file
+            entry.generation = generation
+            entry.tokens = slice.clamped(to: file.tokens)
             do throws(DiskError) {
                 try await disk.link(
                     source + "/" + SSTableName.file(file.generation),

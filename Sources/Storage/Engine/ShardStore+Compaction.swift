@@ -73,6 +73,7 @@ extension ShardStore {
         whenDone: (CompactionResult) -> Void = { _ in }
     ) async throws(StorageError) -> Bool {
         let inputs: [LiveSSTable] = try await fitting(inputs, of: table)
+        try await keepForeignRows(of: inputs, in: table)
         // The table may have been emptied meanwhile.
         let live: Set<UInt64> = Set(table.sstables.map(\.generation))
         guard table.compactionBarrierCount == 0, inputs.allSatisfy({ live.contains($0.generation) }) else {
@@ -89,7 +90,7 @@ extension ShardStore {
         let pass: CompactionPass = running.run.begin(merge.job)
         var result = CompactionResult(of: running.run)
         while let part = try await pass.next() {
-            let output: LiveSSTable? = try await open(part, merge.tokens(of: part))
+            let output: LiveSSTable? = try await open(part, of: merge)
             let isWhole: Bool = part.isLast && merge.doneEnd == nil
             if let output { await index([output], of: table, mergedFrom: isWhole ? merge.inputs : []) }
             if running.isCancelled {
@@ -113,17 +114,19 @@ extension ShardStore {
         return true
     }
 
-    private func open(_ part: CompactionPart, _ tokens: ClosedRange<Token>) async throws(StorageError) -> LiveSSTable? {
+    private func open(_ part: CompactionPart, of merge: PiecewiseMerge) async throws(StorageError) -> LiveSSTable? {
         guard let output = part.output else { return nil }
-        return try await open(output, tokens: tokens)
+        let firstWrite: Int64 = merge.inputs.map(\.entry.firstWriteSeconds).min() ?? .min
+        return try await open(output, tokens: merge.tokens(of: part), firstWriteSeconds: firstWrite)
     }
 
     /// Opens a file that was just written, which no manifest lists yet.
     func open(
-        _ description: SSTableDescription, tokens: ClosedRange<Token>? = nil
+        _ description: SSTableDescription, tokens: ClosedRange<Token>? = nil, firstWriteSeconds: Int64 = .min
     ) async throws(StorageError) -> LiveSSTable {
         do throws(StorageError) {
-            return try await LiveSSTable.open(description, tokens: tokens, in: self)
+            return try await LiveSSTable.open(
+                description, tokens: tokens, firstWriteSeconds: firstWriteSeconds, in: self)
         } catch {
             // A disk that cannot open it does not remove it now either.
             strays.append(description.generation)
@@ -175,9 +178,14 @@ extension ShardStore {
 
     /// The files for whose merged contents there is room: where there is none for all of them, the largest are left out.
     private func fitting(_ inputs: [LiveSSTable], of table: TableStore) async throws(StorageError) -> [LiveSSTable] {
-        let free: Int
+        var free: Int
         do throws(DiskError) {
             free = try await host.disk.freeByteCount(folder)
+            let wanted: Int = PiecewiseMerge(inputs, of: table, in: self).neededByteCount
+            if wanted > free - free / 16 {
+                await makeRoom(for: wanted + wanted / 8)
+                free = try await host.disk.freeByteCount(folder)
+            }
         } catch { throw StorageError(error) }
         // Other merges and flushes need room meanwhile.
         let running: [ActiveCompaction] = tableIDs.flatMap { self.table($0)?.merges ?? [] }
@@ -194,7 +202,7 @@ extension ShardStore {
         return inputs.filter { file in chosen.contains { $0.generation == file.generation } }
     }
 
-    private func discard(_ files: [LiveSSTable], of table: TableStore) async {
+    func discard(_ files: [LiveSSTable], of table: TableStore) async {
         for index in table.indexes { retire(index.remove(files.map(\.generation))) }
         for file in files {
             await file.table.close()

@@ -38,7 +38,7 @@ extension ShardStore {
     /// It is as if a file of them were missing: an entry without bytes stands in the manifest until they are there.
     func setAsideLog(of tables: [TableStore], _ reason: StorageError) async throws(StorageError) {
         let lacking: [TableStore] = tables.filter { table in
-            !(manifest.table(table.id)?.files.contains { $0.byteCount == 0 } ?? false)
+            !(manifest.table(table.id)?.files.contains { $0.byteCount == 0 && $0.tokens == tokens } ?? false)
         }
         let entries: [(table: TableStore, file: ShardManifest.File)] = lacking.map { table in
             (table, ShardManifest.File(generation: takeGeneration(), byteCount: 0, tokens: tokens))
@@ -63,7 +63,7 @@ extension ShardStore {
         health.setAside(
             SetAsideFile(
                 path: file.table.path, table: table.id, name: table.title, shard: index, generation: generation,
-                reason: flaw, isReadable: true, lost: TokenRanges.none))
+                reason: flaw, isReadable: true, lost: TokenRanges.none, tokens: file.entry.tokens))
     }
 
     /// Takes note of damage that a read of a live file has found.
@@ -113,7 +113,7 @@ extension ShardStore {
         guard let file = table.damaged[generation] else { return nil }
         return SetAsideFile(
             path: file.path, table: table.id, name: table.title, shard: index, generation: generation,
-            reason: file.reason, isReadable: file.isReadable, lost: file.lost)
+            reason: file.reason, isReadable: file.isReadable, lost: file.lost, tokens: file.entry.tokens)
     }
 
     /// Finds out which tokens are lost of a damaged file.
@@ -130,6 +130,8 @@ extension ShardStore {
         guard table.damaged[generation] != nil else { return TokenRanges.none }
         if let known = table.damaged[generation]?.lost { return known }
         table.damaged[generation]?.lost = lost
+        // Cached hashes would vouch for rows that cannot be read.
+        for run in lost.runs { table.markChanged(run) }
         tellOfDamage(generation, of: table)
         return lost
     }

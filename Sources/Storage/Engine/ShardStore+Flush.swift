@@ -56,6 +56,7 @@ extension ShardStore {
         guard let memtable = table.memtable, !memtable.isEmpty else { return false }
         memtable.freeze()
         let frozen = FrozenMemtable(memtable, flushed: keepsReplayed ? .start : lastLogged)
+        frozen.firstWriteSeconds = table.firstWriteSeconds
         table.memtable = nil
         table.frozen.append(frozen)
         memtableFroze(frozen.byteCount)
@@ -97,6 +98,7 @@ extension ShardStore {
             // Those behind it wait for a disk that does not take this one: they hear of it now, not some day.
             if failure != nil { for entry in flushQueue { entry.memtable.tellWaiting(failure) } }
             if failure == nil { await checkSpace() }
+            if case .outOfSpace? = failure { await makeRoom() }
             if failure != nil, await !pauseBeforeRetry() { break }
         }
         isFlushing = false
@@ -109,7 +111,9 @@ extension ShardStore {
         if index == 0 { await SpaceReserve(in: options.dataDirectory, disk: host.disk).fill() }
         do throws(DiskError) {
             let free: Int = try await host.disk.freeByteCount(folder)
-            if free < options.memtableByteCount { health.report(.spaceIsLow(path: folder, freeByteCount: free)) }
+            guard free < options.memtableByteCount else { return }
+            health.report(.spaceIsLow(path: folder, freeByteCount: free))
+            await makeRoom()
         } catch {
             // The next flush finds out what is wrong with the disk.
         }
@@ -148,6 +152,7 @@ extension ShardStore {
         }
         for (table, frozen) in batch {
             table.replaceSSTables(removing: [], adding: frozen.file.map { [$0] } ?? [])
+            suspect(frozen.file.map { [$0] } ?? [], of: table)
             // Which leaves it was has been marked while the file was written.
             table.contentChangeCount &+= 1
             forget(frozen, of: table)
@@ -156,14 +161,7 @@ extension ShardStore {
             logFlushed(table.id, upTo: frozen.flushed)
         }
         for (table, frozen) in batch {
-            if let file = frozen.file, backupFolder != nil {
-                do throws(StorageError) {
-                    try await backUp(file, of: table)
-                } catch {
-                    // The data is safe without: whoever looks after the backups has to hear of it.
-                    health.report(.backupFailed(table: table.title, error))
-                }
-            }
+            if let file = frozen.file { await backUp([file], of: table) }
             requestCompaction(table)
         }
         watchPace()
@@ -197,7 +195,7 @@ extension ShardStore {
             throw error
         }
         guard let description else { return nil }
-        let file: LiveSSTable = try await open(description)
+        let file: LiveSSTable = try await open(description, firstWriteSeconds: frozen.firstWriteSeconds)
         await index([file], of: table, from: frozen.memtable)
         return file
     }

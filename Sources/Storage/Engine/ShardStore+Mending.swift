@@ -2,6 +2,10 @@ import DataModel
 import Environment
 package import Primitives
 
+/// Brings what other replicas have of some tokens into a table, durably.
+package typealias HealingFetch =
+    @Sendable (TokenRanges, HealingProof.Sources) async throws(StorageError) -> HealingProof
+
 /// Writing damaged files anew: with what others have in the place of what was lost, or without it.
 extension ShardStore {
     private static var scrubAttemptLimit: Int { 4 }
@@ -12,40 +16,116 @@ extension ShardStore {
         var rowCount = 0
     }
 
-    /// Puts what others have in the place of what a file has lost.
+    /// Replaces what the corrupt and missing SSTables of a table have lost with what the other replicas have.
     ///
-    /// Where the file may have had tombstones, older rows of the lost tokens go too: what they hid would come back.
-    ///
-    /// - Parameter fetch: brings all that others have of some tokens into the table.
-    func mend(
-        _ generation: UInt64, of table: TableStore, fetch: @Sendable (TokenRanges) async throws(StorageError) -> Void
-    ) async throws(StorageError) {
-        let lost: TokenRanges = try await examine(generation, of: table)
-        guard table.damaged[generation] != nil else { return }
-        let file: LiveSSTable? = table.sstables.first { $0.generation == generation }
-        // Deletions in the log were so new that others have them still.
-        let isLog: Bool = table.damaged[generation]?.entry.byteCount == 0
-        try await flush(table)
-        // No merge is under way that has the older files.
-        await table.mergeGate.enter()
-        let older: [UInt64] = table.sstables.filter { other in
-            guard !isLog, other.generation != generation, let tokens = other.table.tokens else { return false }
-            guard lost.intersects(tokens) else { return false }
-            guard let statistics = file?.table.statistics else { return true }
-            return statistics.tombstoneCount > 0 && other.table.statistics.minTimestamp <= statistics.maxTimestamp
-        }.map(\.generation)
-        table.held.formUnion(older)
-        table.forgetPlans()
-        table.mergeGate.leave()
-        defer {
-            table.held.subtract(older)
-            table.forgetPlans()
+    /// Rows of healthy SSTables stay, except those that `HealingProof` covers.
+    func mend(_ table: TableStore, fetch: HealingFetch) async throws(StorageError) {
+        guard isOpen else { throw .overloaded }
+        var losses: [UInt64: TokenRanges] = [:]
+        for generation in table.damaged.keys.sorted() { losses[generation] = try await examine(generation, of: table) }
+        let lost = TokenRanges(losses.values.flatMap(\.runs))
+        var deletions: DeletionSummary = losses.filter { !$0.value.isEmpty }.keys.reduce(.none) { sum, generation in
+            sum.merged(with: table.damaged[generation]?.entry.deletions ?? .none)
         }
-        if !lost.isEmpty { try await fetch(lost) }
-        for other in older { try await rewrite(other, of: table, without: lost) }
-        try await renew(generation, of: table, without: lost)
-        // One that could be opened was counted when the new one took its place.
-        if file == nil { health.noteMended() }
+        let unopenedCount: Int = table.lostFiles.count
+        var held: Set<UInt64> = []
+        defer {
+            table.held.subtract(held)
+            table.forgetPlans()
+            requestCompaction(table)
+        }
+        if !lost.isEmpty {
+            if deletions != .none { held = try await hold(lost, of: table) }
+            var proof: HealingProof = try await fetch(lost, .allReplicas)
+            if proof.hadIncompleteSource, !proof.runs.isEmpty {
+                // What that source has sent may lack its tombstones too, so it is treated like this node's own rows.
+                deletions = .unknown
+                held.formUnion(try await hold(lost, of: table))
+                if !rewrites(of: held, losses, proof, deletions, table).isEmpty {
+                    proof = try await fetch(lost, .completeReplicas)
+                }
+            }
+            #if PLANTS
+            if Plant.isOn(.healDropsHealthyRows) {
+                for other in table.sstables.map(\.generation) where held.contains(other) && losses[other] == nil {
+                    try await rewrite(other, of: table, without: lost)
+                }
+            }
+            #endif
+            try await replace(rewrites(of: held, losses, proof, deletions, table), losses, of: table)
+        }
+        for (generation, lost) in losses.sorted(by: { $0.key < $1.key }) {
+            try await renew(generation, of: table, without: lost)
+        }
+        // Those that could be opened were counted when the new ones took their place.
+        for _ in 0..<unopenedCount { health.noteMended() }
+    }
+
+    /// Flushes, and keeps compactions away from the SSTables that have some tokens now: they must not mix with what is
+    /// fetched.
+    private func hold(_ lost: TokenRanges, of table: TableStore) async throws(StorageError) -> Set<UInt64> {
+        try await flush(table)
+        await table.mergeGate.enter()
+        defer { table.mergeGate.leave() }
+        let files: [LiveSSTable] = table.sstables.filter { $0.table.tokens.map { lost.intersects($0) } ?? false }
+        table.held.formUnion(files.map(\.generation))
+        table.forgetPlans()
+        return Set(files.map(\.generation))
+    }
+
+    private func rewrites(
+        of held: Set<UInt64>, _ losses: [UInt64: TokenRanges], _ proof: HealingProof, _ deletions: DeletionSummary,
+        _ table: TableStore
+    ) -> [CutoffRewrite] {
+        table.sstables.compactMap { file in
+            guard held.contains(file.generation), let tokens = file.table.tokens else { return nil }
+            let cutoffs: [HealingProof.Cutoff] = proof.cutoffs(
+                in: tokens, minTimestamp: file.table.statistics.minTimestamp,
+                firstWriteSeconds: file.entry.firstWriteSeconds, lost: deletions)
+            if cutoffs.isEmpty { return nil }
+            let unreadable: TokenRanges? = losses[file.generation].flatMap { $0.isEmpty ? nil : $0 }
+            return CutoffRewrite(file: file, cutoffs: cutoffs, unreadable: unreadable)
+        }
+    }
+
+    /// Replaces SSTables with their rewrites in one edit of the manifest: a corrupt one must not go before the rows that
+    /// its tombstones shadowed.
+    private func replace(
+        _ rewrites: [CutoffRewrite], _ losses: [UInt64: TokenRanges], of table: TableStore
+    ) async throws(StorageError) {
+        if rewrites.isEmpty { return }
+        let old: [LiveSSTable] = rewrites.map(\.file)
+        await makeRoom(for: old.reduce(0) { $0 + $1.byteCount })
+        try await keepRecoverable(old.filter { losses[$0.generation] == nil }, of: table, for: .selfHealing)
+        try await keepRecoverable(old.filter { losses[$0.generation] != nil }, of: table, for: .corrupt)
+        try await renewCounterIDs(of: [table])
+        await table.mergeGate.enter()
+        defer { table.mergeGate.leave() }
+        var copies: [LiveSSTable] = []
+        do throws(StorageError) {
+            for rewrite in rewrites {
+                if let copy = try await rewrite.run(for: table, in: self) { copies.append(copy) }
+            }
+        } catch {
+            await discard(copies, of: table)
+            if case .damaged = error { examineAgain(table) }
+            throw error
+        }
+        // A truncation has this gate while it takes the list of SSTables.
+        await flushGate.enter()
+        defer { flushGate.leave() }
+        let removed: [UInt64] = old.map(\.generation)
+        guard !isClosed, Set(table.sstables.map(\.generation)).isSuperset(of: removed) else {
+            await discard(copies, of: table)
+            throw .cancelled
+        }
+        try await table.change(old.map(\.entry.tokens)) { () throws(StorageError) in
+            // The copies stay if the edit fails: the disk may have taken it all the same.
+            try await editManifest { $0.replace(removed, with: copies.map(\.entry), in: table.id) }
+            table.replaceSSTables(removing: removed, adding: copies)
+        }
+        suspect(copies, of: table)
+        retire(old)
     }
 
     /// Writes a damaged file anew without what it has lost, for good.
@@ -62,6 +142,10 @@ extension ShardStore {
     ) async throws(StorageError) -> Written? {
         guard isOpen else { throw .overloaded }
         guard table.damaged[generation] != nil else { return nil }
+        if !lost.isEmpty || table.owned != nil {
+            try await keepRecoverable(table.sstables.filter { $0.generation == generation }, of: table, for: .corrupt)
+            try await renewCounterIDs(of: [table])
+        }
         do throws(StorageError) {
             return try await rewrite(generation, of: table, without: lost)
         } catch {
@@ -134,7 +218,8 @@ extension ShardStore {
         try await lookForDamage(in: generation, of: table)
         let lost: TokenRanges = try await examine(generation, of: table)
         guard let damaged = described(generation, of: table) else {
-            try await rewrite(generation, of: table, without: lost)
+            // Self-healing rewrites the SSTables that it holds, if that is needed.
+            if !table.held.contains(generation) { try await rewrite(generation, of: table, without: lost) }
             return nil
         }
         var found = ScrubOutcome.Finding(file: damaged, fate: lost.isEmpty ? .nothingLost : try await mend(damaged))
@@ -163,8 +248,7 @@ extension ShardStore {
 
     /// Whether other files have rows in lost tokens of a file that may have deleted them.
     private func mayUncover(_ lost: TokenRanges, hiddenBy generation: UInt64, of table: TableStore) -> Bool {
-        let file: LiveSSTable? = table.sstables.first { $0.generation == generation }
-        if let file, file.table.statistics.tombstoneCount == 0 { return false }
+        if table.damaged[generation]?.entry.deletions == DeletionSummary.none { return false }
         return table.sstables.contains { other in
             other.generation != generation && other.table.tokens.map { lost.intersects($0) } ?? false
         }
@@ -172,14 +256,11 @@ extension ShardStore {
 }
 
 extension StorageEngine {
-    /// Puts what other nodes have in the place of what a damaged file has lost.
-    ///
-    /// - Parameter fetch: brings all that others have of some tokens of the table into it, durably.
-    package func mend(
-        _ file: SetAsideFile, fetch: @escaping @Sendable (TokenRanges) async throws(StorageError) -> Void
-    ) async throws(StorageError) {
+    /// Puts what other nodes have in the place of what a damaged file has lost, and the other damaged files of its table
+    /// and shard.
+    package func mend(_ file: SetAsideFile, fetch: @escaping HealingFetch) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
-            try await shard.mend(file.generation, of: table, fetch: fetch)
+            if table.damaged[file.generation] != nil { try await shard.mend(table, fetch: fetch) }
         }
     }
 

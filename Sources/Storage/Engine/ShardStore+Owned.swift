@@ -6,48 +6,70 @@ import Primitives
 /// of the compactions' throttle.
 extension ShardStore {
     /// Says which tokens of a table are to be kept. No compaction is under way when this returns that thinks otherwise.
-    func setOwned(_ ranges: TokenRanges?, of table: TableStore) async {
-        guard table.owned != ranges else { return }
+    func setOwned(_ wanted: TokenRanges?, of table: TableStore) async {
+        // No key has the smallest token.
+        let keyed: ClosedRange<Token> = max(tokens.lowerBound, Token(ordinal: 1))...tokens.upperBound
+        let ranges: TokenRanges? = wanted?.contains(keyed) == true ? nil : wanted
+        let before: TokenRanges? = table.owned
+        guard before != ranges else { return }
+        // Set before the first suspension, so that the last of two overlapping calls wins.
+        table.owned = ranges
+        table.hasDroppedForeignRows = false
+        suspectFiles(of: table)
         await stopCompaction(of: table)
         // Compactions may have taken away what was not owned, and take away what is not owned any more.
-        for tokens in [table.owned, ranges].compactMap({ $0?.missing(in: .minimum ... .maximum) }).joined() {
+        for tokens in [before, ranges].compactMap({ $0?.missing(in: .minimum ... .maximum) }).joined() {
             table.markChanged(tokens)
         }
-        table.owned = ranges
-        suspectFiles(of: table)
         table.compactionBarrierCount -= 1
+        if let foreign = ranges?.missing(in: tokens), foreign.contains(where: { table.hasUnflushed($0) }) {
+            requestFlush(table)
+        }
         requestCompaction(table)
     }
 
     /// Puts every file that may hold other tokens on the list of those to be looked at.
     func suspectFiles(of table: TableStore) {
-        guard let owned = table.owned else {
-            table.foreignSuspects = []
-            return
-        }
-        table.foreignSuspects = Set(
-            table.sstables.filter { file in
-                guard let tokens = file.table.tokens else { return false }
-                return !owned.contains(tokens)
-            }.map(\.generation))
+        table.foreignSuspects = []
+        suspect(table.sstables, of: table)
+    }
+
+    /// Adds those of some files to that list that may hold other tokens.
+    func suspect(_ files: [LiveSSTable], of table: TableStore) {
+        guard let owned = table.owned else { return }
+        let mixed: [LiveSSTable] = files.filter { file in file.table.tokens.map { !owned.contains($0) } ?? false }
+        table.foreignSuspects.formUnion(mixed.map(\.generation))
     }
 
     /// Removes everything that a table has of other tokens, now.
     ///
     /// - Returns: how many files were rewritten or removed.
+    /// - Throws: also `.cancelled`, when a truncation or another owned set has kept it from finishing.
     func clean(_ table: TableStore) async throws(StorageError) -> Int {
-        guard table.owned != nil else { return 0 }
-        try await flush(table)
+        guard let owned = table.owned else { return 0 }
+        let before: Int = table.cleanedCount
+        if owned.missing(in: tokens).contains(where: { table.hasUnflushed($0) }) { try await flush(table) }
+        // With nothing to remove, it does not wait for compactions.
+        if try await mixed(table.sstables, owned).isEmpty { return table.cleanedCount - before }
         await table.mergeGate.enter()
         defer { table.mergeGate.leave() }
-        let before: Int = table.cleanedCount
-        suspectFiles(of: table)
-        while table.compactionBarrierCount == 0, !isClosed, let generation = table.foreignSuspects.min() {
-            try await clean(table.sstables.filter { $0.generation == generation }, of: table)
-            // What is no file any more, or could not be looked at, is not asked for again.
-            table.foreignSuspects.remove(generation)
+        for file in try await mixed(table.sstables, owned) {
+            try table.checkIsNotHealing(file.generation)
+            try await clean([file], of: table)
+            if table.sstables.contains(where: { $0.table === file.table }) { throw .cancelled }
         }
+        guard table.owned == owned else { throw .cancelled }
         return table.cleanedCount - before
+    }
+
+    /// Those of some files that have partitions of other tokens.
+    private func mixed(_ files: [LiveSSTable], _ owned: TokenRanges) async throws(StorageError) -> [LiveSSTable] {
+        var found: [LiveSSTable] = []
+        for file in files {
+            guard let tokens = file.table.tokens else { continue }
+            if try await hasPartitions(file, in: owned.missing(in: tokens)) { found.append(file) }
+        }
+        return found
     }
 
     /// Takes what is not to be kept out of files. The caller sees to it that no merge has them.
@@ -59,6 +81,8 @@ extension ShardStore {
                 continue
             }
             if try await hasPartitions(file, in: owned.missing(in: tokens)) {
+                // A compaction does this by itself.
+                if !owned.intersects(tokens) { try await keepForeignRows(of: [file], in: table) }
                 guard table.compactionBarrierCount == 0, table.owned == owned else { return }
                 if owned.intersects(tokens) {
                     try await compact([file], of: table, .cleanup)
@@ -69,6 +93,21 @@ extension ShardStore {
                 table.cleanedCount += 1
             }
             table.foreignSuspects.remove(file.generation)
+        }
+    }
+
+    /// Keeps recoverable what a compaction of some files is about to leave out because the node does not own it.
+    func keepForeignRows(of files: [LiveSSTable], in table: TableStore) async throws(StorageError) {
+        var covered: TokenRanges?
+        while let owned = table.owned, owned != covered {
+            // A corrupt file is not searched: the caller has kept it.
+            let mixed: [LiveSSTable] = try await mixed(files.filter { table.damaged[$0.generation] == nil }, owned)
+            try await keepRecoverable(mixed, of: table, for: .cleanup)
+            if !mixed.isEmpty, !table.hasDroppedForeignRows {
+                try await renewCounterIDs(of: [table])
+                table.hasDroppedForeignRows = table.owned == owned
+            }
+            covered = owned
         }
     }
 
@@ -89,5 +128,14 @@ extension ShardStore {
             }
         }
         return false
+    }
+}
+
+extension TableStore {
+    /// Throws why an SSTable cannot be rewritten now: self-healing needs it as it is.
+    fileprivate func checkIsNotHealing(_ generation: UInt64) throws(StorageError) {
+        if let own = damaged[generation] { throw own.reason }
+        guard held.contains(generation) else { return }
+        throw damaged.min { $0.key < $1.key }?.value.reason ?? .cancelled
     }
 }

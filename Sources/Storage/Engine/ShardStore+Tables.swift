@@ -8,10 +8,14 @@ extension ShardStore {
     ///
     /// - Parameter isDropped: the table is not to come back: what the log has of it is not replayed either.
     func truncate(_ table: TableStore, isDropped: Bool) async throws(StorageError) {
+        // From here on nothing is logged for it: nobody would ever mark such a record as flushed.
+        if isDropped { table.isDropped = true }
         await stopCompaction(of: table)
         defer { table.compactionBarrierCount -= 1 }
         await flushGate.enter()
         defer { flushGate.leave() }
+        // A drop that has waited for another one must not touch a new table with the same id.
+        guard self.table(table.id) === table else { return }
         // Counted even when the edit fails: the disk may have taken it.
         table.truncationCount += 1
         _ = freeze(table)
@@ -40,12 +44,30 @@ extension ShardStore {
         if isDropped { removeTable(table.id) }
     }
 
-    /// Takes a table that was dropped before back into the list of tables that are replayed.
-    func revive(_ id: UUID) async throws(StorageError) {
-        guard manifest.table(id)?.isDropped == true else { return }
-        try await editManifest { manifest in
-            manifest.change(id) { $0.isDropped = false }
+    /// Whether what this shard has under a table's id belongs to a table that was dropped.
+    func holdsPredecessor(of definition: TableDefinition) -> Bool {
+        guard let table = table(definition.id) else { return false }
+        return table.isDropped || manifest.table(definition.id)?.incarnation ?? 0 < definition.incarnation
+    }
+
+    /// Takes in a table, or a new definition of it. The data of a predecessor with the same id is removed first.
+    func create(_ definition: TableDefinition, isLogged: Bool) async throws(StorageError) {
+        let id: UUID = definition.id
+        if holdsPredecessor(of: definition), let old = table(id) { try await truncate(old, isDropped: true) }
+        let entry: ShardManifest.Table? = manifest.table(id)
+        // Durable before the first write, so that no write of this incarnation is ever taken for a predecessor's.
+        if entry?.isDropped == true || entry?.incarnation ?? 0 < definition.incarnation {
+            try await editManifest { manifest in
+                manifest.change(id) { table in
+                    table.isDropped = false
+                    table.incarnation = max(table.incarnation, definition.incarnation)
+                }
+            }
         }
+        guard let table = table(id) else { return addTable(TableStore(definition, isLogged: isLogged, shard: self)) }
+        table.replaceDefinition(definition)
+        table.isLogged = isLogged
+        table.isOrphan = false
     }
 
     /// Gives every live file of a table a second name in `directory`, which exists. Flushed before, this is all there
@@ -82,19 +104,19 @@ extension ShardStore {
         }
     }
 
-    /// Gives a file that was just flushed a second name among the backups, when they are wanted.
-    ///
-    /// - Throws: why there is no backup. The flush itself is done.
-    func backUp(_ file: LiveSSTable, of table: TableStore) async throws(StorageError) {
-        guard let backupFolder else { return }
+    /// Links SSTables that were just flushed, streamed or imported into the incremental backups, if those are enabled.
+    /// A failure is reported and not thrown: the data is safe without the backup.
+    func backUp(_ files: [LiveSSTable], of table: TableStore) async {
+        guard let backupFolder, !files.isEmpty, !table.isOrphan else { return }
         let directory = "\(backupFolder)/\(Snapshot.folderName(table.definition))"
         do throws(DiskError) {
             try await host.disk.createDirectory(directory)
-            try await host.disk.link(
-                file.table.path, to: "\(directory)/\(CopyName.of(file, shard: index))")
+            for file in files {
+                try await host.disk.link(file.table.path, to: "\(directory)/\(CopyName.of(file, shard: index))")
+            }
             try await host.disk.syncDirectory(directory)
         } catch {
-            throw StorageError(error)
+            health.report(.backupFailed(table: table.title, StorageError(error)))
         }
     }
 }

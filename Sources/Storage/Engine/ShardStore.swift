@@ -24,6 +24,10 @@ public final class ShardStore: @unchecked Sendable {
     let cache: BlockCache
     /// Where flushed files get a second name; nil when that is not wanted.
     var backupFolder: String?
+    /// How tables are written as statements, for snapshots.
+    let tableText = Hook<@Sendable (TableDefinition) -> String>()
+    /// Whether the manifest may have what formats 5 add.
+    var writesRecords: Bool
     /// Counts requests by partition, while somebody wants to know.
     var sampler: PartitionSampler?
 
@@ -145,6 +149,8 @@ public final class ShardStore: @unchecked Sendable {
         self.time = host.time
         self.options = options
         self.fileForm = options.fileForm
+        self.writesRecords = options.writesRecords
+        self.backupFolder = options.hasIncrementalBackups ? options.dataDirectory + "/backups" : nil
         self.folder = folder
         self.manifest = manifest
         self.manifestFile = ManifestFile(
@@ -229,11 +235,11 @@ public final class ShardStore: @unchecked Sendable {
     /// Hot: once per write.
     ///
     /// - Throws: `.overloaded` when it has to wait for its turn, or why memory cannot be freed; `.tooLarge`,
-    ///   `.decoding`, or what the log throws; the mutation was then not applied.
+    ///   `.decoding`, `.closed` for a dropped table, or what the log throws; the mutation was then not applied.
     public func apply(_ mutation: RawSpan, to table: TableStore) throws(StorageError) -> LogPosition {
         mustBeOnLoop()
         if takenByteCount >= memory.calmByteCount || pace.bytesPerSecond != nil { try admit(mutation.byteCount) }
-        if isClosed { throw .closed }
+        if isClosed || table.isDropped { throw .closed }
         let weight: UInt64 = TableMeters.weight(of: table.writeCount &+ 1)
         if weight != 0 || sampler != nil { return try measure(mutation, to: table, weight) }
         return try put(mutation, into: table)
@@ -364,7 +370,7 @@ public final class ShardStore: @unchecked Sendable {
         // Which leaves have changed is durable with what has changed them.
         next.hashSave = hashSave
         if next == manifest { return }
-        try await manifestFile.write(next.encoded())
+        try await manifestFile.write(next.encoded(withRecords: writesRecords))
         manifest = next
         hasManifest = true
         await removeStrays()
@@ -376,7 +382,7 @@ public final class ShardStore: @unchecked Sendable {
         await manifestGate.enter()
         defer { manifestGate.leave() }
         if hasManifest { return }
-        try await manifestFile.write(manifest.encoded())
+        try await manifestFile.write(manifest.encoded(withRecords: writesRecords))
         hasManifest = true
     }
 
@@ -392,6 +398,7 @@ extension TableStore {
         let made = Memtable(table: id)
         if !indexes.isEmpty { made.indexes = MemtableIndexes(indexes) }
         memtable = made
+        firstWriteSeconds = shard.host.time.wallSeconds
         let period = Int64(definition.options.memtableFlushPeriodMilliseconds)
         if period > 0 {
             let (id, wanted): (UUID, ObjectIdentifier) = (id, ObjectIdentifier(made))

@@ -49,45 +49,67 @@ extension StorageEngine {
         let reserve = SpaceReserve(in: options.dataDirectory, disk: host.disk)
         await reserve.release()
         await ImportedFiles.removeAll(in: options.dataDirectory, on: host.disk)
-        let folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
+        let origin: DataOrigin? = try await DataOrigin.read(in: options.dataDirectory, host.disk)
+        var skipped: Set<DirtyTable> = []
+        var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
+        folders.writesRecords = options.writesRecords
+        folders.hadManifests = origin != nil
+        folders.replacement = { shard, tokens in
+            skipped.formUnion(
+                tables.filter { logLoss($0.id) == .mended }.map { DirtyTable(shard: shard, table: $0.id) })
+            return ShardManifest(lostShard: shard, tokens, tables.filter { logLoss($0.id) != .bearable })
+        }
         let (layout, manifests) = try await folders.open(shardCount: host.loops.count)
-        var anchors: [ShardAnchor] = []
         let throttles = ShardStore.Throttles(options, host.time)
-        for manifest in manifests {
+        let anchors: [ShardAnchor] = manifests.map { manifest in
             let shard = ShardStore(
                 index: manifest.shard, host: host, options: options,
                 folder: folders.folder(of: manifest.shard, in: layout), manifest: manifest, shardCount: manifests.count,
                 throttles: throttles, health: health)
-            anchors.append(ShardAnchor(shard))
             shard.purgeRule = purgeRule
-            for table in tables where manifest.table(table.id)?.isDropped != true {
-                shard.addTable(TableStore(table, isLogged: true, shard: shard))
-            }
+            shard.addStores(for: tables)
+            return ShardAnchor(shard)
         }
         let shards: [ShardStore] = anchors.map(\.shard)
         let recovery = Recovery(shards: shards, layout: layout, host: host)
+        recovery.skipped = skipped
+        recovery.logStartSeconds = origin?.openedSeconds ?? .min
         try await recovery.openFiles()
         for shard in shards { await shard.loadHashes() }
-        let (log, notes) = try await replay(options, host, recovery, logLoss, health)
-        let lacking: [TableDefinition] = tables.filter { table in shards.contains { $0.table(table.id) == nil } }
+        let (log, notes, wasInterrupted) = try await replay(options, host, recovery, logLoss, health)
         for shard in shards {
             shard.keepsReplayed = recovery.isHeldUp
             shard.attach(log.shards[shard.index])
         }
         let engine = StorageEngine(
-            anchors, options: options, host: host, commitLog: log, openingNotes: notes, health: health)
-        if recovery.isHeldUp {
-            engine.finishReplay(lacking)
-        } else {
-            do throws(StorageError) {
-                try await engine.startWork(tables)
-            } catch {
-                await engine.close()
-                throw error
-            }
-            await reserve.fill()
+            anchors, options: options, host: host, commitLog: log, openingNotes: notes, health: health, origin: origin,
+            wasInterrupted: wasInterrupted)
+        do throws(StorageError) {
+            try await engine.begin(tables, isHeldUp: recovery.isHeldUp)
+        } catch {
+            await engine.close()
+            throw error
         }
         return engine
+    }
+
+    /// Replaces the tables that were recreated while the node was down, and starts the work in the background.
+    private func begin(_ tables: [TableDefinition], isHeldUp: Bool) async throws(StorageError) {
+        let recreated: [TableDefinition] = tables.filter { $0.incarnation > 0 }
+        let outdated: [[UUID]] = try await fromEachShard("find predecessors") { shard in
+            recreated.filter { shard.holdsPredecessor(of: $0) }.map(\.id)
+        }
+        for table in recreated where outdated.contains(where: { $0.contains(table.id) }) {
+            try await createTable(table)
+        }
+        guard isHeldUp else {
+            try await startWork(tables)
+            return await reserve.fill()
+        }
+        let lacking: [[UUID]] = try await fromEachShard("find dropped tables") { shard in
+            tables.map(\.id).filter { shard.table($0) == nil }
+        }
+        finishReplay(tables.filter { table in lacking.contains { $0.contains(table.id) } })
     }
 
     /// Makes the name of a folder durable, as far up as the process may. At every start, because one that was killed
@@ -109,7 +131,7 @@ extension StorageEngine {
     private static func replay(
         _ options: StorageOptions, _ host: Host, _ recovery: Recovery, _ logLoss: @Sendable (UUID) -> LogLoss,
         _ health: StorageHealth
-    ) async throws(StorageError) -> (log: CommitLog, notes: [String]) {
+    ) async throws(StorageError) -> (log: CommitLog, notes: [String], wasInterrupted: Bool) {
         let logOptions: CommitLogOptions = options.commitLog
         var passing: CommitLogOptions = logOptions
         passing.failurePolicy = .ignore
@@ -126,12 +148,17 @@ extension StorageEngine {
             }
             if recovery.isFull { try await recovery.flush() }
         }
-        if let damage = outcome.damages.first, options.commitFailurePolicy != .ignore {
-            guard outcome.absence == nil, !recovery.tables.contains(where: { logLoss($0) == .final }) else {
-                throw damage
-            }
+        if let damage = outcome.damages.first {
+            let isRecoverable: Bool = outcome.absence == nil && !recovery.tables.contains { logLoss($0) == .final }
+            guard isRecoverable || options.commitFailurePolicy == .ignore else { throw damage }
             try await recovery.setAsideLog(of: recovery.tables.filter { logLoss($0) == .mended }, damage)
-            notes.append("what the commit log has lost comes from other replicas")
+            if isRecoverable { notes.append("what the commit log has lost comes from other replicas") }
+        }
+        // A periodic log acknowledges writes that a power failure takes back, after other replicas have them.
+        if !outcome.damages.isEmpty || (known != nil && logOptions.isPeriodic) {
+            for shard in recovery.shards {
+                try await shard.renewCounterIDs(of: shard.tableIDs.compactMap { shard.table($0) })
+            }
         }
         try await recovery.flush()
         let shards: [ShardStore] = recovery.shards
@@ -150,7 +177,7 @@ extension StorageEngine {
         if recovery.refusedCount > 0 {
             notes.append("\(recovery.refusedCount) records of the commit log were refused when they were written")
         }
-        return (log, notes)
+        return (log, notes, known != nil)
     }
 
     /// After a start on a full disk: once there is room, writes what was replayed to files and lets the old log go.
@@ -181,7 +208,7 @@ extension StorageEngine {
             }
             // A definition that was dropped before and is given again starts empty.
             for table in tables where shard.table(table.id) == nil {
-                shard.addTable(TableStore(table, isLogged: true, shard: shard))
+                try await shard.create(table, isLogged: true)
             }
             shard.patrol = FilePatrol(shard, windowSeconds: shard.options.verifyWindowSeconds)
             shard.patrol?.begin()
@@ -192,6 +219,38 @@ extension StorageEngine {
                 shard.lookAgain(at: table.lostFiles.map(\.entry.generation), of: table)
             }
             shard.waitForQuiet()
+        }
+    }
+}
+
+extension ShardStore {
+    /// Adds the stores into which the SSTables are opened and the log is replayed.
+    fileprivate func addStores(for tables: [TableDefinition]) {
+        for table in tables where manifest.table(table.id)?.isDropped != true {
+            guard manifest.table(table.id)?.incarnation ?? 0 < table.incarnation else {
+                addTable(TableStore(table, isLogged: true, shard: self))
+                continue
+            }
+            // Whatever is here belongs to a predecessor, whose columns are not known.
+            let predecessor = TableDefinition(
+                keyspace: table.keyspace, name: table.name, id: table.id, columns: [], nextColumnID: 0)
+            addTable(TableStore(predecessor, isLogged: true, isOrphan: true, shard: self))
+        }
+    }
+}
+
+extension ShardManifest {
+    /// The manifest of a shard whose folder is lost: each table has an entry without a file, which keeps it incomplete
+    /// until it is healed (`ShardStore.setAsideLog`).
+    fileprivate init(lostShard shard: Int, _ tokens: ClosedRange<Token>, _ tables: [TableDefinition]) {
+        self.init(shard: shard)
+        for table in tables {
+            let placeholder = File(generation: nextGeneration, byteCount: 0, tokens: tokens)
+            nextGeneration += 1
+            change(table.id) { entry in
+                entry.files = [placeholder]
+                entry.incarnation = table.incarnation
+            }
         }
     }
 }

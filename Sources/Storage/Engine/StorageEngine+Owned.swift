@@ -5,7 +5,8 @@ package import Primitives
 /// What this node is to keep of tables, which the ring says.
 extension StorageEngine {
     /// Says which tokens of some tables, or of all when nil, are to be kept; nil for all tokens. Compactions leave
-    /// partitions of other tokens out from now on, and a background pass removes those that files have.
+    /// partitions of other tokens out from now on, and a background pass removes those that SSTables and memtables have. What is removed
+    /// stays in a snapshot for a day.
     ///
     /// Nothing of it is on the disk: it is said again after each start, and until then everything is kept. It must not
     /// be said while anybody may still need what it takes away.

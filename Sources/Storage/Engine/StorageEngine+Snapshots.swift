@@ -60,7 +60,7 @@ extension StorageEngine {
 
     /// Says how tables are written as statements, for what snapshots keep of the schema.
     package func describeTables(_ describe: @escaping @Sendable (TableDefinition) -> String) {
-        tableText.set(describe)
+        for shard in shards { shard.tableText.set(describe) }
     }
 
     /// All snapshots, by name, keyspace and table.
@@ -153,8 +153,8 @@ extension StorageEngine {
     }
 
     private func definition(of id: UUID) async throws(StorageError) -> TableDefinition? {
-        let shard: ShardStore = shards[0]
-        return try await LoopCall("find a table", on: shard.loop, of: host) { shard.table(id)?.definition }.value()
+        // An orphan has a store only on the shards that have data of it.
+        try await fromEachShard("find a table") { $0.table(id)?.definition }.compactMap(\.self).first
     }
 
     private func link(_ id: UUID, into folder: String, lasting: Int64?) async throws(StorageError) {
@@ -174,7 +174,8 @@ extension StorageEngine {
         let manifest = SnapshotManifest(
             files: try await names(in: directory).filter { $0.hasSuffix(".sst") }, createdMilliseconds: now,
             expiresMilliseconds: lasting.map { now + $0 })
-        let describe = tableText.function
+        // The columns of a table that was dropped while the node was down are not known.
+        let describe = definition.partitionKey.isEmpty ? nil : shards[0].tableText.function
         do throws(DiskError) {
             if let describe {
                 try await write(describe(definition) + "\n", to: "\(directory)/\(SnapshotManifest.schemaName)")

@@ -23,13 +23,19 @@ public final class StorageEngine: Sendable {
     private let halfDropped = Mutex<Set<UUID>>([])
     /// How many files of snapshots are linked each second; 0 for no limit.
     private let linksPerSecond = Atomic<Int>(0)
-    /// How tables are written as statements.
-    let tableText = Hook<@Sendable (TableDefinition) -> String>()
+    /// What the data directory said of itself when it was opened.
+    let origin: DataOrigin?
+    let openedSeconds: Int64
+    /// Whether the last process ended without flushing, so that writes outside the commit log are lost.
+    package let wasInterrupted: Bool
 
     init(
         _ anchors: [ShardAnchor], options: StorageOptions, host: Host, commitLog: CommitLog, openingNotes: [String],
-        health: StorageHealth
+        health: StorageHealth, origin: DataOrigin? = nil, wasInterrupted: Bool = false
     ) {
+        self.origin = origin
+        self.openedSeconds = host.time.wallSeconds
+        self.wasInterrupted = wasInterrupted
         self.anchors = anchors
         self.shards = anchors.map(\.shard)
         self.slices = ShardSlices(count: shards.count)
@@ -51,28 +57,46 @@ public final class StorageEngine: Sendable {
 
     // MARK: Tables
 
-    /// Takes in a table; data that the folders have of it becomes visible. Does nothing but change the definition when
-    /// it is known.
+    /// Takes in a table; data that the folders have of it becomes visible, unless it is of an earlier incarnation. Does
+    /// nothing but change the definition when it is known.
     ///
     /// - Parameter isLogged: whether writes go into the commit log (`durable_writes` of the keyspace).
     package func createTable(_ definition: TableDefinition, isLogged: Bool = true) async throws(StorageError) {
-        halfDropped.withLock { _ = $0.remove(definition.id) }
+        try await snapshotPredecessor(of: definition)
         try await onEachShard("create a table") { (shard) throws(StorageError) in
-            try await shard.revive(definition.id)
-            if let table = shard.table(definition.id) {
-                table.replaceDefinition(definition)
-                table.isLogged = isLogged
-                table.isOrphan = false
-            } else {
-                shard.addTable(TableStore(definition, isLogged: isLogged, shard: shard))
-            }
+            try await shard.create(definition, isLogged: isLogged)
         }
+        halfDropped.withLock { _ = $0.remove(definition.id) }
     }
 
-    /// Changes the definition of a table.
+    /// Changes the definition of a table. One of a later incarnation replaces the table.
     package func alterTable(_ definition: TableDefinition) async throws(StorageError) {
+        try await snapshotPredecessor(of: definition)
         try await onEachShard("alter a table") { (shard) throws(StorageError) in
-            shard.table(definition.id)?.replaceDefinition(definition)
+            // Without a store, an earlier attempt has dropped the predecessor and failed then.
+            guard shard.table(definition.id) != nil || definition.incarnation > 0 else { return }
+            try await shard.create(definition, isLogged: shard.table(definition.id)?.isLogged ?? true)
+        }
+        halfDropped.withLock { _ = $0.remove(definition.id) }
+    }
+
+    private func snapshotPredecessor(of definition: TableDefinition) async throws(StorageError) {
+        guard definition.incarnation > 0 else { return }
+        let found: [Bool] = try await fromEachShard("find a predecessor") { $0.holdsPredecessor(of: definition) }
+        if found.contains(true) { try await prepareDrop(definition.id, snapshots: true) }
+    }
+
+    private func prepareDrop(_ id: UUID, snapshots: Bool) async throws(StorageError) {
+        await reserve.release()
+        guard snapshots, !halfDropped.withLock({ $0.contains(id) }) else { return }
+        try await snapshotBefore("dropped", id)
+        halfDropped.withLock { _ = $0.insert(id) }
+    }
+
+    /// Says whether manifests may have what formats 5 add.
+    package func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
+        try await onEachShard("change the form of manifests") { (shard) throws(StorageError) in
+            shard.writesRecords = isAllowed
         }
     }
 
@@ -85,11 +109,11 @@ public final class StorageEngine: Sendable {
 
     /// Removes a table and all its data, here and in the log. What fails halfway is finished by the next call.
     package func dropTable(id: UUID) async throws(StorageError) {
-        await reserve.release()
-        if !halfDropped.withLock({ $0.contains(id) }) {
-            try await snapshotBefore("dropped", id)
-            halfDropped.withLock { _ = $0.insert(id) }
-        }
+        try await drop(id, snapshots: true)
+    }
+
+    func drop(_ id: UUID, snapshots: Bool) async throws(StorageError) {
+        try await prepareDrop(id, snapshots: snapshots)
         try await onEachShard("drop a table") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
             try await shard.truncate(table, isDropped: true)

@@ -1,3 +1,4 @@
+package import DataModel
 package import Primitives
 import Synchronization
 
@@ -23,6 +24,10 @@ package enum StorageEvent: Sendable, Equatable {
     case patrolFailed(shard: Int, StorageError)
     /// A file without which there would be no start was damaged; its copy has taken its place.
     case copyTaken(StorageError)
+    /// An SSTable that was set aside has been replaced or removed.
+    case damageResolved
+    /// Snapshots of cleanup or self-healing were removed early, because the disk is short of space.
+    case snapshotsGaveWay([String])
     /// The disk has little room left.
     case spaceIsLow(path: String, freeByteCount: Int)
     /// Writes are refused from now on, and why.
@@ -51,7 +56,7 @@ package enum StorageEvent: Sendable, Equatable {
         case .writesRefused: .refusal
         case .writesSlowed: .slowdown
         case .patrolFailed: .patrol
-        case .writesTaken, .writesAtFullSpeed, .tokensLost, .fileRenewed: nil
+        case .writesTaken, .writesAtFullSpeed, .tokensLost, .fileRenewed, .damageResolved, .snapshotsGaveWay: nil
         }
     }
 }
@@ -89,6 +94,16 @@ package final class StorageHealth: Sendable {
     /// The files that are set aside now.
     package var setAside: [SetAsideFile] { state.withLock { $0.setAside } }
 
+    /// The tokens of a table of which this node has lost data.
+    package func incompleteRanges(of table: UUID) -> TokenRanges {
+        TokenRanges(setAside.filter { $0.table == table }.flatMap(\.incompleteRanges.runs))
+    }
+
+    /// The tables of which this node has lost data, as `keyspace.table`, ascending.
+    package var incompleteTables: [String] {
+        Set(setAside.filter { !$0.incompleteRanges.isEmpty }.map(\.name)).sorted()
+    }
+
     /// How many damaged files were written anew since the start, so that nothing is damaged of them any more.
     package var mendedCount: Int { state.withLock { $0.mendedCount } }
 
@@ -109,7 +124,12 @@ package final class StorageHealth: Sendable {
 
     /// Takes note of files that are gone, or whole again.
     func forget(_ paths: [String]) {
-        state.withLock { $0.setAside.removeAll { paths.contains($0.path) } }
+        let isChanged: Bool = state.withLock { state in
+            let count: Int = state.setAside.count
+            state.setAside.removeAll { paths.contains($0.path) }
+            return state.setAside.count < count
+        }
+        if isChanged { report(.damageResolved) }
     }
 
     func report(_ event: StorageEvent) {
@@ -146,4 +166,9 @@ package struct SetAsideFile: Sendable, Equatable {
     package var isReadable: Bool
     /// The tokens of which something cannot be read; nil until the whole file was looked at.
     package var lost: TokenRanges?
+    /// The tokens that the file stands for.
+    package var tokens: ClosedRange<Token>
+
+    /// The tokens of which something is lost, or may be.
+    package var incompleteRanges: TokenRanges { lost ?? TokenRanges([tokens]) }
 }

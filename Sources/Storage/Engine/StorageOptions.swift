@@ -44,6 +44,11 @@ public struct StorageOptions: Sendable, Hashable {
     /// The form in which SSTables are written: one that everybody knows who has to read them.
     public var fileForm: SSTableForm = .newest
 
+    /// Whether manifests may have what formats 5 add.
+    public var writesRecords: Bool = false
+    /// Whether new SSTables are linked into the folder `backups` (`incremental_backups`).
+    public var hasIncrementalBackups: Bool = false
+
     public init(dataDirectory: String, commitLogDirectory: String) {
         self.dataDirectory = dataDirectory
         self.commitLogDirectory = commitLogDirectory

@@ -12,9 +12,13 @@ public final class TableStore: @unchecked Sendable {
     public internal(set) var isLogged: Bool
     /// Whether the table is not in the schema that the engine was given: its data is kept, nobody asks for it.
     public internal(set) var isOrphan: Bool
+    /// Whether the table is being dropped, or has been. It takes no writes then.
+    public internal(set) var isDropped = false
 
     /// What takes the writes; made by the first one.
     var memtable: Memtable?
+    /// Nothing in the memtable reached this node before this second.
+    var firstWriteSeconds: Int64 = .min
     /// Being written to files, oldest first.
     var frozen: [FrozenMemtable] = []
     /// Newest data first: descending by the greatest timestamp.
@@ -73,6 +77,8 @@ public final class TableStore: @unchecked Sendable {
     var compactionBarrierCount = 0
     /// The tokens whose partitions are to be kept; nil for all.
     var owned: TokenRanges?
+    /// Whether rows have been removed since `owned` was set.
+    var hasDroppedForeignRows = false
     /// Generations of files that may hold partitions of other tokens, and that nobody has looked at since.
     var foreignSuspects: Set<UInt64> = [] {
         didSet { forgetPlans() }
@@ -206,9 +212,20 @@ public final class TableStore: @unchecked Sendable {
             meter: meter)
     }
 
+    /// The tokens of which this shard has lost data of the table, or may have.
+    package var incompleteRanges: TokenRanges {
+        TokenRanges(damaged.values.flatMap { $0.lost?.runs ?? [$0.entry.tokens] })
+    }
+
+    /// Whether this shard has lost data of a token, or may have.
+    package func isIncomplete(_ token: Token) -> Bool { !damaged.isEmpty && incompleteRanges.contains(token) }
+
     /// Sources that fail for the files that cannot be opened and may have something that is wanted.
     func lostSources(_ command: ReadCommand) -> [any SourceCursor] {
         if lostFiles.isEmpty { return [] }
+        #if PLANTS
+        if Plant.isOn(.countIncompleteReplica) { return [] }
+        #endif
         return lostFiles.filter { command.partitions.intersects($0.entry.tokens) }.map { LostSource($0.reason) }
     }
 
@@ -315,6 +332,8 @@ final class FrozenMemtable {
     let flushed: LogPosition
     /// Bytes it had when it was frozen, as the shard's budget counts them.
     let byteCount: Int
+    /// Nothing in it reached this node before this second.
+    var firstWriteSeconds: Int64 = .min
     /// What it was written to, while only the manifest does not say so yet.
     var file: LiveSSTable?
     /// Told the outcome of the next attempt.

@@ -12,6 +12,9 @@ package struct ShardManifest: Equatable, Sendable {
         package var byteCount: UInt64
         /// The tokens that belong to this shard; a file from before the number of shards changed may hold others.
         package var tokens: ClosedRange<Token>
+        package var deletions: DeletionSummary = .unknown
+        /// Nothing in the file reached this node before this second; `.min` if that is not known.
+        package var firstWriteSeconds: Int64 = .min
 
         package init(generation: UInt64, byteCount: UInt64, tokens: ClosedRange<Token>) {
             self.generation = generation
@@ -28,6 +31,10 @@ package struct ShardManifest: Equatable, Sendable {
         package var isDropped: Bool
         /// Ascending by generation.
         package var files: [File]
+        /// The incarnation of the table that the files and the log records belong to.
+        package var incarnation: UInt64 = 0
+        /// Distinguishes the id under which the node counts from its host id (`TableStore.counterID`).
+        package var counterSalt: UInt64 = 0
 
         package init(id: UUID, flushed: LogPosition = .start, isDropped: Bool = false, files: [File] = []) {
             self.id = id
@@ -123,7 +130,10 @@ package struct ShardManifest: Equatable, Sendable {
 extension ShardManifest {
     package static let magic: UInt32 = 0x4D52_4D46  // MRMF
 
-    package func encoded() -> [UInt8] {
+    /// - Parameter withRecords: whether to write what formats 5 add. Incarnations exist only in these formats, so a
+    ///   manifest that has one is always written in them.
+    package func encoded(withRecords: Bool = false) -> [UInt8] {
+        let withRecords: Bool = withRecords || tables.contains { $0.incarnation != 0 }
         var writer = ByteWriter(capacity: 1024)
         writer.write(UInt32(truncatingIfNeeded: shard))
         writer.write(nextGeneration)
@@ -141,7 +151,7 @@ extension ShardManifest {
                 writer.write(file.tokens.upperBound.value)
             }
         }
-        if let hashSave {
+        if let hashSave = hashSave ?? (withRecords ? HashSave(number: 0, tables: []) : nil) {
             writer.write(hashSave.number)
             writer.write(UInt32(truncatingIfNeeded: hashSave.tables.count))
             for table in hashSave.tables {
@@ -150,7 +160,33 @@ extension ShardManifest {
                 table.stale.write(to: &writer)
             }
         }
+        if withRecords { writeRecords(to: &writer) }
         return writer.array()
+    }
+
+    private func writeRecords(to writer: inout ByteWriter) {
+        for table in tables {
+            writer.write(table.incarnation)
+            writer.write(table.counterSalt)
+            for file in table.files {
+                writer.write(file.deletions.maxTimestamp)
+                writer.write(file.deletions.firstDeletionSeconds)
+                writer.write(file.firstWriteSeconds)
+            }
+        }
+    }
+
+    private mutating func readRecords(from reader: inout ByteReader) throws(DecodingError) {
+        if hashSave?.number == 0 { hashSave = nil }
+        for table in tables.indices {
+            tables[table].incarnation = try reader.readUInt64()
+            tables[table].counterSalt = try reader.readUInt64()
+            for file in tables[table].files.indices {
+                tables[table].files[file].deletions.maxTimestamp = try reader.readInt64()
+                tables[table].files[file].deletions.firstDeletionSeconds = try reader.readInt64()
+                tables[table].files[file].firstWriteSeconds = try reader.readInt64()
+            }
+        }
     }
 
     package init(decoding bytes: [UInt8]) throws(DecodingError) {
@@ -170,6 +206,7 @@ extension ShardManifest {
             tables.append(table)
         }
         if !reader.isAtEnd { self.hashSave = try HashSave(from: &reader) }
+        if !reader.isAtEnd { try readRecords(from: &reader) }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the last table") }
     }
 }

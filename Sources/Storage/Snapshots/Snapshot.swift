@@ -40,6 +40,8 @@ struct SnapshotManifest: Equatable {
     var files: [String]
     var createdMilliseconds: Int64
     var expiresMilliseconds: Int64?
+    /// Whether the node removes the snapshot early when the disk is short of space (`SafetySnapshots`).
+    var givesWay = false
 
     static let name = "manifest.json"
     static let schemaName = "schema.cql"
@@ -51,6 +53,7 @@ struct SnapshotManifest: Equatable {
         if let expiresMilliseconds {
             text += "  \"expires_at\": \(time(expiresMilliseconds)),\n  \"expires_at_ms\": \(expiresMilliseconds),\n"
         }
+        if givesWay { text += "  \"gives_way\": true,\n" }
         let names: [String] = files.map { "    \"\($0)\"" }
         text += "  \"ephemeral\": false,\n  \"files\": [\n" + names.joined(separator: ",\n") + "\n  ]\n}\n"
         return text
@@ -75,5 +78,6 @@ struct SnapshotManifest: Equatable {
         files = names.compactMap { if case .string(let name) = $0 { name } else { nil } }
         createdMilliseconds = created
         expiresMilliseconds = number("expires_at_ms")
+        givesWay = members.contains { $0.name == "gives_way" && $0.value == .boolean(true) }
     }
 }

@@ -119,7 +119,7 @@ import Testing
     @Test(arguments: LogFixture.modes) func everyCompleteRecordCountsWhereverTheFileEnds(sync: StorageOptions.Sync)
         throws
     {
-        let (outcome, witness) = try replay(sync, policy: .stop, count: 30) { disk, names in
+        let (outcome, witness) = try replay(sync, policy: .ignore, count: 30) { disk, names in
             let file: any DiskFile = try await disk.open(names[0], .read)
             let bytes: [UInt8] = try await file.read(file.byteCount, at: 0)
             await file.close()
@@ -128,6 +128,7 @@ import Testing
             try await LogDamageTests.cut(names[0], to: last + 24 + 300 + 64, disk)
         }
         #expect(witness.replayed.count == 30)
-        #expect(outcome.damages.isEmpty && outcome.remarks.count == 1)
+        // Nothing says that no chunk followed.
+        #expect(outcome.damages.count == 1)
     }
 }

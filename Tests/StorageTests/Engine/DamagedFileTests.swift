@@ -94,10 +94,11 @@ import Testing
             _ = try await DamagedFileTests.count(test)
             try await test.host.time.sleep(for: .seconds(1))
             let file: SetAsideFile = try #require(test.engine.health.setAside.first)
-            try await test.engine.mend(file) { (lost) throws(StorageError) in
+            try await test.engine.mend(file) { (lost, _) throws(StorageError) in
                 for key in 0..<300 where lost.contains(DamagedFileTests.insert(key).token) {
                     try await test.write(DamagedFileTests.insert(key))
                 }
+                return HealingProof()
             }
             let (found, failed) = try await DamagedFileTests.count(test)
             #expect(found == 300 && failed == 0)
@@ -128,7 +129,10 @@ import Testing
             _ = try? await test.visible(now: host.time.wallSeconds)
             try await host.time.sleep(for: .seconds(1))
             let file: SetAsideFile = try #require(test.engine.health.setAside.first)
-            try await test.engine.mend(file) { (_) throws(StorageError) in }
+            try await test.engine.mend(file) { (lost, _) throws(StorageError) in
+                let now: Int64 = host.time.wallSeconds
+                return HealingProof(runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: now) })
+            }
             #expect(try await test.visible(now: host.time.wallSeconds).isEmpty)
         }
     }

@@ -68,14 +68,39 @@ import Testing
             try await second.time.sleep(for: .seconds(1))
             let file: SetAsideFile = try #require(test.engine.health.setAside.first)
             #expect(file.lost == TokenRanges([test.engine.shards[0].tokens]))
-            try await test.engine.mend(file) { (_) throws(StorageError) in
+            try await test.engine.mend(file) { (_, _) throws(StorageError) in
                 for key in 0..<UInt8(50) { try await test.write(DamagedLogTests.insert(key)) }
+                return HealingProof()
             }
             // What was whole of the log is there too.
             let counted: (found: Int, failed: Int) = try await DamagedLogTests.count(test)
             #expect(counted.failed == 0 && counted.found >= 50)
             #expect(test.engine.health.setAside.isEmpty)
             await test.engine.close()
+        }
+    }
+
+    @Test func ignoringTheDamageLeavesReplicatedTablesIncomplete() throws {
+        let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in disk.vanish(path) }
+        try world.run(on: host.loops[0]) {
+            var options: StorageOptions = DamagedLogTests.options
+            options.commitFailurePolicy = .ignore
+            let test = try await EngineUnderTest.open(options, host: host, logLoss: .mended)
+            let counted: (found: Int, failed: Int) = try await DamagedLogTests.count(test)
+            #expect(counted == (0, 100))
+            #expect(test.engine.health.incompleteTables == ["ks.t"])
+        }
+    }
+
+    @Test(arguments: [0, 100, 4_096, 9_000]) func aSegmentThatIsCutShortIsALoss(byteCount: Int) throws {
+        let (world, _, host): (SimulatedWorld, SimulatedMachine, Host) = try world { disk, path in
+            let start: [UInt8] = Array(disk.contents(of: path)?.prefix(byteCount) ?? [])
+            disk.vanish(path)
+            disk.plant(start, at: path)
+        }
+        try world.run(on: host.loops[0]) {
+            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .mended)
+            #expect(test.engine.health.incompleteTables == ["ks.t"])
         }
     }
 

@@ -16,6 +16,15 @@ extension LiveAdministration {
         let damaged: [SetAsideFile] = health.setAside
         if damaged.isEmpty { writer.sample(.none, 0) }
         for file in damaged { writer.sample(MetricsWriter.Labels(["table": file.name, "file": file.path]), 1) }
+        writer.family(
+            "martlet_storage_incomplete_ranges", .gauge, "Token ranges in which this node has lost data of a table.")
+        let incomplete: [String: [SetAsideFile]] = Dictionary(
+            grouping: damaged.filter { !$0.incompleteRanges.isEmpty }, by: \.name)
+        if incomplete.isEmpty { writer.sample(.none, 0) }
+        for (name, files) in incomplete.sorted(by: { $0.key < $1.key }) {
+            writer.sample(
+                MetricsWriter.Labels(["table": name]), TokenRanges(files.flatMap(\.incompleteRanges.runs)).runs.count)
+        }
         writer.family("martlet_storage_mended_files_total", .counter, "Damaged files that are whole again.")
         writer.sample(.none, health.mendedCount)
         // An engine that is being closed has no sample.

@@ -57,11 +57,21 @@ extension LiveAdministration {
         }
         let (milliseconds, flushes) = (lasting, !request.flag("skip_flush"))
         return operations.begin("snapshot") { operation in
+            var incomplete: [String] = []
             for (place, table) in tables.enumerated() {
+                let wasIncomplete: Bool = !engine.health.incompleteRanges(of: table.id).isEmpty
                 operation.note(done: place, of: tables.count, unit: "tables")
                 operation.note("\(table.keyspace).\(table.name)")
                 try await engine.snapshot(
                     named: name, tables: [table.id], flushes: flushes, lasting: milliseconds)
+                if wasIncomplete || !engine.health.incompleteRanges(of: table.id).isEmpty {
+                    incomplete.append("\(table.keyspace).\(table.name)")
+                }
+            }
+            guard incomplete.isEmpty else {
+                throw AdminFailure.unavailable(
+                    "The snapshot \(name) was taken, but is incomplete: SSTables of \(incomplete.joined(separator: ", ")) "
+                        + "are corrupt or missing. Do not replace a good backup with it; see nodetool verify --status.")
             }
             return .record(["name": .string(name), "tables": .integer(tables.count)])
         }
@@ -125,5 +135,6 @@ extension LiveAdministration {
         let engine: StorageEngine = try current().parts.engine
         let over: [Snapshot] = try await snapshots().filter { $0.expiresMilliseconds.map { $0 <= now } ?? false }
         if !over.isEmpty { try await engine.remove(over) }
+        try await engine.makeRoom()
     }
 }

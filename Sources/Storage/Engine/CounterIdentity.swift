@@ -1,0 +1,44 @@
+import DataModel
+import Environment
+package import Primitives
+
+/// The id under which this node counts in the counters of a table.
+///
+/// A counter leader adds to its own stored count, and the result replaces that count on all replicas. If the node has
+/// lost the count, or its latest version, it would overwrite the others with a smaller one. So after any loss it counts
+/// under a new id: the old count stays where it is, and repair brings it back.
+extension TableStore {
+    package func counterID(of node: UUID) -> UUID {
+        UUID(high: node.high, low: node.low ^ (shard.manifest.table(id)?.counterSalt ?? 0))
+    }
+}
+
+extension ShardStore {
+    /// Makes the node count under a new id in those of the tables that have counters.
+    func renewCounterIDs(of tables: [TableStore]) async throws(StorageError) {
+        let ids: [UUID] = tables.filter { $0.definition.isCounter }.map(\.id)
+        if ids.isEmpty { return }
+        let salt: UInt64 = host.entropy.next()
+        func renew(_ manifest: inout ShardManifest) {
+            for id in ids { manifest.change(id) { $0.counterSalt = salt } }
+        }
+        do throws(StorageError) {
+            try await editManifest(renew)
+        } catch {
+            // A full disk must not keep the node from starting. The next edit makes the new id durable.
+            guard case .outOfSpace = error else { throw error }
+            await manifestGate.enter()
+            renew(&manifest)
+            manifestGate.leave()
+        }
+    }
+}
+
+extension StorageEngine {
+    /// Makes the node count under a new id in tables of which it may have lost writes.
+    package func renewCounterIDs(of ids: [UUID]) async throws(StorageError) {
+        try await onEachShard("renew counter ids") { (shard) throws(StorageError) in
+            try await shard.renewCounterIDs(of: ids.compactMap { shard.table($0) })
+        }
+    }
+}

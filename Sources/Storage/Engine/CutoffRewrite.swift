@@ -1,0 +1,93 @@
+import DataModel
+import Environment
+import Primitives
+
+/// Copies an SSTable without the cells up to a timestamp in some tokens. Partition and range tombstones stay.
+struct CutoffRewrite {
+    let file: LiveSSTable
+    /// Ascending.
+    let cutoffs: [HealingProof.Cutoff]
+    /// The tokens that cannot be read from a corrupt SSTable.
+    let unreadable: TokenRanges?
+
+    private static let stepsPerTurn: Int = 64
+
+    /// Writes the copy, which no manifest lists yet; nil if nothing is left.
+    func run(for table: TableStore, in shard: ShardStore) async throws(StorageError) -> LiveSSTable? {
+        let options = SSTableWriter.Options(
+            table: table.definition, form: shard.fileForm, generation: shard.takeGeneration(),
+            expectedPartitionCount: file.table.statistics.partitionCount, createdSeconds: shard.host.time.wallSeconds)
+        let writer: SSTableWriter = try await SSTableWriter.create(
+            in: shard.folder, disk: shard.host.disk, options: options)
+        let description: SSTableDescription?
+        do throws(StorageError) {
+            try await copy(to: writer)
+            description = try await writer.finish()
+        } catch {
+            await writer.abort()
+            await shard.removeUnlisted(options.generation)
+            throw error
+        }
+        guard let description else { return nil }
+        let copy: LiveSSTable = try await shard.open(
+            description, tokens: file.entry.tokens, firstWriteSeconds: file.entry.firstWriteSeconds)
+        await shard.index([copy], of: table)
+        return copy
+    }
+
+    private func copy(to writer: SSTableWriter) async throws(StorageError) {
+        let source: any SourceCursor = file.table.makeCursor(
+            ReadCommand(partitions: .all), cache: nil, avoiding: unreadable)
+        let cursor = ReadCursor(sources: [source], isReversed: false)
+        var ahead: ArraySlice<HealingProof.Cutoff> = cutoffs[...]
+        var shadow: Deletion = .none
+        var scratch = ByteWriter(capacity: 256)
+        var isInPartition = false
+        // A partition of which nothing is left is not written.
+        func beginPartition() {
+            if isInPartition { return }
+            writer.beginPartition(token: cursor.token, key: cursor.key, deletion: cursor.partitionDeletion)
+            isInPartition = true
+        }
+        for step in 1... {
+            switch try cursor.step() {
+            case .partition:
+                if isInPartition { writer.endPartition() }
+                isInPartition = false
+                ahead = ahead.drop { $0.tokens.upperBound < cursor.token }
+                shadow = .none
+                if let cutoff = ahead.first, cutoff.tokens.contains(cursor.token) {
+                    shadow = Deletion(timestamp: cutoff.timestamp, localSeconds: 0)
+                }
+                if !cursor.partitionDeletion.isNone || !cursor.rangeDeletions.isEmpty { beginPartition() }
+                if try CutoffRewrite.keep(cursor.staticRow, above: shadow, in: &scratch) {
+                    beginPartition()
+                    try writer.setStaticRow(scratch.unsafeBytes)
+                }
+                for range in cursor.rangeDeletions { writer.addRangeDeletion(range) }
+            case .row:
+                if try CutoffRewrite.keep(cursor.row, above: shadow, in: &scratch) {
+                    beginPartition()
+                    try writer.addRow(clustering: cursor.clustering, row: scratch.unsafeBytes)
+                }
+            case .blocked: try await cursor.load()
+            case .end:
+                if isInPartition { writer.endPartition() }
+                return
+            }
+            if writer.needsDrain { try await writer.drain() }
+            if step % CutoffRewrite.stepsPerTurn == 0 { await Task.yield() }
+        }
+    }
+
+    /// Puts what is left of a row into `scratch`; false if nothing is.
+    private static func keep(
+        _ row: UnsafeRawBufferPointer, above shadow: Deletion, in scratch: inout ByteWriter
+    ) throws(StorageError) -> Bool {
+        if row.isEmpty { return false }
+        scratch.removeAll()
+        do throws(DecodingError) {
+            return try RowMerge.apply(shadow, to: unsafe RawSpan(_unsafeBytes: row), writer: &scratch)
+        } catch { throw .decoding(error) }
+    }
+}

@@ -1,0 +1,60 @@
+package import DataModel
+
+/// What a fetch for self-healing has established about the other replicas.
+///
+/// A lost SSTable may have held tombstones that the other replicas have already purged. The rows that they shadowed
+/// would come back from this node's healthy SSTables. Tombstones are purged only below the repair watermark, and every
+/// write below it reached all replicas. So exactly those writes are replaced with what the other replicas have.
+package struct HealingProof: Sendable {
+    /// Tokens that were repaired, and that a complete replica has just streamed.
+    package struct Run: Sendable {
+        package var tokens: ClosedRange<Token>
+        /// At most the watermark: other replicas may have purged tombstones from before this second.
+        package var purgedBeforeSeconds: Int64
+        /// How long a write may take to reach a replica.
+        package var delaySeconds: Int64
+
+        package init(tokens: ClosedRange<Token>, purgedBeforeSeconds: Int64, delaySeconds: Int64 = 0) {
+            self.tokens = tokens
+            self.purgedBeforeSeconds = purgedBeforeSeconds
+            self.delaySeconds = delaySeconds
+        }
+    }
+
+    /// Which replicas a fetch takes data from.
+    package enum Sources: Sendable {
+        case allReplicas
+        case completeReplicas
+    }
+
+    /// Disjoint.
+    package var runs: [Run]
+    /// Whether data came from a replica that has lost tombstones of its own.
+    package var hadIncompleteSource: Bool
+
+    package init(runs: [Run] = [], hadIncompleteSource: Bool = false) {
+        self.runs = runs
+        self.hadIncompleteSource = hadIncompleteSource
+    }
+
+    /// Tokens, and the timestamp up to which their cells are removed.
+    typealias Cutoff = (tokens: ClosedRange<Token>, timestamp: Int64)
+
+    /// What is removed from an SSTable, in ascending order of token; empty if it stays as it is.
+    ///
+    /// - Parameters:
+    ///   - firstWriteSeconds: nothing in the SSTable reached this node earlier.
+    ///   - lost: what the lost tombstones may have shadowed.
+    func cutoffs(
+        in tokens: ClosedRange<Token>, minTimestamp: Int64, firstWriteSeconds: Int64, lost: DeletionSummary
+    ) -> [Cutoff] {
+        runs.compactMap { run -> Cutoff? in
+            let seconds: Int64 = run.purgedBeforeSeconds
+            guard seconds > 0, run.tokens.overlaps(tokens), lost.firstDeletionSeconds < seconds else { return nil }
+            // Whatever their timestamps say, writes that arrived after the repair are not covered by it.
+            guard firstWriteSeconds < seconds || firstWriteSeconds - seconds < run.delaySeconds else { return nil }
+            let timestamp: Int64 = min(lost.maxTimestamp, min(seconds, .max / 1_000_000) * 1_000_000 - 1)
+            return minTimestamp <= timestamp ? (run.tokens, timestamp) : nil
+        }.sorted { $0.tokens.lowerBound < $1.tokens.lowerBound }
+    }
+}

@@ -1,0 +1,46 @@
+import Environment
+import Primitives
+
+/// Which cluster a data directory belongs to, and when a node last opened it (docs/formats/manifest.md).
+///
+/// The file is written only after every shard has a manifest. Once it exists, a shard without one has lost its data.
+struct DataOrigin: Equatable, Sendable {
+    var cluster: UUID
+    /// The commit log has no write from before this time.
+    var openedSeconds: Int64
+
+    private static let magic: UInt32 = 0x4D52_4F52  // MROR
+
+    private static func file(in directory: String, _ disk: any Disk) -> ManifestFile {
+        ManifestFile(path: directory + "/origin", magic: magic, disk: disk)
+    }
+
+    /// Nil if the file is missing or corrupt: then nothing is concluded from it.
+    static func read(in directory: String, _ disk: any Disk) async throws(StorageError) -> DataOrigin? {
+        let bytes: [UInt8]?
+        do throws(StorageError) {
+            bytes = try await file(in: directory, disk).read()
+        } catch {
+            guard case .damaged = error else { throw error }
+            return nil
+        }
+        return bytes.flatMap { try? DataOrigin(decoding: $0) }
+    }
+
+    func write(in directory: String, _ disk: any Disk) async throws(StorageError) {
+        var writer = ByteWriter(capacity: 24)
+        writer.write(cluster.high)
+        writer.write(cluster.low)
+        writer.write(openedSeconds)
+        try await DataOrigin.file(in: directory, disk).write(writer.array())
+    }
+}
+
+extension DataOrigin {
+    private init(decoding bytes: [UInt8]) throws(DecodingError) {
+        var reader = ByteReader(bytes.span.bytes)
+        let high: UInt64 = try reader.readUInt64()
+        self.cluster = UUID(high: high, low: try reader.readUInt64())
+        self.openedSeconds = try reader.readInt64()
+    }
+}

@@ -1,0 +1,174 @@
+import DataModel
+import Environment
+import Primitives
+
+/// Keeps SSTables for a day from which the node is about to remove rows that no user deleted.
+///
+/// They are ordinary snapshots, named for the reason and the hour: `cleanup-1767225600000`. All shards add to the same
+/// one. Unlike other snapshots they are removed early, oldest first, when the disk is short of space.
+struct SafetySnapshots: Sendable {
+    enum Reason: String {
+        /// Rows of ranges that the node does not own.
+        case cleanup
+        /// Healthy SSTables in which self-healing replaces rows.
+        case selfHealing = "self-healing"
+        /// Corrupt SSTables. They are kept apart because an import refuses them.
+        case corrupt
+    }
+
+    private static let hourMilliseconds: Int64 = 3_600_000
+    /// Counted from the start of the hour, so that each SSTable stays for at least a day.
+    private static let lifeMilliseconds: Int64 = 25 * hourMilliseconds
+
+    let disk: any Disk
+    let dataDirectory: String
+
+    private var folder: String { dataDirectory + "/snapshots" }
+
+    /// Links files into the snapshot of the present hour, durably.
+    ///
+    /// - Parameters:
+    ///   - files: their paths, and their names in the snapshot.
+    ///   - schema: the statement that creates the table.
+    ///   - shard: keeps the temporary files of shards apart.
+    func keep(
+        _ files: [(path: String, name: String)], of table: TableDefinition, schema: String?, for reason: Reason,
+        shard: Int, nowMilliseconds now: Int64
+    ) async throws(DiskError) {
+        let hour: Int64 = now - now % SafetySnapshots.hourMilliseconds
+        let parent: String = "\(folder)/\(reason.rawValue)-\(hour)"
+        let directory: String = "\(parent)/\(Snapshot.folderName(table))"
+        var manifest = SnapshotManifest(
+            files: try await sstables(in: directory), createdMilliseconds: now,
+            expiresMilliseconds: hour + SafetySnapshots.lifeMilliseconds)
+        manifest.givesWay = true
+        try await disk.createDirectory(directory)
+        // First, so that a crash leaves no links that never expire.
+        try await replace(SnapshotManifest.name, with: manifest.text, in: directory, shard)
+        for path in [directory, parent, folder, dataDirectory] { try await disk.syncDirectory(path) }
+        for file in files { try await link(file.path, as: file.name, in: directory) }
+        if let schema { try await replace(SnapshotManifest.schemaName, with: schema + "\n", in: directory, shard) }
+        // Other shards add files meanwhile: the one that writes last has seen them all.
+        repeat {
+            manifest.files = try await sstables(in: directory)
+            try await replace(SnapshotManifest.name, with: manifest.text, in: directory, shard)
+        } while try await sstables(in: directory) != manifest.files
+        try await disk.syncDirectory(directory)
+    }
+
+    /// Removes these snapshots, oldest first, until `wanted` bytes are free.
+    ///
+    /// - Returns: the names of those that were removed.
+    func giveWay(until wanted: Int) async throws(DiskError) -> [String] {
+        guard try await disk.freeByteCount(dataDirectory) < wanted else { return [] }
+        var removed: [String] = []
+        for (name, directory) in try await all() {
+            // The manifest goes last: without it the rest would never expire.
+            let files: [String] = try await disk.list(directory).filter { $0 != SnapshotManifest.name }
+            for file in files + [SnapshotManifest.name] { try await disk.remove("\(directory)/\(file)") }
+            try await disk.remove(directory)
+            if try await disk.list("\(folder)/\(name)").isEmpty { try await disk.remove("\(folder)/\(name)") }
+            if !removed.contains(name) { removed.append(name) }
+            if try await disk.freeByteCount(dataDirectory) >= wanted { break }
+        }
+        return removed
+    }
+
+    /// The directory of each table in each of these snapshots, oldest first.
+    private func all() async throws(DiskError) -> [(name: String, directory: String)] {
+        var found: [(created: Int64, name: String, directory: String)] = []
+        for name in try await names(in: folder) {
+            for table in try await names(in: "\(folder)/\(name)") where Snapshot.parts(of: table) != nil {
+                let directory: String = "\(folder)/\(name)/\(table)"
+                guard let manifest = try await manifest(in: directory), manifest.givesWay else { continue }
+                found.append((manifest.createdMilliseconds, name, directory))
+            }
+        }
+        return found.sorted { ($0.created, $0.directory) < ($1.created, $1.directory) }.map { ($0.name, $0.directory) }
+    }
+
+    private func manifest(in directory: String) async throws(DiskError) -> SnapshotManifest? {
+        let path: String = "\(directory)/\(SnapshotManifest.name)"
+        guard case .file(let byteCount)? = try await disk.kind(of: path) else { return nil }
+        let bytes: [UInt8] = try await disk.contents(of: path, min(byteCount, 16 << 20))
+        return SnapshotManifest(String(decoding: bytes, as: UTF8.self))
+    }
+
+    private func link(_ path: String, as name: String, in directory: String) async throws(DiskError) {
+        // A missing SSTable is still readable while it is open, but cannot be linked.
+        guard let source = try await disk.kind(of: path) else { return }
+        var target: String = "\(directory)/\(name)"
+        // Generations start again when the number of shards changes.
+        if case .file(let byteCount)? = try await disk.kind(of: target), source != .file(byteCount: byteCount) {
+            target = "\(directory)/\(byteCount)-\(name)"
+        }
+        if try await disk.kind(of: target) == nil { try await disk.link(path, to: target) }
+    }
+
+    private func names(in directory: String) async throws(DiskError) -> [String] {
+        try await disk.kind(of: directory) == .directory ? try await disk.list(directory) : []
+    }
+
+    private func sstables(in directory: String) async throws(DiskError) -> [String] {
+        try await names(in: directory).filter { $0.hasSuffix(".sst") }.sorted()
+    }
+
+    private func replace(_ name: String, with text: String, in directory: String, _ shard: Int) async throws(DiskError)
+    {
+        let temporary: String = "\(directory)/\(name).\(shard).tmp"
+        let file: any DiskFile = try await disk.open(temporary, .update)
+        do throws(DiskError) {
+            try await file.truncate(to: 0)
+            try await file.write(Array(text.utf8), at: 0)
+            try await file.sync()
+        } catch {
+            await file.close()
+            throw error
+        }
+        await file.close()
+        try await disk.rename(temporary, to: "\(directory)/\(name)")
+    }
+}
+
+extension ShardStore {
+    private var safetySnapshots: SafetySnapshots {
+        SafetySnapshots(disk: host.disk, dataDirectory: options.dataDirectory)
+    }
+
+    /// Keeps SSTables recoverable before rows are removed from them. On a full disk it reports that it cannot, and
+    /// returns: removing the rows is what makes room.
+    func keepRecoverable(
+        _ files: [LiveSSTable], of table: TableStore, for reason: SafetySnapshots.Reason
+    ) async throws(StorageError) {
+        if files.isEmpty { return }
+        do throws(DiskError) {
+            try await safetySnapshots.keep(
+                files.map { ($0.table.path, CopyName.of($0, shard: index)) }, of: table.definition,
+                schema: tableText.function?(table.definition), for: reason, shard: index,
+                nowMilliseconds: host.time.wallMicroseconds / 1_000)
+        } catch {
+            guard case .outOfSpace = error else { throw StorageError(error) }
+            health.report(.backupFailed(table: table.title, StorageError(error)))
+        }
+    }
+
+    /// Removes safety snapshots until `byteCount` bytes are free, besides what flushes need.
+    func makeRoom(for byteCount: Int = 0) async {
+        do throws(DiskError) {
+            let names: [String] = try await safetySnapshots.giveWay(until: byteCount + options.memtableByteCount)
+            if !names.isEmpty { health.report(.snapshotsGaveWay(names)) }
+        } catch {
+            // Another shard is removing the same snapshot, or the disk fails, which the caller's next write reports.
+        }
+    }
+}
+
+extension StorageEngine {
+    /// Removes the snapshots that cleanup and self-healing have made, if the disk is short of space.
+    package func makeRoom() async throws(StorageError) {
+        let shard: ShardStore = shards[0]
+        try await LoopCall<Void>("make room", on: shard.loop, of: host) { () throws(StorageError) in
+            await shard.makeRoom()
+        }.value()
+    }
+}

@@ -1,0 +1,96 @@
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Testing
+
+@testable import Storage
+
+/// Rows that the node removes although no user deleted them.
+@Suite struct RecoverableDropTests {
+    private static let half = TokenRanges([Token.minimum...Token(0)])
+    private static let all: [UInt8] = Array(0..<40)
+    private static let kept: [UInt8] = all.filter {
+        half.contains(EngineChange(key: [$0], kind: .deletePartition, timestamp: 0, nowSeconds: 0).token)
+    }
+
+    enum Way: CaseIterable {
+        case background, cleanup, compaction
+    }
+
+    private static func drop(_ test: EngineUnderTest, _ way: Way) async throws {
+        try await test.write(0..<40)
+        try await test.engine.setOwnedRanges(half, tables: nil)
+        switch way {
+        case .background: try await test.host.time.sleep(for: .seconds(5))
+        case .cleanup: try await test.engine.cleanup()
+        case .compaction: try await test.engine.compact(table: EngineChange.table)
+        }
+        try await test.engine.setOwnedRanges(nil, tables: nil)
+    }
+
+    @Test(arguments: Way.allCases) func rowsInTheMemtableAreRemovedAndStayImportableForADay(way: Way) throws {
+        var node = RestartedEngine()
+        node.options.isCompactionEnabled = way == .background
+        try node.run { test in
+            try await RecoverableDropTests.drop(test, way)
+            #expect(try await test.liveKeys() == RecoverableDropTests.kept)
+            let snapshot: Snapshot = try #require(try await test.engine.snapshots().first)
+            let life: Int64 = try #require(snapshot.expiresMilliseconds) - snapshot.createdMilliseconds
+            #expect(snapshot.name.hasPrefix("cleanup-") && (86_400_000...90_000_000).contains(life))
+            try await test.restore(snapshot)
+            #expect(try await test.liveKeys() == RecoverableDropTests.all)
+        }
+    }
+
+    @Test func aLateWriteToAForeignRangeIsRemovedWithItsFlush() throws {
+        var node = RestartedEngine()
+        node.options.isCompactionEnabled = true
+        try node.run { test in
+            try await test.engine.setOwnedRanges(RecoverableDropTests.half, tables: nil)
+            try await test.write(0..<40)
+            try await test.engine.flush()
+            try await test.host.time.sleep(for: .seconds(5))
+            #expect(try await test.liveKeys() == RecoverableDropTests.kept)
+        }
+    }
+
+    @Test func onlyTheAutomaticSnapshotGivesWayWhenTheDiskIsShort() throws {
+        let node = RestartedEngine()
+        let disk: SimulatedDisk = node.machine.disk
+        try node.run { test in
+            try await RecoverableDropTests.drop(test, .cleanup)
+            try await test.engine.snapshot(named: "cleanup-mine", lasting: 60_000)
+            try await test.engine.makeRoom()
+            #expect(try await test.engine.snapshots().count == 2)
+            disk.faults.capacityByteCount = disk.usedByteCount + (1 << 20)
+            try await test.engine.makeRoom()
+            #expect(try await test.engine.snapshots().map(\.name) == ["cleanup-mine"])
+        }
+    }
+
+    @Test func theNodeCountsUnderANewIDAfterACleanupAndAfterARestart() throws {
+        var node = RestartedEngine()
+        node.tables = [
+            EngineChange.definition.replacingColumns(
+                EngineChange.definition.columns + [ColumnDefinition(name: "n", id: 9, kind: .regular, type: .counter)])
+        ]
+        let host = UUID(high: 1, low: 2)
+        try node.run { test in
+            #expect(test.engine.shards[0].table(EngineChange.table)?.counterID(of: host) == host)
+            try await RecoverableDropTests.drop(test, .cleanup)
+        }
+        try node.run { test in
+            let table: TableStore = try #require(test.engine.shards[0].table(EngineChange.table))
+            #expect(table.counterID(of: host) != host)
+        }
+    }
+
+    @Test func incrementalBackupsHaveWhatWasReplayed() throws {
+        var node = RestartedEngine()
+        node.options.hasIncrementalBackups = true
+        try node.run(closes: false) { test in try await test.write(0..<10) }
+        try node.run { _ in }
+        #expect(node.machine.disk.files(under: "/var/data/backups").count == 1)
+    }
+}

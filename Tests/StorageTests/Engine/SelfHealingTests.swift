@@ -1,0 +1,134 @@
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Testing
+
+@testable import Storage
+
+/// Which rows of healthy SSTables survive when a lost one is replaced from other replicas.
+@Suite struct SelfHealingTests {
+    /// Heals with replicas that have nothing, and that were last repaired at a given second.
+    private static func heal(_ test: EngineUnderTest, repairedAt seconds: Int64?) async throws {
+        let file: SetAsideFile = try #require(test.engine.health.setAside.first)
+        try await test.engine.mend(file) { (lost, _) throws(StorageError) in
+            guard let seconds else { return HealingProof() }
+            return HealingProof(runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: seconds) })
+        }
+        #expect(test.engine.health.incompleteTables.isEmpty)
+    }
+
+    /// Writes rows 0 to 9 and then tombstones of them, 100 seconds later rows 10 to 19, and loses the tombstones.
+    ///
+    /// - Returns: a second between the tombstones and the later rows.
+    private static func loseTombstones(_ node: RestartedEngine, compacts: Bool = false) throws -> Int64 {
+        let start: Int64 = node.machine.host.time.wallSeconds
+        try node.run { test in
+            try await test.write(0..<10)
+            try await test.engine.flush()
+            try await test.host.time.sleep(for: .seconds(1))
+            try await test.write(0..<10, .deleteRow(row: 1))
+            try await test.engine.flush()
+            try await test.host.time.sleep(for: .seconds(100))
+            try await test.write(10..<15)
+            try await test.write(15..<20, at: 5)
+            try await test.engine.flush()
+            guard compacts else { return }
+            let paths: [String] = try #require(test.engine.shards[0].table(EngineChange.table)).sstables
+                .filter { $0.table.statistics.tombstoneCount == 0 }.map(\.table.path)
+            #expect(try await test.engine.compact(files: paths).isEmpty)
+        }
+        node.machine.disk.vanish(node.sstables[compacts ? 0 : 1])
+        return start + 50
+    }
+
+    @Test func withoutARepairNoRowIsDropped() throws {
+        let node = RestartedEngine()
+        _ = try SelfHealingTests.loseTombstones(node)
+        try node.run { test in
+            try await SelfHealingTests.heal(test, repairedAt: nil)
+            #expect(try await test.liveKeys() == Array(0..<20))
+        }
+    }
+
+    @Test func rowsFromBeforeTheRepairAreReplacedAndLaterOnesStayWhateverTheirTimestamps() throws {
+        let node = RestartedEngine()
+        let repaired: Int64 = try SelfHealingTests.loseTombstones(node)
+        try node.run { test in
+            try await SelfHealingTests.heal(test, repairedAt: repaired)
+            #expect(try await test.liveKeys() == Array(10..<20))
+            let snapshot: Snapshot = try #require(try await test.engine.snapshots().first)
+            #expect(snapshot.name.hasPrefix("self-healing-"))
+            try await test.restore(snapshot)
+            #expect(try await test.liveKeys() == Array(0..<20))
+        }
+    }
+
+    @Test func newRowsStayInAnSSTableThatAlsoHasOldOnes() throws {
+        let node = RestartedEngine()
+        let repaired: Int64 = try SelfHealingTests.loseTombstones(node, compacts: true)
+        try node.run { test in
+            try await SelfHealingTests.heal(test, repairedAt: repaired)
+            let keys: [UInt8] = try await test.liveKeys()
+            #expect(keys.starts(with: 10..<15))
+        }
+    }
+
+    @Test func anSSTableWithoutTombstonesCostsNoOtherRowEvenAfterARepair() throws {
+        let node = RestartedEngine()
+        try node.run { test in
+            try await test.write(0..<10)
+            try await test.engine.flush()
+            try await test.write(10..<20)
+        }
+        node.machine.disk.vanish(node.sstables[1])
+        try node.run { test in
+            try await SelfHealingTests.heal(test, repairedAt: test.host.time.wallSeconds + 10)
+            #expect(try await test.liveKeys() == Array(0..<10))
+            #expect(try await test.engine.snapshots().isEmpty)
+        }
+    }
+
+    @Test func deletedRowsFromAnIncompleteReplicaDoNotComeBack() throws {
+        let node = RestartedEngine()
+        try node.run { test in try await test.write(0..<10, at: 5) }
+        node.machine.disk.vanish(node.sstables[0])
+        try node.run { test in
+            let file: SetAsideFile = try #require(test.engine.health.setAside.first)
+            try await test.engine.mend(file) { (lost, sources) throws(StorageError) in
+                try await test.write(0..<10, at: 5)
+                // The incomplete replica has lost the tombstones of these, and the complete one has purged them.
+                if sources == .allReplicas { try await test.write(10..<20, at: 5) }
+                let seconds: Int64 = test.host.time.wallSeconds + 1
+                return HealingProof(
+                    runs: lost.runs.map { HealingProof.Run(tokens: $0, purgedBeforeSeconds: seconds) },
+                    hadIncompleteSource: sources == .allReplicas)
+            }
+            #expect(try await test.liveKeys() == Array(0..<10))
+        }
+    }
+
+    @Test(arguments: [true, false]) func aLostShardFolderLeavesItsTablesIncomplete(isFolderLeft: Bool) throws {
+        let node = RestartedEngine()
+        try node.run { test in
+            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster)
+            try await test.write(0..<10)
+        }
+        for path in node.machine.disk.files(under: "/var/data/shards-1") { node.machine.disk.vanish(path) }
+        if !isFolderLeft {
+            node.machine.disk.vanish("/var/data/origin")
+            let host: Host = node.machine.restart()
+            try node.world.run(on: host.loops[0]) {
+                try await host.disk.remove("/var/data/shards-1/0")
+                try await host.disk.syncDirectory("/var/data/shards-1")
+            }
+        }
+        // The second start must still know.
+        for _ in 0..<2 {
+            try node.run { test in
+                #expect(test.engine.health.incompleteTables == ["ks.t"])
+                await #expect(throws: StorageError.self) { try await test.liveKeys() }
+            }
+        }
+    }
+}
