@@ -23,7 +23,7 @@ extension RingOperations {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = before
             for (keyspace, node, ranges) in plan.recovered {
-                var entry: RetainedRanges.Entry = before.retained[keyspace, node]
+                var entry: RetainedRanges.Entry = after.retained[keyspace, node]
                 entry.unconfirmed = entry.unconfirmed.union(entry.unstreamed.intersection(ranges))
                 entry.unstreamed = entry.unstreamed.subtracting(ranges)
                 after.retained[keyspace, node] = entry
