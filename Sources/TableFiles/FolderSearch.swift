@@ -39,22 +39,29 @@ package struct FolderSearch {
 
     private let disk: any Disk
     private var folders: [FileFolder] = []
+    /// Snapshots of tables that had no rows.
+    private var emptyTables: [FileFolder] = []
+    private let withEmptyTables: Bool
     private var folderCount = 0
     private var snapshots: [String] = []
 
-    private init(_ disk: any Disk) {
+    private init(_ disk: any Disk, withEmptyTables: Bool) {
+        self.withEmptyTables = withEmptyTables
         self.disk = disk
     }
 
+    /// - Parameter withEmptyTables: whether the snapshot of a table without rows counts, as a folder without files.
     /// - Throws: when there are none below one of the paths, with what is there instead.
-    package static func folders(_ paths: [String], on disk: any Disk) async throws(FileProblem) -> [FileFolder] {
+    package static func folders(_ paths: [String], on disk: any Disk, withEmptyTables: Bool = false)
+        async throws(FileProblem) -> [FileFolder]
+    {
         var all: [FileFolder] = []
         for path in paths {
-            var search = FolderSearch(disk)
+            var search = FolderSearch(disk, withEmptyTables: withEmptyTables)
             var path: Substring = path[...]
             while path.count > 1, path.hasSuffix("/") { path = path.dropLast() }
             try await search.start(String(path))
-            all += search.folders
+            all += search.folders + search.emptyTables
         }
         return all
     }
@@ -67,15 +74,17 @@ package struct FolderSearch {
         case .directory:
             try await visit(path, schemaPath: nil, depth: 0)
             // Copies of a snapshot may have its folders around them.
-            if folders.isEmpty, Set(snapshots.map { $0.split(separator: "/").last }).count == 1 {
+            let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
+            if folders.isEmpty, isOneSnapshot {
                 for snapshot in snapshots { try await visit(snapshot, schemaPath: nil, depth: 1) }
             }
             guard folders.isEmpty else { return }
-            guard snapshots.isEmpty else {
+            guard snapshots.isEmpty || isOneSnapshot && !emptyTables.isEmpty else {
                 throw FileProblem(
                     "There are no files of tables in \(path), but several snapshots below: name the one that is "
                         + "meant, such as \(snapshots[0]).")
             }
+            guard emptyTables.isEmpty else { return }
             throw FileProblem(
                 "There are no files of tables in \(path): neither Cassandra's, such as nb-1-big-Data.db, nor ours, "
                     + "such as 1.sst."
@@ -122,7 +131,11 @@ package struct FolderSearch {
             }
         }
         if others.contains("manifest") { folder.own = try await live(in: path) }
-        if !folder.isEmpty { folders.append(folder) }
+        if !folder.isEmpty {
+            folders.append(folder)
+        } else if withEmptyTables, try await isEmptySnapshot(path, names) {
+            emptyTables.append(folder)
+        }
         for name in others {
             let inner = "\(path)/\(name)"
             guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: inner) }) == .directory else {
@@ -137,6 +150,20 @@ package struct FolderSearch {
                 try await visit(inner, schemaPath: folder.schemaPath, depth: depth + 1)
             }
         }
+    }
+
+    /// Whether a folder without SSTables is the snapshot of a table that had none.
+    ///
+    /// - Throws: when its manifest lists SSTables: the copy is incomplete, and the table was not empty.
+    private func isEmptySnapshot(_ path: String, _ names: [String]) async throws(FileProblem) -> Bool {
+        guard names.contains(FolderSearch.schemaName), names.contains("manifest.json") else { return false }
+        let manifest: String = try await disk.text(of: "\(path)/manifest.json")
+        let texts: [Substring] = manifest.split(separator: "\"")
+        guard let missing = texts.first(where: { $0.hasSuffix(".sst") || $0.hasSuffix("-Data.db") }) else {
+            return true
+        }
+        throw FileProblem(
+            "The snapshot in \(path) is incomplete: its manifest.json lists \(missing), which is missing.")
     }
 
     /// The files of a shard that are live, by its manifest.

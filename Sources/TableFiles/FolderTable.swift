@@ -58,6 +58,8 @@ package struct FolderTable: Sendable {
     package let definition: TableDefinition
     /// Whether its names are known, and not only those of the columns with cells.
     package let isNamed: Bool
+    /// Whether the files are those of a materialized view of Cassandra, whose rows are all in its base table.
+    var isView = false
 
     /// When Cassandra's table lost columns, in microseconds.
     var droppedAt: [String: Int64] {
@@ -79,6 +81,10 @@ package struct FolderTable: Sendable {
         var tables: [FolderTable] = []
         if !folder.cassandra.isEmpty { tables.append(try await cassandra(folder, place, text, disk)) }
         if !folder.own.isEmpty { tables += try await own(folder, text, disk) }
+        // A table without rows, if the statements make one: those of a materialized view do not.
+        if folder.isEmpty, let definition = text?.table(of: place), !FolderSearch.isSystem(definition.keyspace) {
+            tables.append(FolderTable(path: folder.path, files: [], definition: definition, isNamed: true))
+        }
         return tables
     }
 
@@ -98,7 +104,8 @@ package struct FolderTable: Sendable {
                 "The files in \(folder.path) are not of one table: put those of each in a folder of its own.")
         }
         return FolderTable(
-            path: folder.path, files: files.map(TableFile.cassandra), definition: definition, isNamed: known != nil)
+            path: folder.path, files: files.map(TableFile.cassandra), definition: definition, isNamed: known != nil,
+            isView: known == nil && text?.hasView == true && text?.tables.isEmpty == true)
     }
 
     private static func own(

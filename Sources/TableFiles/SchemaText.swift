@@ -9,6 +9,8 @@ import Query
 /// Nothing is changed anywhere: the statements are applied to an empty schema.
 package struct SchemaText {
     package private(set) var tables: [TableDefinition] = []
+    /// Whether the text creates a materialized view.
+    package private(set) var hasView = false
     private var schema = Schema()
     private let path: String
 
@@ -49,6 +51,9 @@ package struct SchemaText {
         // An index of a class that there is not is left out, and nothing in the files needs it.
         case .createIndex:
             _ = try? change(statement, keyspace)
+            return
+        case .createView:
+            hasView = true
             return
         // Views and functions make no difference for what is in the files of a table.
         default: return

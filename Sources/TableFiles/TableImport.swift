@@ -13,6 +13,13 @@ package protocol ImportTarget: Sendable {
     func hasKeyspace(_ name: String) throws -> Bool
     /// Makes a table like this one, with its types. One whose id begins with zeros gets another id.
     func make(_ table: TableDefinition) async throws
+    /// Called before rows of a table are written, once for each folder. From the first call until `end`, replicas keep the
+    /// table's tombstones.
+    ///
+    /// - Throws: when the table was truncated or dropped after the first call; `write` throws then too.
+    func begin(_ table: UUID) async throws
+    /// Called once when the import has ended, whatever its outcome.
+    func end() async
     /// Brings mutations to the replicas of their partitions; returns when they have them.
     func write(_ pieces: [PartitionPiece], of table: UUID) async throws
 }
@@ -68,15 +75,27 @@ package struct TableImport: Sendable {
     }
 
     package func run(_ folders: [FileFolder]) async throws -> [Outcome] {
+        let outcomes: [Outcome]
+        do { outcomes = try await take(folders) } catch {
+            await target.end()
+            throw error
+        }
+        await target.end()
+        return outcomes
+    }
+
+    private func take(_ folders: [FileFolder]) async throws -> [Outcome] {
         var outcomes: [Outcome] = []
+        var begun: [String: UUID] = [:]
         for folder in folders {
             var tables: [FolderTable] = []
             do { tables = try await FolderTable.tables(in: folder, on: disk) } catch {
                 outcomes.append(Outcome(folder: folder.path, failure: "\(error)"))
             }
-            for table in tables {
+            for table in tables where !table.isView || wanted != nil {
                 var outcome = Outcome(folder: folder.path)
-                do { try await take(table, &outcome) } catch let stop as CancellationError { throw stop } catch {
+                do { try await take(table, &outcome, &begun) } catch let stop as CancellationError { throw stop } catch
+                {
                     outcome.failure = "\(error)"
                 }
                 for file in table.files { await file.close() }
@@ -86,16 +105,19 @@ package struct TableImport: Sendable {
         return outcomes
     }
 
-    private func take(_ found: FolderTable, _ outcome: inout Outcome) async throws {
+    /// - Parameter begun: the ids of the tables that earlier folders were imported into, by name.
+    private func take(_ found: FolderTable, _ outcome: inout Outcome, _ begun: inout [String: UUID]) async throws {
         let name = "\(found.definition.keyspace).\(found.definition.name)"
         outcome.table = wanted.map { "\($0.keyspace).\($0.name)" } ?? name
         if SystemKeyspaceNames.isSystem(found.definition.keyspace) || FolderSearch.isSystem(found.definition.keyspace) {
             throw FileProblem(
                 "\(name) is the system's: its rows mean nothing elsewhere. Make users and their rights anew.")
         }
+        // A table that was dropped after an earlier folder must not be created again by this one.
+        if let earlier = begun[name] { try await target.begin(earlier) }
         var table: TableDefinition = try wanted ?? own(found) ?? found.definition
         let isThere: Bool = try wanted != nil || own(found) != nil
-        if !isThere { try checkCanBeMade(found) }
+        if isThere { try await target.begin(table.id) } else { try checkCanBeMade(found) }
         progress.note(outcome.table ?? name)
         if verifies {
             for file in found.files { try await read(file, table, found) { _ in } }
@@ -104,7 +126,9 @@ package struct TableImport: Sendable {
             try await target.make(found.definition)
             guard let made = try own(found) else { throw FileProblem("The table \(name) was made and is gone again.") }
             table = made
+            try await target.begin(table.id)
         }
+        begun[name] = table.id
         // Newest first, so that nobody sees a row before what has deleted it.
         for file in found.files.sorted(by: { $0.latestTimestamp > $1.latestTimestamp }) {
             try await write(file, table, found, &outcome)

@@ -145,7 +145,8 @@ package final class ContinuousRepair: Sendable {
             } catch { return }
             wait = tick
             await save()
-            guard isEnabled, let topology = parts.topology() else { continue }
+            // The topology is read even when disabled: that keeps the watermarks in step with the ring.
+            guard let topology = parts.topology(), isEnabled else { continue }
             let now: UInt64 = parts.host.time.monotonicNanoseconds
             let seconds: Int64 = parts.host.time.wallSeconds
             let schedule = RepairSchedule(windowSeconds: windowSeconds)

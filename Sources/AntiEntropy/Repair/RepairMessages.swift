@@ -54,7 +54,7 @@ extension HashFrame {
 ///     fetch   := table (16) · (entry)*                   → truncation i64 · (fragment)*, for the first entries
 ///     apply   := table (16) · span · (fragment)*         → nothing
 ///     mark    := place · watermark i64 · cut i64
-///                · final u8 · count u8 · node (16)*      → agreed u8
+///                · final u8 · count u8 · node (16)*      → `RepairReplica.MarkAnswer` u8
 ///     frame := now i64 · purge i64       fragment := u32 length · mutation       span: `TruncationSpan`
 ///     entry := token i64 · key (u16 length · bytes) · head u8 · rows: u16 count · (u32 length · clustering)*
 package enum RepairMessage {
@@ -307,7 +307,7 @@ package struct UnitEntry: Hashable, Sendable {
         self.rows = rows
     }
 
-    /// The entries for some differences of the same classes, in their order.
+    /// The entries for some differences, in their order.
     package static func entries(of differences: [UnitDifference]) -> [UnitEntry] {
         var entries: [UnitEntry] = []
         for difference in differences {

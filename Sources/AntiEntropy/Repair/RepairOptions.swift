@@ -91,7 +91,7 @@ package struct RepairPlan: Hashable, Sendable {
         for table in tables {
             let placement: Placement
             do throws(ReplicationError) {
-                placement = try topology.placement(for: table.replication)
+                placement = try topology.placement(forKeyspace: table.keyspace, replication: table.replication)
             } catch { throw .replication("\(error)") }
             let shares: [NodeID: Double] = placement.shares
             for placed in placement.scanRanges where RepairPlan.isWanted(placed, options, local) {
@@ -148,7 +148,7 @@ package struct RepairPlan: Hashable, Sendable {
         let replicas: [NodeID] = positions.map { set.natural[$0] }
         return RepairTarget(
             table: table, range: range, replicas: replicas, shares: replicas.map { shares[$0] ?? 0 },
-            isComplete: positions.count == set.natural.count && set.pending.isEmpty,
+            isComplete: positions.count == set.natural.count && set.pending.isEmpty && set.transition == nil,
             datacenters: positions.map { set.datacenter(at: $0) })
     }
 
@@ -157,7 +157,8 @@ package struct RepairPlan: Hashable, Sendable {
         var owners: Set<NodeID>?
         for placed in placement.scanRanges where placed.range.tokens?.overlaps(tokens) == true {
             let found: Set<NodeID> = Set(placed.replicas.natural)
-            guard placed.replicas.pending.isEmpty, owners == nil || owners == found else { return nil }
+            guard placed.replicas.pending.isEmpty, placed.replicas.transition == nil, owners == nil || owners == found
+            else { return nil }
             owners = found
         }
         return owners

@@ -15,6 +15,17 @@ package final class RepairReplica: Sendable {
     package static let refusesMalformed: UInt16 = 1
     package static let refusesFailure: UInt16 = 2
     package static let refusesUnknownTable: UInt16 = 3
+    /// The first entry of a fetch does not fit into one answer.
+    package static let refusesTooLarge: UInt16 = 4
+
+    /// Answers to a mark. Older releases take everything but `agreed` for a refusal.
+    enum MarkAnswer: UInt8 {
+        /// This replica knows of other owners, or of pending ones.
+        case otherOwners = 0
+        case agreed = 1
+        /// It has restarted since the cut, or a stream or an import has brought it rows.
+        case cannotVouch = 2
+    }
 
     /// How long a replica hashes before it answers with what it has.
     private static let turn: Duration = .seconds(2)
@@ -27,13 +38,18 @@ package final class RepairReplica: Sendable {
     private let missed: MissedWrites?
     private let owners: @Sendable (UUID, ClosedRange<Token>) -> Set<NodeID>?
     private let host: Host
+    private let fragmentByteLimit: Int
+    private let open = OpenRepairs()
 
-    /// - Parameter owners: who has some tokens of a table, as far as this node knows; nil when not all of them have the same
-    ///   owners, or when that is about to change.
+    /// - Parameters:
+    ///   - fragmentByteLimit: larger fragments are fetched in parts; well below the limit of a message.
+    ///   - owners: who has some tokens of a table, as far as this node knows; nil when not all of them have the same
+    ///     owners, or when that is about to change.
     package init(
         node: NodeReplica, engine: StorageEngine, watermarks: RepairWatermarks, missed: MissedWrites? = nil, host: Host,
-        owners: @escaping @Sendable (UUID, ClosedRange<Token>) -> Set<NodeID>?
+        fragmentByteLimit: Int = 24 << 20, owners: @escaping @Sendable (UUID, ClosedRange<Token>) -> Set<NodeID>?
     ) {
+        self.fragmentByteLimit = fragmentByteLimit
         self.missed = missed
         self.owners = owners
         self.node = node
@@ -44,21 +60,27 @@ package final class RepairReplica: Sendable {
 
     /// Has this node do its part. Called once, before messages come.
     package func register(on messenger: any Messenger) {
-        handle(.repairCut, messenger) { replica, body in try await replica.cut(body) }
-        handle(.repairLeaves, messenger) { replica, body in try await replica.leaves(body) }
-        handle(.repairUnits, messenger) { replica, body in try await replica.units(body) }
-        handle(.repairFetch, messenger) { replica, body in try await replica.fetch(body) }
-        handle(.repairApply, messenger) { replica, body in try await replica.apply(body) }
-        handle(.repairMark, messenger) { replica, body in try await replica.mark(body) }
+        handle(.repairCut, messenger) { replica, message in try await replica.cut(message.body, message.sender) }
+        handle(.repairLeaves, messenger) { replica, message in try await replica.leaves(message.body) }
+        handle(.repairUnits, messenger) { replica, message in try await replica.units(message.body, message.sender) }
+        handle(.repairFetch, messenger) { replica, message in try await replica.fetch(message.body) }
+        handle(.repairFetchPart, messenger) { replica, message in try await replica.fetchPart(message.body) }
+        handle(.repairApply, messenger) { replica, message in try await replica.apply(message.body) }
+        handle(.repairMark, messenger) { replica, message in
+            [try await replica.mark(message.body, message.sender).rawValue]
+        }
+        handle(.repairHold, messenger) { replica, message in try await replica.hold(message.body) }
     }
 
     private func handle(
         _ verb: Verb, _ messenger: any Messenger,
-        _ body: @escaping @Sendable (RepairReplica, [UInt8]) async throws -> [UInt8]
+        _ body: @escaping @Sendable (RepairReplica, IncomingMessage) async throws -> [UInt8]
     ) {
         messenger.handle(verb) { [self] incoming in
             do {
-                return try await body(self, incoming.body)
+                return try await body(self, incoming)
+            } catch let refusal as Refusal {
+                throw refusal
             } catch let error as DecodingError {
                 throw Refusal(code: RepairReplica.refusesMalformed, reason: "\(error)")
             } catch ReplicaError.unknownTable(let table) {
@@ -75,12 +97,26 @@ package final class RepairReplica: Sendable {
         return table
     }
 
+    /// Refuses tokens in which this replica has lost data. It may have lost tombstones too, and a repair would spread the rows
+    /// that they covered; and its cached hashes still describe what it had.
+    private func requireComplete(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
+        guard engine.health.incompleteRanges(of: table).intersects(tokens) else { return }
+        throw Refusal(
+            code: RepairReplica.refusesFailure,
+            reason: "It has lost data in this range and has not recovered it yet; see nodetool status")
+    }
+
     // MARK: Comparing
 
     /// Writes what is in memory to files, whose hashes are compared from then on.
-    private func cut(_ body: [UInt8]) async throws -> [UInt8] {
+    private func cut(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try CutRequest(decoding: body.span.bytes)
         let place: RepairPlace = request.place
+        try requireComplete(place.table, place.tokens)
+        let repair = OpenRepairs.Repair(
+            holdGeneration: watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds),
+            startedAtNanoseconds: host.time.monotonicNanoseconds)
+        open.begin(place, of: coordinator, repair)
         switch request.extent {
         case .nothing: break
         case .range: try await flush(place.table, place.tokens)
@@ -114,6 +150,7 @@ package final class RepairReplica: Sendable {
 
     private func leaves(_ body: [UInt8]) async throws -> [UInt8] {
         let request = try LeavesRequest(decoding: body.span.bytes)
+        try requireComplete(request.place.table, request.place.tokens)
         let all: [ClosedRange<Token>] = LeafGrid(tokens: request.place.tokens, depth: request.depth)
             .leaves(limit: RepairReplica.leafLimit)
         guard let first = all.first, let last = all.last else { return HashedLeaves().encoded() }
@@ -144,8 +181,10 @@ package final class RepairReplica: Sendable {
         return answer.encoded()
     }
 
-    private func units(_ body: [UInt8]) async throws -> [UInt8] {
+    private func units(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         let request = try UnitsRequest(decoding: body.span.bytes)
+        try requireComplete(request.place.table, request.place.tokens)
+        open.noteRows(in: request.place, of: coordinator)
         let command: ReadCommand = request.command
         let writer = UnitPageWriter(request.frame, after: request.mark)
         for index in command.partitions.shards(node.slices) {
@@ -170,14 +209,38 @@ package final class RepairReplica: Sendable {
         var answer = ByteWriter(capacity: 4_096)
         // Known before anything is read: what is read is of after it.
         answer.write(node.truncations?.finished(request.table) ?? 0)
-        for entry in request.entries {
-            let fragment: [UInt8] = try await node.run(on: node.slices.shard(of: entry.token)) { shard in
-                try await UnitFetch(request.table, entry).run(RepairReplica.table(request.table, shard))
+        for (index, entry) in request.entries.enumerated() {
+            guard let fragment = try await fragment(of: entry, in: request.table, byteLimit: fragmentByteLimit) else {
+                if index > 0 { break }
+                throw Refusal(code: RepairReplica.refusesTooLarge, reason: "The rows are too large for one message")
             }
             Fragments.write(fragment, to: &answer)
             if answer.count >= Fragments.byteLimit { break }
         }
         return answer.array()
+    }
+
+    /// Answers with a part of what a fetch of one unit would be answered with. The unit is read again for each part.
+    private func fetchPart(_ body: [UInt8]) async throws -> [UInt8] {
+        var reader = ByteReader(body.span.bytes)
+        let offset: UInt64 = try reader.readUInt64()
+        let rest: [UInt8] = try reader.readArray(reader.remaining)
+        let request = try FetchRequest(decoding: rest.span.bytes)
+        var answer = ByteWriter(capacity: 4_096)
+        answer.write(node.truncations?.finished(request.table) ?? 0)
+        guard let entry = request.entries.first, entry.unitCount == 1,
+            let fragment = try await fragment(of: entry, in: request.table, byteLimit: Int(UInt32.max))
+        else { throw DecodingError.invalid(offset: 0, what: "a request for a part of anything but one unit") }
+        Fragments.write(fragment, to: &answer)
+        return RepairFetch.part(of: answer.array(), at: offset, byteLimit: fragmentByteLimit)
+    }
+
+    /// Nil when it has more than `byteLimit` bytes.
+    private func fragment(of entry: UnitEntry, in table: UUID, byteLimit: Int) async throws -> [UInt8]? {
+        try requireComplete(table, entry.token...entry.token)
+        return try await node.run(on: node.slices.shard(of: entry.token)) { shard in
+            try await UnitFetch(table, entry, byteLimit: byteLimit).run(RepairReplica.table(table, shard))
+        }
     }
 
     private func apply(_ body: [UInt8]) async throws -> [UInt8] {
@@ -192,7 +255,7 @@ package final class RepairReplica: Sendable {
             guard let token = Token(ofMutation: mutation.span.bytes), UUID(mutation.span.bytes) == table else {
                 throw DecodingError.invalid(offset: 0, what: "a mutation of another table")
             }
-            byShard[node.slices.shard(of: token)].append(mutation)
+            byShard[node.slices.shard(of: token)] += try MutationSplitter.split(mutation, byteLimit: node.mutationLimit)
         }
         for (index, mutations) in byShard.enumerated() where !mutations.isEmpty {
             try await node.run(on: index) { [node] shard in
@@ -216,14 +279,37 @@ package final class RepairReplica: Sendable {
         return []
     }
 
-    private func mark(_ body: [UInt8]) async throws -> [UInt8] {
+    // MARK: Vouching
+
+    /// Agrees to a watermark, and then notes it. Once all replicas have agreed they may purge tombstones, so this replica agrees
+    /// only if it still has everything that it had or got during the repair, and has it on disk.
+    private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkAnswer {
         let mark = try RepairMark(decoding: body.span.bytes).bounded(nowSeconds: host.time.wallSeconds)
-        let isAgreed: Bool = owners(mark.place.table, mark.place.tokens) == Set(mark.owners)
-        guard isAgreed else { return [0] }
-        guard mark.isFinal else { return [1] }
-        watermarks.note(mark.place.table, mark.place.tokens, repairedAtSeconds: mark.watermarkSeconds)
-        missed?.clear(mark.place.table, mark.place.tokens, cutAtSeconds: mark.cutSeconds)
-        return [1]
+        let place: RepairPlace = mark.place
+        guard let repair = open.repair(place, of: coordinator) else { return .cannotVouch }
+        if !mark.isFinal, repair.hasComparedRows {
+            try await engine.makeDurable(table: place.table, tokens: place.tokens)
+        }
+        try requireComplete(place.table, place.tokens)
+        guard let generation = repair.holdGeneration,
+            generation == watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds)
+        else { return .cannotVouch }
+        guard owners(place.table, place.tokens) == Set(mark.owners) else { return .otherOwners }
+        guard mark.isFinal else { return .agreed }
+        open.end(place, of: coordinator)
+        watermarks.note(place.table, place.tokens, repairedAtSeconds: mark.watermarkSeconds)
+        missed?.clear(place.table, place.tokens, cutAtSeconds: mark.cutSeconds)
+        return .agreed
+    }
+
+    /// Keeps the tombstones of a table for an import on another node, or stops doing so.
+    private func hold(_ body: [UInt8]) async throws -> [UInt8] {
+        let request = try HoldRequest(decoding: body.span.bytes)
+        let expiry: Int64? = request.isHeld ? host.time.wallSeconds + PurgeHolds.leaseSeconds : nil
+        try await watermarks.holds.setLease(request.table, holder: request.holder, untilSeconds: expiry)
+        watermarks.forget(request.table)
+        try await watermarks.save()
+        return []
     }
 }
 
@@ -233,8 +319,10 @@ private final class UnitFetch {
     private var writer: ByteWriter
     private var mutation: MutationWriter
     private let partition: PartitionRange
+    private let byteLimit: Int
 
-    init(_ table: UUID, _ entry: UnitEntry) {
+    init(_ table: UUID, _ entry: UnitEntry, byteLimit: Int) {
+        self.byteLimit = byteLimit
         self.entry = entry
         // Not `.one`: a read of one row may leave out older deletions that change nothing for clients.
         self.partition = .range(start: .before(entry.token, entry.key), end: .after(entry.token, entry.key))
@@ -244,7 +332,8 @@ private final class UnitFetch {
         self.writer = writer
     }
 
-    func run(_ table: TableStore) async throws(StorageError) -> [UInt8] {
+    /// Nil when the mutation would be larger than the limit.
+    func run(_ table: TableStore) async throws(StorageError) -> [UInt8]? {
         let rows: [ClusteringSlice] = entry.rows.map { .row($0) }
         let head: ReadCursor = table.cursor(
             ReadCommand(partitions: partition, slices: entry.hasHead ? [.everything] : rows))
@@ -265,7 +354,7 @@ private final class UnitFetch {
             mutation.range(start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &writer)
         }
         mutation.finish(&writer)
-        return writer.array()
+        return writer.count > byteLimit ? nil : writer.array()
     }
 
     /// Steps to the partition; false when there is none.
@@ -280,7 +369,7 @@ private final class UnitFetch {
     }
 
     private func write(_ rows: ReadCursor) async throws(StorageError) {
-        while true {
+        while writer.count <= byteLimit {
             switch try rows.step() {
             case .partition: continue
             case .blocked: try await rows.load()

@@ -46,6 +46,11 @@ package final class RepairSession {
     private static let requestTimeout: Duration = .seconds(600)
     /// Entries of one fetch.
     private static let entryLimit = 256
+    /// Larger mutations are split so that they fit into messages. A replica splits them further to fit its commit log.
+    private static let mutationByteLimit = 8 << 20
+    /// How often, and at what interval, replicas are asked again that have not heard of the end of a ring change yet.
+    private static let markAttemptLimit = 4
+    private static let markPause: Duration = .milliseconds(250)
 
     private let target: RepairTarget
     private let manner: RepairManner
@@ -215,55 +220,41 @@ package final class RepairSession {
         try await send()
     }
 
-    /// Fetches the versions of units that differ, and prepares what each replica lacks.
+    /// Fetches every replica's version of the units that differ, and prepares what each replica lacks.
+    ///
+    /// Equal hashes do not mean equal versions: tombstones past their grace period are not hashed. A replica that has the only
+    /// tombstone of a cell looks like one that never had the cell.
     private func exchange(_ differences: [UnitDifference]) async throws(RepairFailure) {
-        var groups: [[Int]: [UnitDifference]] = [:]
-        var order: [[Int]] = []
-        for difference in differences {
-            let classes: [Int] = speakers(difference)
-            if groups[classes] == nil { order.append(classes) }
-            groups[classes, default: []].append(difference)
-        }
-        for classes in order {
-            try await exchange(UnitEntry.entries(of: groups[classes] ?? []), classes)
-        }
-    }
-
-    /// For each replica, who speaks for it: one of those with the same version, this node if it is one of them. Who has
-    /// no version speaks for itself, because it may still have the tombstone that took it away.
-    private func speakers(_ difference: UnitDifference) -> [Int] {
-        let own: Int? = target.replicas.firstIndex(of: local)
-        let classes: [Int] = difference.classes
-        return classes.indices.map { index in
-            if difference.hashes[index] == nil { return index }
-            if let own, classes[own] == classes[index] { return own }
-            return classes[index]
-        }
-    }
-
-    private func exchange(_ entries: [UnitEntry], _ speakers: [Int]) async throws(RepairFailure) {
-        var rest: ArraySlice<UnitEntry> = entries[...]
-        let asked: [Int] = Set(speakers).sorted()
-        while !rest.isEmpty {
-            let wanted = Array(rest.prefix(RepairSession.entryLimit))
-            let body: [UInt8] = FetchRequest(table: target.table.id, entries: wanted).encoded()
-            let found = try await ask(.repairFetch, asked, body) { (bytes) throws(DecodingError) in
-                try Fragments.fetched(bytes)
+        var rest: ArraySlice<UnitEntry> = UnitEntry.entries(of: differences)[...]
+        let messenger: any Messenger = self.messenger
+        while let first = rest.first {
+            let request = FetchRequest(table: target.table.id, entries: Array(rest.prefix(RepairSession.entryLimit)))
+            let found: [(truncation: Int64, fragments: [[UInt8]])?] = try await ask(everybody) { node in
+                try await RepairFetch(messenger: messenger, node: node, timeout: RepairSession.requestTimeout).run(
+                    request)
+            } decode: { (bytes) throws(DecodingError) in
+                bytes.isEmpty ? nil : try Fragments.fetched(bytes)
             }
-            for (index, answer) in zip(asked, found) {
-                truncations[index] = min(answer.truncation, truncations[index] ?? .max)
+            let answers: [[[UInt8]]] = found.map { $0?.fragments ?? [] }
+            if let silent = answers.firstIndex(where: \.isEmpty) {
+                guard first.unitCount > 1 else {
+                    throw .participant(target.replicas[silent], reason: "It has sent nothing")
+                }
+                rest = (first.units + Array(rest.dropFirst()))[...]
+                continue
             }
-            let answers: [[[UInt8]]] = found.map(\.fragments)
-            let doneCount: Int = min(wanted.count, answers.map(\.count).min() ?? 0)
-            guard doneCount > 0 else { throw .participant(target.replicas[asked[0]], reason: "It has sent nothing") }
-            for index in 0..<doneCount { try merge(answers.map { $0[index] }, asked, speakers) }
+            for (index, answer) in found.enumerated() {
+                truncations[index] = min(answer?.truncation ?? .max, truncations[index] ?? .max)
+            }
+            let doneCount: Int = min(request.entries.count, answers.map(\.count).min() ?? 0)
+            for index in 0..<doneCount { try merge(answers.map { $0[index] }) }
             rest = rest.dropFirst(doneCount)
             if outgoingByteCount >= Fragments.byteLimit { try await send() }
         }
     }
 
     /// Prepares what each replica lacks of one entry.
-    private func merge(_ fragments: [[UInt8]], _ asked: [Int], _ speakers: [Int]) throws(RepairFailure) {
+    private func merge(_ fragments: [[UInt8]]) throws(RepairFailure) {
         let pages: [ReadPage] = fragments.map { fragment in
             var writer = ByteWriter(capacity: fragment.count + 4)
             Fragments.write(fragment, to: &writer)
@@ -272,16 +263,16 @@ package final class RepairSession {
         }
         let repairs: [[[UInt8]]]
         do throws(StorageError) {
-            repairs = try PageRepair.repairs(of: pages, upTo: nil, table: target.table.id, isReversed: false)
+            repairs = try PageRepair.repairs(
+                of: pages, upTo: nil, table: target.table.id, isReversed: false,
+                byteLimit: RepairSession.mutationByteLimit)
         } catch {
-            throw .participant(target.replicas[asked[0]], reason: "Versions of a row cannot be merged: \(error)")
+            throw .participant(target.replicas[0], reason: "Versions of a row cannot be merged: \(error)")
         }
         if repairs.allSatisfy(\.isEmpty) { unresolvedCount += 1 }
-        for (place, speaker) in asked.enumerated() {
-            for index in speakers.indices where speakers[index] == speaker {
-                outgoing[index] += repairs[place]
-                outgoingByteCount += repairs[place].reduce(0) { $0 + $1.count }
-            }
+        for (index, mutations) in repairs.enumerated() {
+            outgoing[index] += mutations
+            outgoingByteCount += mutations.reduce(0) { $0 + $1.count }
         }
     }
 
@@ -329,14 +320,22 @@ package final class RepairSession {
             owners: target.replicas, isFinal: false)
         // Whoever gives to a new owner knows of the change before it does. So once all agree, all that this repair has
         // brought to anybody is there before anything is fetched from them.
-        for isFinal in [false, true] {
-            mark.isFinal = isFinal
-            let answers: [Bool] = try await ask(.repairMark, everybody, mark.encoded()) {
-                (bytes) throws(DecodingError) in bytes == [1]
+        for attempt in 1...RepairSession.markAttemptLimit {
+            let answers: [RepairReplica.MarkAnswer] = try await send(mark)
+            if answers.allSatisfy({ $0 == .agreed }) { break }
+            guard !answers.contains(.cannotVouch), attempt < RepairSession.markAttemptLimit else { return false }
+            do throws(CancellationError) { try await host.time.sleep(for: RepairSession.markPause) } catch {
+                throw .cancelled
             }
-            if answers.contains(false) { return false }
         }
-        return true
+        mark.isFinal = true
+        return try await send(mark).allSatisfy { $0 == .agreed }
+    }
+
+    private func send(_ mark: RepairMark) async throws(RepairFailure) -> [RepairReplica.MarkAnswer] {
+        try await ask(.repairMark, everybody, mark.encoded()) { (bytes) throws(DecodingError) in
+            bytes.first.flatMap { RepairReplica.MarkAnswer(rawValue: $0) } ?? .cannotVouch
+        }
     }
 
     // MARK: Asking
@@ -345,13 +344,21 @@ package final class RepairSession {
     private func ask<Answer: Sendable>(
         _ verb: Verb, _ indexes: [Int], _ body: [UInt8], _ decode: ([UInt8]) throws(DecodingError) -> Answer
     ) async throws(RepairFailure) -> [Answer] {
-        if cancellation.isCancelled || Task.isCancelled { throw .cancelled }
         let messenger: any Messenger = self.messenger
+        return try await ask(
+            indexes,
+            request: { try await messenger.request(verb, body, to: $0, timeout: RepairSession.requestTimeout) },
+            decode: decode)
+    }
+
+    private func ask<Answer: Sendable>(
+        _ indexes: [Int], request: @escaping @Sendable (NodeID) async throws -> [UInt8],
+        decode: ([UInt8]) throws(DecodingError) -> Answer
+    ) async throws(RepairFailure) -> [Answer] {
+        if cancellation.isCancelled || Task.isCancelled { throw .cancelled }
         let requests: [LoopWork<[UInt8], any Error>] = indexes.map { index in
             let node: NodeID = target.replicas[index]
-            return LoopWork("repair", on: loop, of: host) {
-                try await messenger.request(verb, body, to: node, timeout: RepairSession.requestTimeout)
-            }
+            return LoopWork("repair", on: loop, of: host) { try await request(node) }
         }
         var answers: [Answer] = []
         var failure: RepairFailure?

@@ -10,18 +10,22 @@ package import Storage
 ///
 /// Kept a little later than it becomes known: to have forgotten a watermark only keeps tombstones longer.
 package final class RepairWatermarks: Sendable {
+    /// The tables whose tombstones stay for now, whatever their watermarks are.
+    package let holds: PurgeHolds
     private let known: TokenSecondsRecord
 
     private static let magic: UInt32 = 0x4D4C_5257
 
-    private init(_ known: TokenSecondsRecord) {
+    private init(_ known: TokenSecondsRecord, _ holds: PurgeHolds) {
+        self.holds = holds
         self.known = known
     }
 
     /// Reads what former processes knew. On loop 0.
     package static func open(directory: String, disk: any Disk) async -> RepairWatermarks {
         RepairWatermarks(
-            await TokenSecondsRecord.open(name: "watermarks", magic: magic, directory: directory, disk: disk))
+            await TokenSecondsRecord.open(name: "watermarks", magic: magic, directory: directory, disk: disk),
+            await PurgeHolds.open(directory: directory, disk: disk))
     }
 
     /// Takes note of that all replicas were equal. Called on any loop.
@@ -32,13 +36,22 @@ package final class RepairWatermarks: Sendable {
     /// Takes over what a node knew before everything was fetched from it that it had of some ranges: whatever was on all
     /// replicas then, as it vouches, is here now.
     ///
-    /// - Parameters:
-    ///   - seconds: what it knew of each token.
-    ///   - isFirst: whether it is the first of the nodes from which these ranges come; of several the smallest counts.
-    package func inherit(_ table: UUID, _ ranges: TokenRanges, _ seconds: TokenSeconds, isFirst: Bool) {
+    /// - Parameter sources: what each source knew of each token; of several the smallest counts.
+    package func inherit(_ table: UUID, _ ranges: TokenRanges, from sources: [TokenSeconds]) {
         known.change(table) { known in
-            for (tokens, seconds) in ranges.runs.flatMap({ seconds.seconds(in: $0) }) {
-                known.change(tokens) { isFirst ? seconds : min($0, seconds) }
+            for (index, source) in sources.enumerated() {
+                for (tokens, seconds) in ranges.runs.flatMap({ source.seconds(in: $0) }) {
+                    known.change(tokens) { index == 0 ? seconds : min($0, seconds) }
+                }
+            }
+        }
+    }
+
+    /// Voids watermarks, because replicas may have come to differ in data that is older than they are.
+    package func forget(_ table: UUID, _ ranges: TokenRanges = .all) {
+        known.change(table) { known in
+            for tokens in ranges.runs where known.largest(in: tokens) > TokenSeconds.never {
+                known.set(tokens, to: TokenSeconds.never)
             }
         }
     }
@@ -65,15 +78,19 @@ package final class RepairWatermarks: Sendable {
         return range.unwrapped.compactMap(\.tokens).map { known.smallest(in: $0) }.min() ?? TokenSeconds.never
     }
 
-    /// The smallest watermark of some tokens. Hot while files are merged: once per partition, of which there is one token.
-    package func watermark(table: UUID, tokens: ClosedRange<Token>) -> Int64 {
+    /// The smallest watermark of those of some tokens that are in `ranges`, of which there is at least one. Hot while files are
+    /// merged: once per partition, of which there is one token.
+    package func watermark(table: UUID, tokens: ClosedRange<Token>, among ranges: TokenRanges = .all) -> Int64 {
         guard let known = known[table] else { return TokenSeconds.never }
-        return tokens.lowerBound == tokens.upperBound
-            ? known.seconds(of: tokens.lowerBound) : known.smallest(in: tokens)
+        if tokens.lowerBound == tokens.upperBound { return known.seconds(of: tokens.lowerBound) }
+        return ranges.clamped(to: tokens).runs.map { known.smallest(in: $0) }.min() ?? TokenSeconds.never
     }
 
     /// Forgets the tables that are not among these.
-    package func keep(only tables: Set<UUID>) { known.keep(only: tables) }
+    package func keep(only tables: Set<UUID>) {
+        known.keep(only: tables)
+        holds.keep(only: tables)
+    }
 
     /// Makes durable what has become known. On loop 0.
     package func save() async throws(MetadataError) { try await known.save() }

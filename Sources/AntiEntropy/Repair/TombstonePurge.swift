@@ -57,19 +57,22 @@ package struct TombstonePurge: Hashable, Sendable {
         }
     }
 
-    /// What storage is told; nil where the grace alone says it.
-    package func start(_ table: UUID, _ watermarks: RepairWatermarks) -> PurgeStart? {
-        switch mode {
-        case .timeout: return nil
-        case .immediate: return { _, now in now + 1 }
-        case .disabled: return { _, _ in .min }
-        case .repair:
-            let grace: Int64 = graceSeconds
-            return { tokens, now in
-                let watermark: Int64 = watermarks.watermark(table: table, tokens: tokens)
-                // One from the future was noted while this node's clock was ahead, and vouches for nothing.
-                return watermark > now ? .min : min(now - grace, watermark)
-            }
+    /// What storage is told at the start of a compaction; nil where the grace alone says it.
+    ///
+    /// In every mode, tombstones stay while the table is held and in ranges for which this node is pending.
+    package func start(
+        _ table: UUID, _ watermarks: RepairWatermarks, in ranges: ReplicaRanges = .everywhere, nowSeconds: Int64
+    ) -> PurgeStart? {
+        if mode == .disabled || watermarks.holds.isHeld(table, nowSeconds: nowSeconds) { return { _, _ in .min } }
+        if mode == .timeout, ranges.pending.isEmpty { return nil }
+        let (mode, grace): (Mode, Int64) = (mode, graceSeconds)
+        return { tokens, now in
+            if ranges.pending.intersects(tokens) { return .min }
+            if mode == .immediate { return now + 1 }
+            guard mode == .repair, ranges.shared.intersects(tokens) else { return now - grace }
+            let watermark: Int64 = watermarks.watermark(table: table, tokens: tokens, among: ranges.shared)
+            // One from the future was noted while this node's clock was ahead, and vouches for nothing.
+            return watermark > now ? .min : min(now - grace, watermark)
         }
     }
 

@@ -18,9 +18,6 @@ package struct UnitDifference: Hashable, Sendable {
         self.clustering = clustering
         self.hashes = hashes
     }
-
-    /// For each replica, the first of those that have the same version.
-    package var classes: [Int] { hashes.map { hash in hashes.firstIndex { $0 == hash } ?? 0 } }
 }
 
 /// Holds the pages of several replicas against each other: a merge of lists in the same order.

@@ -28,6 +28,12 @@ final class LanePull: @unchecked Sendable {
         return position.map { $0.remaining(of: ranges) } ?? ranges
     }
 
+    /// Starts again from the first token, after the rows received so far were discarded.
+    func rewind() {
+        position = nil
+        isDone = false
+    }
+
     /// Fetches all that is missing in one session.
     ///
     /// - Throws: `StreamTrouble`, or what storage throws; `position` then says how far it came.

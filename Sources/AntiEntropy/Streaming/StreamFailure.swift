@@ -38,4 +38,6 @@ enum StreamRefusal {
     static let busy: UInt16 = 5
     /// The source's storage failed.
     static let failed: UInt16 = 6
+    /// The source has lost data in the requested ranges and has not recovered it yet.
+    static let incomplete: UInt16 = 7
 }

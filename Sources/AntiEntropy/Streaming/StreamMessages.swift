@@ -12,7 +12,7 @@ package enum StreamMessages {
 
     /// Asks for a session.
     ///
-    ///     open := session 16 · epoch u64 · table 16 · pull 16 · title · ranges
+    ///     open := session 16 · epoch u64 · table 16 · pull 16 · title · ranges · [1 u8]
     package struct Open: Sendable, Hashable {
         package var session: UUID
         package var epoch: UInt64
@@ -20,9 +20,13 @@ package enum StreamMessages {
         package var pull: UUID
         package var title: String
         package var ranges: TokenRanges
+        /// Whether a source that is incomplete in the ranges sends what it has. Only set for a source that has refused
+        /// with `StreamRefusal.incomplete`, because older releases cannot read the flag.
+        package var acceptsIncomplete = false
     }
 
     ///     opened := rest bytes u64 · rest partitions u64 · file count u32 · file* · truncation i64 · watermarks
+    ///               · [lacking ranges]
     ///     file   := number u32 · bytes u64 · rows u64 · first token i64 · last token i64 · fingerprint 16
     package struct Opened: Sendable, Hashable {
         /// Of what is read and sent row by row, about.
@@ -33,6 +37,8 @@ package enum StreamMessages {
         package var truncation: Int64 = 0
         /// Its watermarks of repair, as of then.
         package var watermarks = TokenSeconds()
+        /// The tokens in which the source is incomplete; only in answer to `acceptsIncomplete`.
+        package var lacking: TokenRanges = .none
     }
 
     /// Asks for bytes of a file; at its end for its CRC-32C, which is then the answer.
@@ -86,6 +92,7 @@ extension StreamMessages.Open {
         writer.write(UInt32(truncatingIfNeeded: bytes.count))
         writer.write(bytes)
         writer.write(ranges)
+        if acceptsIncomplete { writer.write(UInt8(1)) }
         return writer.array()
     }
 
@@ -100,6 +107,10 @@ extension StreamMessages.Open {
         let bytes: [UInt8] = try reader.readArray(byteCount)
         title = String(decoding: bytes, as: UTF8.self)
         ranges = try reader.readRanges()
+        if !reader.isAtEnd {
+            guard try reader.readUInt8() == 1 else { throw .invalid(offset: reader.offset, what: "an unknown flag") }
+            acceptsIncomplete = true
+        }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
     }
 }
@@ -120,6 +131,7 @@ extension StreamMessages.Opened {
         }
         writer.write(truncation)
         watermarks.write(to: &writer)
+        if !lacking.isEmpty { writer.write(lacking) }
         return writer.array()
     }
 
@@ -144,6 +156,7 @@ extension StreamMessages.Opened {
         }
         truncation = try reader.readInt64()
         watermarks = try TokenSeconds(from: &reader)
+        if !reader.isAtEnd { lacking = try reader.readRanges() }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the end") }
     }
 }

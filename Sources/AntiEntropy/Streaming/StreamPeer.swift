@@ -8,6 +8,8 @@ enum StreamTrouble: Error {
     case gone
     /// The source has no such table.
     case unknownTable
+    /// The source is incomplete in the requested ranges.
+    case incomplete(reason: String)
     case failure(StreamFailure)
 }
 
@@ -35,6 +37,7 @@ struct StreamPeer: Sendable {
             switch failure {
             case .refused(_, StreamRefusal.gone, _): throw StreamTrouble.gone
             case .refused(_, StreamRefusal.unknownTable, _): throw StreamTrouble.unknownTable
+            case .refused(_, StreamRefusal.incomplete, let reason): throw StreamTrouble.incomplete(reason: reason)
             case .refused(_, StreamRefusal.busy, _):
                 // It is there, and will have room.
                 start = host.time.monotonicNanoseconds

@@ -11,6 +11,7 @@ import Synchronization
 ///     Pull ─▶ parts, a few at once ─▶ tables ─▶ sources ─▶ TablePull
 ///
 /// What has been fetched of a table from a node becomes live in one step and stays, whatever becomes of the rest.
+/// While a table is being fetched this node purges none of its tombstones: older rows that they cover may still arrive.
 package final class StreamReceiver: Sendable {
     /// Ranges of some tables, all from the same nodes.
     package struct Part: Sendable, Hashable {
@@ -34,18 +35,12 @@ package final class StreamReceiver: Sendable {
         package var parts: [Part]
         /// With each part the rows of `system.paxos` in its ranges.
         package var includesPaxos: Bool
-        /// Whether this node is new, so that truncations have passed it by: it takes over those of its sources, for it has
-        /// nothing of before.
-        package var adoptsTruncations: Bool
 
-        package init(
-            id: UUID, title: String, parts: [Part], includesPaxos: Bool, adoptsTruncations: Bool = false
-        ) {
+        package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool) {
             self.id = id
             self.title = title
             self.parts = parts
             self.includesPaxos = includesPaxos
-            self.adoptsTruncations = adoptsTruncations
         }
     }
 
@@ -108,22 +103,50 @@ package final class StreamReceiver: Sendable {
     package func pull(
         _ pull: Pull, held: @escaping @Sendable (_ part: Int, _ ranges: [RingRange]) async -> Void
     ) async throws {
-        let control = PullControl(
-            id: pull.id, title: pull.title, startedMicroseconds: host.time.wallMicroseconds)
+        try await run(pull.id, pull.title) { control in
+            for part in pull.parts {
+                let count: Int = part.tables.count + (pull.includesPaxos && paxosTable != nil ? 1 : 0)
+                for source in part.sources { control.note(source) { $0.tableTotal += count } }
+            }
+            try await fetch(pull, control, held)
+        }
+    }
+
+    /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks of the
+    /// source are returned, not inherited.
+    ///
+    /// - Throws: as `pull` does. A source of an older release refuses when it is incomplete.
+    package func salvage(
+        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String
+    ) async throws -> SalvagedRanges {
+        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
+        var past = StreamedPast()
+        watermarks?.holds.begin(table)
+        defer { watermarks?.holds.end(table) }
+        try await run(id, title) { control in
+            control.note(source) { $0.tableTotal += 1 }
+            let unit = FetchedUnit(table: table, source: source, ranges: ranges)
+            past = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
+                try await fetch(unit, control, host.loops[0], acceptsIncomplete: true)
+            }.value()
+        }
+        try await adopt(past.truncation, of: table)
+        return SalvagedRanges(lacking: past.lacking, watermarks: past.watermarks)
+    }
+
+    /// Runs a pull so that operators can see and cancel it.
+    private func run(_ id: UUID, _ title: String, _ body: (PullControl) async throws -> Void) async throws {
+        let control = PullControl(id: id, title: title, startedMicroseconds: host.time.wallMicroseconds)
         let isNew: Bool = state.withLock { state in
-            guard !state.running.contains(where: { $0.id == pull.id }) else { return false }
+            guard !state.running.contains(where: { $0.id == id }) else { return false }
             state.running.append(control)
             return true
         }
-        guard isNew else { throw StreamFailure.isRunning(pull.id) }
-        for part in pull.parts {
-            let count: Int = part.tables.count + (pull.includesPaxos && paxosTable != nil ? 1 : 0)
-            for source in part.sources { control.note(source) { $0.tableTotal += count } }
-        }
+        guard isNew else { throw StreamFailure.isRunning(id) }
         var failure: (any Error)?
         do {
             try await withTaskCancellationHandler {
-                try await fetch(pull, control, held)
+                try await body(control)
             } onCancel: {
                 control.cancel()
             }
@@ -132,7 +155,7 @@ package final class StreamReceiver: Sendable {
         control.end(failure.map { "\($0)" }, atMicroseconds: host.time.wallMicroseconds)
         state.withLock { state in
             state.running.removeAll { $0 === control }
-            if !hasFailed { for former in state.ended where former.id == pull.id { former.forgetFetched() } }
+            if !hasFailed { for former in state.ended where former.id == id { former.forgetFetched() } }
             state.ended = (state.ended + [control]).suffix(StreamReceiver.endedCountLimit)
         }
         guard let failure else { return }
@@ -189,39 +212,50 @@ package final class StreamReceiver: Sendable {
         var tables: [UUID] = part.tables
         if pull.includesPaxos, let paxosTable { tables.append(paxosTable) }
         for table in tables {
-            let words: String = await title(of: table)
-            var truncation = Int64.max
-            for (place, source) in part.sources.enumerated() {
-                let peer = StreamPeer(
-                    node: source, name: name(source), table: words, messenger: messenger, host: host,
-                    settings: settings, control: control)
-                var unit = FetchedUnit(table: table, source: source, ranges: ranges)
-                if let known = state.withLock({ $0.fetched(unit, for: pull.id) }) {
-                    unit.past = known.past
-                } else {
-                    let past: StreamedPast? = try await TablePull(
-                        engine: engine, peer: peer, pull: pull.id, title: pull.title, table: table, ranges: ranges,
-                        epoch: knownEpoch(), loop: loop
-                    ).run()
-                    if let past {
-                        unit.past = past
-                        watermarks?.inherit(table, ranges, past.watermarks, isFirst: place == 0)
-                    }
-                }
-                truncation = min(truncation, unit.past.truncation)
-                control.noteFetched(unit)
-                control.note(source) {
-                    $0.tableCount += 1
-                    $0.table = nil
-                }
+            watermarks?.holds.begin(table)
+            defer { watermarks?.holds.end(table) }
+            var pasts: [StreamedPast] = []
+            for source in part.sources {
+                let unit = FetchedUnit(table: table, source: source, ranges: ranges)
+                pasts.append(try await fetch(unit, control, loop, acceptsIncomplete: false))
             }
-            if pull.adoptsTruncations { try await adopt(truncation, of: table) }
+            watermarks?.inherit(table, ranges, from: pasts.map(\.watermarks))
+            // Before `system.paxos` is fetched, whose decisions may be older than the truncation.
+            try await adopt(pasts.map(\.truncation).max() ?? 0, of: table)
         }
     }
 
-    /// Takes note of a truncation that all of the sources of a table had finished before anything was fetched from them.
+    /// Fetches one table from one source, unless an earlier attempt at the same pull has done so.
+    private func fetch(
+        _ wanted: FetchedUnit, _ control: PullControl, _ loop: any Loop, acceptsIncomplete: Bool
+    ) async throws -> StreamedPast {
+        var unit: FetchedUnit = wanted
+        if let known = state.withLock({ $0.fetched(wanted, for: control.id) }) {
+            unit.past = known.past
+        } else {
+            let peer = StreamPeer(
+                node: unit.source, name: name(unit.source), table: await title(of: unit.table), messenger: messenger,
+                host: host, settings: settings, control: control)
+            let pull = TablePull(
+                engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
+                ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
+                acceptsIncomplete: acceptsIncomplete)
+            unit.past = try await pull.run() ?? StreamedPast()
+        }
+        control.noteFetched(unit)
+        control.note(unit.source) {
+            $0.tableCount += 1
+            $0.table = nil
+        }
+        return unit.past
+    }
+
+    /// Records a truncation that a source had finished and that this node may have missed, because it joined later.
+    ///
+    /// If the truncation is still in progress, this node answers its coordinator with the stamp, and the coordinator repeats it
+    /// with a newer one.
     private func adopt(_ stamp: Int64, of table: UUID) async throws {
-        guard let truncations, stamp < .max, stamp > truncations.begun(table) else { return }
+        guard let truncations, stamp > truncations.begun(table) else { return }
         try await LoopWork("note a truncation", on: host.loops[0], of: host) {
             try await truncations.adopt(stamp, of: table)
         }.value()

@@ -41,7 +41,7 @@ final class StreamSession: @unchecked Sendable {
         self.answer =
             StreamMessages.Opened(
                 restByteCount: rest.byteCount, restPartitionCount: rest.partitionCount, files: files,
-                truncation: past.truncation, watermarks: past.watermarks
+                truncation: past.truncation, watermarks: past.watermarks, lacking: capture.lacking
             ).encoded()
         self.progress = StreamProgress(id: request.pull, title: request.title, peer: peer, isIncoming: false)
         progress.fileTotal = files.count

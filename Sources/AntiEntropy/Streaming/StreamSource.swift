@@ -144,6 +144,11 @@ package final class StreamSource: @unchecked Sendable {
         guard count == truncationCounts[request.table] ?? 0, !isStopped else {
             throw Refusal(code: StreamRefusal.busy, reason: "the table is being emptied")
         }
+        guard capture.lacking.isEmpty || request.acceptsIncomplete else {
+            throw Refusal(
+                code: StreamRefusal.incomplete,
+                reason: "it has lost data in the requested ranges and has not recovered it yet; see nodetool status")
+        }
         noteFetcher(message.sender, of: request.table)
         let session = StreamSession(request, of: message.sender, capture, past, now: host.time.monotonicNanoseconds)
         session.progress.table = await name(of: request.table)

@@ -9,10 +9,13 @@ import Storage
 ///
 ///     open ─▶ whole files ─▶ rows, for each shard at once ─▶ close ─▶ live
 ///       ▲            │ session gone │
-///       └────────────┴──────────────┘  what is complete stays
+///       └────────────┴──────────────┘  resume, or start again if the source no longer has a file that it sent
 ///
 /// Whole files come first: once they are here, everything before the position of the rows is, whatever another session
 /// finds in which file.
+///
+/// A whole file may hold rows whose tombstones have not arrived yet. If the source compacts both away between two sessions,
+/// the tombstones never arrive. So a file is kept only while each new session still offers it.
 struct TablePull: Sendable {
     let engine: StorageEngine
     let peer: StreamPeer
@@ -20,8 +23,13 @@ struct TablePull: Sendable {
     let title: String
     let table: UUID
     let ranges: TokenRanges
-    let epoch: UInt64
+    /// The epoch that the source must have applied. It is read after the ingest has begun, so the source never sends an
+    /// earlier incarnation of the table.
+    let epoch: @Sendable () -> UInt64
     let loop: any Loop
+    let truncations: TruncationTimes?
+    /// Whether a source that is incomplete sends what it has instead of refusing.
+    let acceptsIncomplete: Bool
 
     /// Sessions in a row that ended before anything came.
     private static let idleSessionLimit = 10
@@ -41,8 +49,7 @@ struct TablePull: Sendable {
                 }
                 switch try await ingest.commit() {
                 case .live: return past
-                case .gone: return nil
-                case .truncated: continue
+                case .gone, .truncated: continue
                 }
             } catch {
                 await ingest.abort()
@@ -63,6 +70,8 @@ struct TablePull: Sendable {
         case StreamTrouble.failure(let failure): return failure
         case StreamTrouble.gone, StreamTrouble.unknownTable:
             return StreamFailure.unreachable(peer: peer.name, table: peer.table, reason: "its session ended")
+        case StreamTrouble.incomplete(let reason):
+            return StreamFailure.refused(peer: peer.name, table: peer.table, reason: reason)
         case StorageError.decoding(let reason):
             return StreamFailure.damaged(peer: peer.name, table: peer.table, reason: "\(reason)")
         case StorageError.damaged(_, let offset, let reason):
@@ -84,14 +93,20 @@ struct TablePull: Sendable {
         var finished: Set<UUID> = []
         var idleCount = 0
         while true {
-            let missing: TokenRanges = lanes.reduce(TokenRanges.none) { $0.union($1.remaining) }
+            var missing: TokenRanges = lanes.reduce(TokenRanges.none) { $0.union($1.remaining) }
             if missing.isEmpty { return past ?? StreamedPast() }
-            let session: UUID = newID()
+            var session: UUID = newID()
             do {
                 idleCount += 1
-                guard let opened = try await open(session, missing, isFirst: finished.isEmpty) else { return nil }
-                let told = StreamedPast(truncation: opened.truncation, watermarks: opened.watermarks)
-                if past == nil { past = told } else { past?.add(told, missing) }
+                guard let opened = try await open(&session, isFirst: past == nil) else { return nil }
+                let offered: Set<UUID> = Set(opened.files.map(\.fingerprint))
+                if let known = past, !finished.isSubset(of: offered) || known.truncation != opened.truncation {
+                    finished.formIntersection(offered)
+                    try await ingest.discardAll(except: finished)
+                    for lane in lanes { lane.rewind() }
+                    (past, missing) = (nil, ranges)
+                }
+                if past == nil { past = StreamedPast(opened) } else { past?.add(StreamedPast(opened), missing) }
                 try await takeFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
                 try await takeRows(lanes, session, opened, into: ingest)
                 await close(session)
@@ -118,17 +133,19 @@ struct TablePull: Sendable {
 
     // MARK: Sessions
 
-    /// Nil when the table is gone here too.
-    private func open(
-        _ session: UUID, _ missing: TokenRanges, isFirst: Bool
-    ) async throws -> StreamMessages.Opened? {
-        let request = StreamMessages.Open(
-            session: session, epoch: epoch, table: table, pull: pull, title: title, ranges: missing)
+    /// Opens a session at a source that has finished the truncations that this node has begun: this node has emptied the table
+    /// already, so nothing would remove the source's older rows here.
+    ///
+    /// A source that is still behind when the truncation must have ended never took part in it, and its rows are valid.
+    ///
+    /// - Returns: nil when the table is gone here too.
+    private func open(_ session: inout UUID, isFirst: Bool) async throws -> StreamMessages.Opened? {
         let start: UInt64 = peer.host.time.monotonicNanoseconds
-        while true {
-            do {
-                let answer: [UInt8] = try await peer.ask(.streamOpen, request.encoded())
-                let opened: StreamMessages.Opened = try decode(answer)
+        while let opened = try await open(session) {
+            let begun: Int64 = truncations?.begun(table) ?? 0
+            let age: Duration = .microseconds(peer.host.time.wallMicroseconds &- begun)
+            let waited: Duration = .nanoseconds(Int64(clamping: peer.host.time.monotonicNanoseconds &- start))
+            guard opened.truncation < begun, max(age, waited) < peer.settings.patience else {
                 peer.control.note(peer.node) { progress in
                     progress.table = peer.table
                     guard isFirst else { return }
@@ -137,6 +154,24 @@ struct TablePull: Sendable {
                     for file in opened.files { progress.byteTotal &+= file.byteCount }
                 }
                 return opened
+            }
+            await close(session)
+            session = newID()
+            try await peer.sleep(peer.settings.pause * 8)
+        }
+        return nil
+    }
+
+    /// Every session asks for all ranges, so that the source offers the same files for as long as it has them.
+    private func open(_ session: UUID) async throws -> StreamMessages.Opened? {
+        var request = StreamMessages.Open(
+            session: session, epoch: epoch(), table: table, pull: pull, title: title, ranges: ranges)
+        let start: UInt64 = peer.host.time.monotonicNanoseconds
+        while true {
+            do {
+                return try decode(try await peer.ask(.streamOpen, request.encoded()))
+            } catch StreamTrouble.incomplete where acceptsIncomplete && !request.acceptsIncomplete {
+                request.acceptsIncomplete = true
             } catch StreamTrouble.unknownTable {
                 // One of the two is behind: it has not made the table yet, or this node has not dropped it yet.
                 guard try await TableIngest.begin(table, in: engine) != nil else { return nil }
@@ -168,7 +203,8 @@ struct TablePull: Sendable {
         _ finished: inout Set<UUID>, tookOne: () -> Void
     ) async throws {
         for offer in opened.files where !finished.contains(offer.fingerprint) {
-            guard missing.contains(offer.tokens) else { throw peer.damaged("a file of tokens that were not asked for") }
+            guard ranges.contains(offer.tokens) else { throw peer.damaged("a file of tokens that were not asked for") }
+            guard missing.intersects(offer.tokens) else { continue }
             try await FilePull(peer: peer, session: session, offer: offer, loop: loop).run(into: ingest)
             finished.insert(offer.fingerprint)
             tookOne()

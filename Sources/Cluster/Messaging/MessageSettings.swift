@@ -88,7 +88,7 @@ extension Verb {
             .data
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,
             .repairCut,
-            .repairLeaves, .repairUnits, .repairFetch, .repairApply, .repairMark:
+            .repairLeaves, .repairUnits, .repairFetch, .repairApply, .repairMark, .repairFetchPart, .repairHold:
             .bulk
         }
     }

@@ -59,6 +59,9 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case repairFetch = 131
     case repairApply = 132
     case repairMark = 133
+    case repairFetchPart = 134
+    /// Keeps the tombstones of a table while another node imports it.
+    case repairHold = 135
 }
 
 extension Verb {

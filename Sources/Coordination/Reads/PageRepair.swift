@@ -14,13 +14,38 @@ package struct PageRepair {
 
     /// For each of `pages`, the mutations that bring its replica up to date with all of them, up to `limit`.
     ///
+    /// - Parameter byteLimit: what a replica lacks of a partition is split into mutations of at most this size.
     /// - Throws: `.decoding` when a page is not what pages look like.
     package static func repairs(
-        of pages: [ReadPage], upTo limit: ReadMark?, table: UUID, isReversed: Bool
+        of pages: [ReadPage], upTo limit: ReadMark?, table: UUID, isReversed: Bool, byteLimit: Int = .max
     ) throws(StorageError) -> [[[UInt8]]] {
         var repair = PageRepair(pages, limit, table, isReversed)
         try repair.run()
-        return repair.repairs
+        var repairs: [[[UInt8]]] = pages.map { _ in [] }
+        do throws(DecodingError) {
+            for (index, mutations) in repair.repairs.enumerated() {
+                for mutation in mutations {
+                    repairs[index] += try MutationSplitter.split(mutation, byteLimit: byteLimit)
+                }
+            }
+        } catch { throw .decoding(error) }
+        return repairs
+    }
+
+    /// Groups the mutations of each replica into rounds that are sent one after the other, so that a connection never has much
+    /// more than `byteLimit` bytes of them waiting. There is at least one round.
+    package static func rounds(of repairs: [[[UInt8]]], byteLimit: Int = 4 << 20) -> [[[[UInt8]]]] {
+        var rounds: [[[[UInt8]]]] = [repairs.map { _ in [] }]
+        for (replica, mutations) in repairs.enumerated() {
+            var (round, byteCount): (Int, Int) = (0, 0)
+            for mutation in mutations {
+                if byteCount >= byteLimit { (round, byteCount) = (round + 1, 0) }
+                if round == rounds.count { rounds.append(repairs.map { _ in [] }) }
+                rounds[round][replica].append(mutation)
+                byteCount += mutation.count
+            }
+        }
+        return rounds
     }
 
     private init(_ pages: [ReadPage], _ limit: ReadMark?, _ table: UUID, _ isReversed: Bool) {

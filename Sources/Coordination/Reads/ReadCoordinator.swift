@@ -390,16 +390,23 @@ package final class ReadCoordinator: @unchecked Sendable {
         do throws(StorageError) {
             repairs = try PageRepair.repairs(
                 of: answers.map(\.page), upTo: covered, table: round.request.table,
-                isReversed: round.request.command.isReversed)
+                isReversed: round.request.command.isReversed, byteLimit: node.mutationLimit)
         } catch {
             throw CoordinationFailure.readFailed(
                 round.level, received: 0, required: rule.needed, hasData: true, failures: [:])
         }
-        let gather = RepairGather()
         let count: Int = repairs.reduce(0) { $0 + $1.count }
         repairCounts.attempted += 1
         if count > 0 { repairCounts.repaired += 1 }
         round.trace?.add("Read repair: \(count) mutations for replicas that miss something")
+        for part in PageRepair.rounds(of: repairs) { try await deliver(part, to: answers, round, rule, alive) }
+    }
+
+    private func deliver(
+        _ repairs: [[[UInt8]]], to answers: [(position: Int, page: ReadPage)], _ round: Round, _ rule: AnswerRule,
+        _ alive: UInt64
+    ) async throws {
+        let gather = RepairGather()
         let span = TruncationSpan(answers.map(\.page.truncation))
         for (answer, mutations) in zip(answers, repairs) {
             let target: NodeID = round.plan.set.node(at: answer.position)

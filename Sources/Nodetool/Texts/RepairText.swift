@@ -9,6 +9,7 @@ enum RepairText {
     ///
     /// The node says it as `id · share of 1000 · rows compared · rows streamed · bytes streamed · [milliseconds left]`.
     static func progress(_ report: OperationReport) -> String? {
+        if let activity = report.activity, activity.hasPrefix("Waiting") { return activity }
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
         guard let words = progress(activity: report.activity ?? ""), let share = Int(parts[1]) else { return nil }
         let full: Int = max(0, min(barWidth, share * barWidth / 1_000))

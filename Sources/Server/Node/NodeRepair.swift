@@ -15,6 +15,7 @@ final class NodeRepair: Sendable {
     let missed: MissedWrites
     private let local: NodeID
     private let metadata: MetadataLog
+    private let time: any TimeSource
     private let running = Mutex<Running?>(nil)
     private let known = Mutex<Known?>(nil)
 
@@ -29,9 +30,16 @@ final class NodeRepair: Sendable {
         var epoch: UInt64
         var topology: Topology
         var tables: [RepairTable]
+        /// By keyspace.
+        var ranges: [String: ReplicaRanges]
+        var scopes: [String: WatermarkScope]
     }
 
-    private init(_ watermarks: RepairWatermarks, _ missed: MissedWrites, _ local: NodeID, _ metadata: MetadataLog) {
+    private init(
+        _ watermarks: RepairWatermarks, _ missed: MissedWrites, _ local: NodeID, _ metadata: MetadataLog,
+        _ time: any TimeSource
+    ) {
+        self.time = time
         self.watermarks = watermarks
         self.missed = missed
         self.local = local
@@ -43,7 +51,7 @@ final class NodeRepair: Sendable {
         try await LoopWork("open what is known of repairs", on: host.loops[0], of: host) {
             NodeRepair(
                 await RepairWatermarks.open(directory: directory, disk: host.disk),
-                await MissedWrites.open(directory: directory, host: host), local, metadata)
+                await MissedWrites.open(directory: directory, host: host), local, metadata, host.time)
         }.value()
     }
 
@@ -56,35 +64,40 @@ final class NodeRepair: Sendable {
 
     // MARK: The schema
 
-    /// All tables that the cluster shares and the present members; nil before the node is in its cluster.
+    /// All tables that the cluster shares and the present members; nil before the node is in its cluster. The first
+    /// call in an epoch also voids the watermarks that do not hold for its replicas.
     private var present: Known? {
         guard let current = metadata.current else { return nil }
         return known.withLock { known in
-            if let known, known.epoch == current.epoch { return known }
+            if let known, known.epoch >= current.epoch { return known }
             let topology = Topology(current, local: local)
             var tables: [RepairTable] = []
+            var ranges: [String: ReplicaRanges] = [:]
+            var scopes: [String: WatermarkScope] = [:]
+            let isStreaming: Bool = !current.changes.contains { $0.isWithoutData || $0.isForced }
             for keyspace in current.schema.sortedKeyspaces {
+                // A keyspace without a valid placement is never repaired.
+                let placement: Placement? = try? topology.placement(
+                    forKeyspace: keyspace.name, replication: keyspace.replication)
+                let isReplicated: Bool = placement?.distinctSets.contains { $0.count > 1 } ?? false
+                ranges[keyspace.name] = placement.map { ReplicaRanges(of: local, in: $0) }
+                scopes[keyspace.name] = placement.map { WatermarkScope($0, local: local, isStreaming: isStreaming) }
+                let voided: TokenRanges = scopes[keyspace.name]?.voided(since: known?.scopes[keyspace.name]) ?? .all
                 for table in keyspace.sortedTables {
-                    tables.append(NodeRepair.table(table, keyspace.replication, topology))
+                    watermarks.forget(table.id, voided)
+                    tables.append(NodeRepair.table(table, keyspace.replication, isReplicated: isReplicated))
                 }
             }
-            let made = Known(epoch: current.epoch, topology: topology, tables: tables)
+            let made = Known(epoch: current.epoch, topology: topology, tables: tables, ranges: ranges, scopes: scopes)
             known = made
             return made
         }
     }
 
     private static func table(
-        _ table: TableDefinition, _ replication: [String: String], _ topology: Topology
+        _ table: TableDefinition, _ replication: [String: String], isReplicated: Bool
     ) -> RepairTable {
-        var isReplicated = false
-        do throws(ReplicationError) {
-            let placement: Placement = try topology.placement(for: replication)
-            isReplicated = placement.distinctSets.contains { $0.count > 1 }
-        } catch {
-            // Such a keyspace has no place, and nothing is repaired of it.
-        }
-        return RepairTable(
+        RepairTable(
             id: table.id, keyspace: table.keyspace, name: table.name, replication: replication,
             purge: TombstonePurge(
                 table.options.tombstoneGC, graceSeconds: Int64(table.options.gcGraceSeconds),
@@ -103,7 +116,8 @@ final class NodeRepair: Sendable {
         if SystemTables.isOwn(id) { return .bearable }
         guard let known = present, let table = known.tables.first(where: { $0.id == id }) else { return .final }
         do throws(ReplicationError) {
-            let placement: Placement = try known.topology.placement(for: table.replication)
+            let placement: Placement = try known.topology.placement(
+                forKeyspace: table.keyspace, replication: table.replication)
             let isAlone: Bool = placement.ranges.contains { $0.replicas.natural == [local] }
             return isAlone ? .final : .mended
         } catch {
@@ -115,22 +129,29 @@ final class NodeRepair: Sendable {
     private func owners(of table: UUID, _ tokens: ClosedRange<Token>) -> Set<NodeID>? {
         guard let known = present, let table = known.tables.first(where: { $0.id == table }) else { return nil }
         do throws(ReplicationError) {
-            return RepairPlan.owners(of: tokens, in: try known.topology.placement(for: table.replication))
+            return RepairPlan.owners(
+                of: tokens,
+                in: try known.topology.placement(forKeyspace: table.keyspace, replication: table.replication))
         } catch {
             return nil
         }
     }
 
+    /// When the tombstones of a table may be purged, and in which ranges that depends on other replicas.
+    func purge(of definition: TableDefinition) -> (rule: TombstonePurge, ranges: ReplicaRanges) {
+        if let known = present, let table = known.tables.first(where: { $0.id == definition.id }) {
+            return (table.purge, known.ranges[table.keyspace] ?? .everywhere)
+        }
+        // A table of this node alone.
+        let grace = Int64(definition.options.gcGraceSeconds)
+        return (TombstonePurge(definition.options.tombstoneGC, graceSeconds: grace, isReplicated: false), .local)
+    }
+
     /// What storage asks before it drops tombstones of a table.
     var purgeRule: PurgeRule {
         { [self] definition in
-            if let table = tables().first(where: { $0.id == definition.id }) {
-                return table.purge.start(table.id, watermarks)
-            }
-            // A table of this node alone.
-            let grace = Int64(definition.options.gcGraceSeconds)
-            return TombstonePurge(definition.options.tombstoneGC, graceSeconds: grace, isReplicated: false)
-                .start(definition.id, watermarks)
+            let (rule, ranges): (TombstonePurge, ReplicaRanges) = purge(of: definition)
+            return rule.start(definition.id, watermarks, in: ranges, nowSeconds: time.wallSeconds)
         }
     }
 

@@ -23,12 +23,9 @@ struct NodeStreams: RangeReceiver, RangeKeeper {
                 tables: part.keyspaces.flatMap { tables(of: $0, schema) }, ranges: part.ranges.ranges,
                 sources: part.sources)
         }
-        let change: RingChange? = metadata.current?.change(pull.id)
-        let isNew: Bool = change.map { ($0.kind == .join || $0.kind == .replace) && $0.node == local } ?? false
         try await receiver.pull(
             StreamReceiver.Pull(
-                id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos,
-                adoptsTruncations: isNew)
+                id: pull.id, title: pull.title, parts: parts, includesPaxos: pull.includesPaxos)
         ) { part, ranges in
             await held(part, RangeSet(ranges))
         }

@@ -175,22 +175,27 @@ extension StorageEngine {
     /// Takes files of a table in, such as those of a snapshot; they stay where they are.
     ///
     /// - Parameter verifies: whether each is read as a whole first.
+    /// - Returns: `.live`, or why the files were refused: the table was truncated or dropped during the import.
     /// - Throws: `.damaged` for a file that does not hold together or is of another table; then none is taken in.
+    @discardableResult
     package func importFiles(
         _ paths: [String], into id: UUID, verifies: Bool
-    ) async throws(StorageError) {
+    ) async throws(StorageError) -> TableIngest.Outcome {
+        let ingest: TableIngest? = try await TableIngest.begin(id, in: self, origin: .import)
         for path in paths { try await check(path, of: id, verifies) }
+        guard let ingest else { return .gone }
         let name = "\(id)-\(host.time.monotonicNanoseconds)"
         let files: ImportedFiles = try await .gather(paths, for: name, in: options.dataDirectory, on: host.disk)
         do throws(StorageError) {
-            try await onEachShard("import files") { (shard) throws(StorageError) in
-                if let table = shard.table(id) { try await shard.adopt(files.files, into: table) }
-            }
+            try await ingest.link(files.files)
+            let outcome: TableIngest.Outcome = try await ingest.commit()
+            await files.remove()
+            return outcome
         } catch {
+            await ingest.abort()
             await files.remove()
             throw error
         }
-        await files.remove()
     }
 
     private func check(_ path: String, of id: UUID, _ verifies: Bool) async throws(StorageError) {
@@ -212,6 +217,16 @@ extension StorageEngine {
         }
         await file.close()
         if let failure { throw failure }
+    }
+
+    /// Makes everything that a table holds in some tokens survive a power loss, whatever the commit log's sync mode and
+    /// the keyspace's `durable_writes` are.
+    package func makeDurable(table id: UUID, tokens: ClosedRange<Token>) async throws(StorageError) {
+        try await onEachShard("flush unlogged writes") { (shard) throws(StorageError) in
+            guard let table = shard.table(id), !table.isLogged, table.hasUnflushed(tokens) else { return }
+            try await shard.flush(table)
+        }
+        try await commitLog.sync()
     }
 
     // MARK: Numbers
@@ -361,58 +376,6 @@ extension ShardStore {
             sum.mergeCount += own.mergeCount
             sum.fileCount += own.fileCount
             sum.byteCount += own.byteCount
-        }
-    }
-
-    /// Links files into the shard's folder and makes them live, as far as they have tokens of this shard.
-    func adopt(_ files: [ImportedFiles.File], into table: TableStore) async throws(StorageError) {
-        try await ensureManifest()
-        var added: [LiveSSTable] = []
-        do throws(StorageError) {
-            try await link(files, into: &added)
-        } catch {
-            for sstable in added { await sstable.table.close() }
-            for sstable in added { await removeUnlisted(sstable.entry.generation) }
-            throw error
-        }
-        let entries: [ShardManifest.File] = added.map(\.entry)
-        try await table.change(added.compactMap(\.table.tokens)) { () throws(StorageError) in
-            try await editManifest { $0.add(entries, to: table.id, flushed: .start) }
-            table.replaceSSTables(removing: [], adding: added)
-        }
-        suspectFiles(of: table)
-        requestCompaction(table)
-    }
-
-    private func link(
-        _ files: [ImportedFiles.File], into added: inout [LiveSSTable]
-    ) async throws(StorageError) {
-        for wanted in files where wanted.tokens.overlaps(tokens) {
-            let seen: ClosedRange<Token> = wanted.tokens.clamped(to: tokens)
-            let generation: UInt64 = takeGeneration()
-            do throws(DiskError) {
-                try await host.disk.link(wanted.path, to: folder + "/" + SSTableName.file(generation))
-                try await host.disk.syncDirectory(folder)
-            } catch {
-                await removeUnlisted(generation)
-                throw StorageError(error)
-            }
-            let file: SSTable
-            do throws(StorageError) {
-                file = try await SSTable.open(
-                    path: folder + "/" + SSTableName.file(generation), disk: host.disk, clip: seen)
-            } catch {
-                await removeUnlisted(generation)
-                throw error
-            }
-            guard let own: ClosedRange<Token> = file.tokens else {
-                await file.close()
-                await removeUnlisted(generation)
-                continue
-            }
-            let entry = ShardManifest.File(
-                generation: generation, byteCount: UInt64(file.byteCount), tokens: own)
-            added.append(LiveSSTable(file, entry: entry))
         }
     }
 }

@@ -14,7 +14,8 @@ package struct StoredTombstones: Sendable {
     package var oldestSeconds: Int64
     /// Whether other files, or writes in memory, may hold something that the tombstones hide.
     package var hidesOthers: Bool
-    /// Whether another file with the same tokens is damaged, so that nobody knows what it holds; or this one is.
+    /// Whether another file with the same tokens is damaged, so that nobody knows what it holds; or this one is;
+    /// or the replica is incomplete in these tokens for another reason.
     package var meetsDamage: Bool
 }
 
@@ -42,7 +43,7 @@ extension TableStore {
                 oldestSeconds: statistics.minLocalDeletionSeconds,
                 hidesOthers: others.contains { $0.table.statistics.minTimestamp <= statistics.maxTimestamp }
                     || memtables.contains { $0.statistics.minimumTimestamp <= statistics.maxTimestamp },
-                meetsDamage: damaged[file.generation] != nil
+                meetsDamage: damaged[file.generation] != nil || incompleteRanges.intersects(tokens)
                     || lostFiles.contains { $0.entry.tokens.overlaps(tokens) })
         }
     }

@@ -85,6 +85,8 @@ extension TableStore {
         let now: Int64 = shard.host.time.wallSeconds
         // Nobody knows what tables without a schema keep.
         if isOrphan { return .min }
+        // The rows that fill an incomplete range may be older than its tombstones.
+        if incompleteRanges.intersects(tokens) { return .min }
         return shard.purgeRule?(definition)?(tokens, now) ?? now - Int64(definition.options.gcGraceSeconds)
     }
 
@@ -161,7 +163,10 @@ extension TableStore {
             return CompactionPurge(nowSeconds: now, graceStartSeconds: .max) { _, _ in .max }
         }
         #endif
+        let incomplete: TokenRanges = incompleteRanges
         var purge = CompactionPurge(nowSeconds: now, graceStartSeconds: graceStart) { [self] token, key in
+            // The rows that fill an incomplete range may be older than its tombstones.
+            if incomplete.contains(token) { return .min }
             var limit: Int64 = .max
             if let memtable, memtable.find(token, key) != nil {
                 limit = min(limit, memtable.statistics.minimumTimestamp)

@@ -107,7 +107,7 @@ package final class CapturedRows: @unchecked Sendable {
         }
         let sources: [any SourceCursor] = piece.part.rest.compactMap { file in
             guard let tokens = file.tokens, tokens.overlaps(piece.run) else { return nil }
-            return file.makeCursor(command, cache: nil)
+            return file.makeCursor(command, cache: nil, avoiding: piece.part.avoided[file.path])
         }
         return sources.isEmpty ? nil : ReadCursor(sources: sources, isReversed: false)
     }

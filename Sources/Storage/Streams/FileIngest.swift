@@ -140,6 +140,7 @@ package final class FileIngest: @unchecked Sendable {
             let entry = ShardManifest.File(
                 generation: number, byteCount: UInt64(offer.byteCount), tokens: offer.tokens.clamped(to: shard.tokens))
             ingest.files.append(try await LiveSSTable.open(entry, folder: shard.folder, disk: shard.host.disk))
+            ingest.fingerprints[number] = offer.fingerprint
         }
         try await call.value()
     }

@@ -2,30 +2,30 @@ import DataModel
 import Environment
 import Primitives
 
-/// What became of files that were to be made live.
-enum ShardIngestOutcome: Sendable, Equatable {
-    case live
-    /// The table was emptied after the files were begun: what is in them is from before.
-    case truncated
-    /// The table is not there any more.
-    case gone
+/// Where SSTables come from that were not flushed or compacted on this node.
+package enum FileOrigin: Sendable {
+    /// Another replica: the files hold only the token ranges that this node asked for.
+    case stream
+    /// An operator: the files may hold any tokens.
+    case `import`
 }
 
+/// The one entry point for SSTables from outside the node.
 extension ShardStore {
-    /// Makes files live that came from elsewhere, all in one step as everybody sees it and as a crash leaves it. Their
-    /// names are durable already. What is in memory stays as it is.
+    /// Adds the finished files of an ingest to its table, atomically for readers and for crash recovery. The files are
+    /// durable already. Memtables are not affected.
     ///
-    /// - Parameter truncationCount: of the table, before the first of what the files hold was read where it comes from.
-    func ingest(
-        _ files: [LiveSSTable], of table: TableStore, unlessTruncatedAfter truncationCount: Int
-    ) async throws(StorageError) -> ShardIngestOutcome {
+    /// The files are refused if the table was dropped, recreated or truncated after the ingest began.
+    func addFiles(
+        _ files: [LiveSSTable], of ingest: ShardIngest, origin: FileOrigin
+    ) async throws(StorageError) -> TableIngest.Outcome {
+        let table: TableStore = ingest.table
         // A truncation has the gate while it takes the list of files: it sees all of these or none.
         await flushGate.enter()
         defer { flushGate.leave() }
         if isClosed { throw .closed }
-        guard self.table(table.id) === table else { return .gone }
-        guard table.truncationCount == truncationCount else { return .truncated }
-        if files.isEmpty { return .live }
+        let outcome: TableIngest.Outcome = ingest.outcome
+        guard outcome == .live, !files.isEmpty else { return outcome }
         try await table.change(files.compactMap(\.table.tokens)) { () throws(StorageError) in
             // From here on nothing is undone: the disk may have taken the edit even when it failed.
             try await editManifest { manifest in
@@ -33,8 +33,11 @@ extension ShardStore {
             }
             table.replaceSSTables(removing: [], adding: files)
         }
+        await backUp(files, of: table)
+        suspect(files, of: table)
         requestCompaction(table)
-        waitForQuiet()
+        // A stream is followed by more streams, so optional compactions wait until they have ended.
+        if origin == .stream { waitForQuiet() }
         return .live
     }
 

@@ -31,6 +31,8 @@ package final class StreamCapture: Sendable {
     package let ranges: TokenRanges
     /// The files that go as they are.
     package let files: [CapturedFile]
+    /// The requested tokens for which this replica was incomplete: the capture may lack rows and tombstones there.
+    package let lacking: TokenRanges
     let parts: [ShardCapture]
     let host: Host
 
@@ -40,6 +42,7 @@ package final class StreamCapture: Sendable {
         self.parts = parts
         self.host = host
         self.files = parts.flatMap(\.whole)
+        self.lacking = TokenRanges(parts.flatMap(\.lacking.runs))
     }
 
     /// How much there is of rows that are read and sent one by one, about.
@@ -73,16 +76,27 @@ struct ShardCapture: Sendable {
     var whole: [CapturedFile] = []
     /// Those of which some tokens are wanted and others not, and those that are too small to be worth a file elsewhere.
     var rest: [SSTable] = []
+    /// The unreadable tokens of corrupt SSTables among `rest`, by path.
+    var avoided: [String: TokenRanges] = [:]
+    var lacking: TokenRanges = .none
 
-    init(
-        _ files: [LiveSSTable], of shard: ShardStore, _ ranges: TokenRanges, wholeByteCount: Int,
-        damaged: Set<UInt64> = []
-    ) {
+    /// Captures nothing.
+    init(of shard: ShardStore) {
         self.shard = shard
-        for file in files.sorted(by: { $0.generation < $1.generation }) {
+    }
+
+    init(_ table: TableStore, _ ranges: TokenRanges, wholeByteCount: Int) {
+        self.shard = table.shard
+        self.lacking = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
+        for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
             guard let tokens = file.table.tokens, ranges.intersects(tokens) else { continue }
-            // Rows that cannot be read are noticed here; a damaged file would only be noticed where it goes.
-            if ranges.contains(tokens), file.byteCount >= wholeByteCount, !damaged.contains(file.generation),
+            if let damaged = table.damaged[file.generation] {
+                // Rows that cannot be read are noticed here; a damaged file would only be noticed where it goes.
+                rest.append(file.table)
+                guard let lost = damaged.lost, !lost.isEmpty else { continue }
+                avoided[file.table.path] = lost
+                lacking = lacking.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
+            } else if ranges.contains(tokens), file.byteCount >= wholeByteCount,
                 // Of a newer form are files that were imported; others cannot read them yet.
                 file.table.form <= shard.fileForm
             {
@@ -99,7 +113,7 @@ extension StorageEngine {
     /// written before the call is in them, and perhaps more.
     ///
     /// - Parameter wholeByteCount: files below this size are never handed over as they are.
-    /// - Returns: nil when there is no such table.
+    /// - Returns: nil when there is no such table. The caller must check `lacking` before it takes the capture for complete.
     package func capture(
         table id: UUID, ranges: TokenRanges, wholeByteCount: Int = 256 << 10
     ) async throws(StorageError) -> StreamCapture? {
@@ -107,17 +121,13 @@ extension StorageEngine {
             LoopCall<ShardCapture?>("capture a table", on: shard.loop, of: host) { () throws(StorageError) in
                 guard let table = shard.table(id) else { return nil }
                 guard ranges.intersects(shard.tokens) else {
-                    return ShardCapture([], of: shard, ranges, wholeByteCount: wholeByteCount)
+                    return ShardCapture(of: shard)
                 }
                 try await shard.flush(table)
+                for generation in table.damaged.keys.sorted() { try await shard.examine(generation, of: table) }
                 // It may have been dropped, and even made again, while it was flushed.
                 guard let current = shard.table(id) else { return nil }
-                if let lost = current.lostFiles.first(where: { ranges.intersects($0.entry.tokens) }) {
-                    throw lost.reason
-                }
-                return ShardCapture(
-                    current.sstables, of: shard, ranges, wholeByteCount: wholeByteCount,
-                    damaged: Set(current.damaged.keys))
+                return ShardCapture(current, ranges, wholeByteCount: wholeByteCount)
             }
         }
         var parts: [ShardCapture] = []

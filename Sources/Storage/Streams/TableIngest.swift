@@ -5,6 +5,7 @@ package import Primitives
 /// Data of one table that comes from elsewhere, in files that nobody sees until all of them are made live.
 ///
 ///     rows, by shard ─▶ RowIngest ─┐
+///     imported files ─▶ hard links ┤
 ///     whole files ────▶ FileIngest ┴─▶ files that no manifest lists ─▶ commit: one manifest edit for each shard
 ///
 /// Whoever began it ends it with `commit` or `abort`. A process that dies in between leaves files that the next start
@@ -20,11 +21,13 @@ package final class TableIngest: Sendable {
     }
 
     package let tableID: UUID
+    private let origin: FileOrigin
     let host: Host
     package let slices: ShardSlices
     let shards: [ShardIngest]
 
-    private init(_ tableID: UUID, _ slices: ShardSlices, _ shards: [ShardIngest], host: Host) {
+    private init(_ tableID: UUID, _ origin: FileOrigin, _ slices: ShardSlices, _ shards: [ShardIngest], host: Host) {
+        self.origin = origin
         self.tableID = tableID
         self.slices = slices
         self.shards = shards
@@ -35,19 +38,19 @@ package final class TableIngest: Sendable {
     ///
     /// - Parameter fileByteCountLimit: of the files that rows are written to.
     package static func begin(
-        _ tableID: UUID, in engine: StorageEngine, fileByteCountLimit: Int = 1 << 30
+        _ tableID: UUID, in engine: StorageEngine, origin: FileOrigin = .stream, fileByteCountLimit: Int = 1 << 30
     ) async throws(StorageError) -> TableIngest? {
         var shards: [ShardIngest] = []
         for shard in engine.shards {
             let call = LoopCall<ShardIngest?>("begin an ingest", on: shard.loop, of: engine.host) {
                 () throws(StorageError) in
-                guard let table = shard.table(tableID), !table.isOrphan else { return nil }
+                guard let table = shard.table(tableID), !table.isOrphan, !table.isDropped else { return nil }
                 return ShardIngest(shard, table, fileByteCountLimit: fileByteCountLimit)
             }
             guard let found = try await call.value() else { return nil }
             shards.append(found)
         }
-        return TableIngest(tableID, engine.slices, shards, host: engine.host)
+        return TableIngest(tableID, origin, engine.slices, shards, host: engine.host)
     }
 
     // MARK: Rows
@@ -98,20 +101,47 @@ package final class TableIngest: Sendable {
         return try await FileIngest.begin(self, offer)
     }
 
+    /// Links imported files into every shard that has some of their tokens.
+    func link(_ files: [ImportedFiles.File]) async throws(StorageError) {
+        for index in shards.indices {
+            try await on(index) { (part) throws(StorageError) in try await part.link(files) }
+        }
+    }
+
+    /// Discards all rows received so far, and all whole files except those with these fingerprints.
+    package func discardAll(except fingerprints: Set<UUID>) async throws(StorageError) {
+        for index in shards.indices {
+            try await on(index) { (part) throws(StorageError) in await part.discardAll(except: fingerprints) }
+        }
+    }
+
     // MARK: The end
+
+    /// What a commit would return now: `.live` unless the table was truncated or dropped after the ingest began.
+    package func check() async throws(StorageError) -> Outcome {
+        for index in shards.indices {
+            let outcome: Outcome = try await on(index) { (part) throws(StorageError) in part.outcome }
+            if outcome != .live { return outcome }
+        }
+        return .live
+    }
 
     /// Makes everything live. On each shard in one step; a crash may leave it live on some shards only, and then all of
     /// it is fetched again.
     package func commit() async throws(StorageError) -> Outcome {
-        var outcome: Outcome = .live
+        // An ingest that began during a truncation may be valid on some shards only.
+        var outcome: Outcome = try await check()
+        guard outcome == .live else {
+            await abort()
+            return outcome
+        }
         var failure: StorageError?
+        let origin: FileOrigin = origin
         for index in shards.indices {
             do throws(StorageError) {
-                switch try await on(index, { (part) throws(StorageError) in try await part.commit() }) {
-                case .live: break
-                case .truncated: outcome = .truncated
-                case .gone: outcome = .gone
+                let found: Outcome = try await on(index) { (part) throws(StorageError) in try await part.commit(origin)
                 }
+                if found != .live { outcome = found }
             } catch { failure = failure ?? error }
         }
         if let failure { throw failure }
@@ -122,7 +152,7 @@ package final class TableIngest: Sendable {
     package func abort() async {
         for index in shards.indices {
             do throws(StorageError) {
-                try await on(index) { (part) throws(StorageError) in await part.abort() }
+                try await on(index) { (part) throws(StorageError) in await part.discardAll(except: []) }
             } catch {
                 // Nothing above fails.
             }
@@ -150,6 +180,8 @@ final class ShardIngest: @unchecked Sendable {
     var rows: RowIngest?
     /// Finished, and not live.
     var files: [LiveSSTable] = []
+    /// The fingerprints of those among them that were streamed whole, by generation.
+    var fingerprints: [UInt64: UUID] = [:]
 
     init(_ shard: ShardStore, _ table: TableStore, fileByteCountLimit: Int) {
         self.shard = shard
@@ -165,21 +197,59 @@ final class ShardIngest: @unchecked Sendable {
         self.rows = nil
     }
 
-    func commit() async throws(StorageError) -> ShardIngestOutcome {
+    /// Whether the table is still the one that the ingest began with. A recreated table has another store.
+    var outcome: TableIngest.Outcome {
+        guard shard.table(table.id) === table, !table.isDropped else { return .gone }
+        return table.truncationCount == truncationCount ? .live : .truncated
+    }
+
+    func commit(_ origin: FileOrigin) async throws(StorageError) -> TableIngest.Outcome {
         try await endRows()
         let finished: [LiveSSTable] = files
         // They are not given up when the edit fails: the disk may have taken it all the same.
         files = []
-        let outcome: ShardIngestOutcome = try await shard.ingest(
-            finished, of: table, unlessTruncatedAfter: truncationCount)
+        let outcome: TableIngest.Outcome = try await shard.addFiles(finished, of: self, origin: origin)
         if outcome != .live { await shard.discardIngested(finished) }
         return outcome
     }
 
-    func abort() async {
+    func discardAll(except kept: Set<UUID>) async {
         await rows?.abort()
         rows = nil
-        await shard.discardIngested(files)
-        files = []
+        fingerprints = fingerprints.filter { kept.contains($0.value) }
+        let discarded: [LiveSSTable] = files.filter { fingerprints[$0.generation] == nil }
+        files.removeAll { fingerprints[$0.generation] == nil }
+        await shard.discardIngested(discarded)
+    }
+
+    /// Links files into the shard's folder, as far as they have tokens of this shard.
+    func link(_ imported: [ImportedFiles.File]) async throws(StorageError) {
+        try await shard.ensureManifest()
+        for wanted in imported where wanted.tokens.overlaps(shard.tokens) {
+            let generation: UInt64 = shard.takeGeneration()
+            let file: SSTable
+            do throws(StorageError) {
+                file = try await open(wanted, as: generation)
+            } catch {
+                await shard.removeUnlisted(generation)
+                throw error
+            }
+            guard let own: ClosedRange<Token> = file.tokens else {
+                await file.close()
+                await shard.removeUnlisted(generation)
+                continue
+            }
+            let entry = ShardManifest.File(generation: generation, byteCount: UInt64(file.byteCount), tokens: own)
+            files.append(LiveSSTable(file, entry: entry))
+        }
+    }
+
+    private func open(_ wanted: ImportedFiles.File, as generation: UInt64) async throws(StorageError) -> SSTable {
+        let path: String = shard.folder + "/" + SSTableName.file(generation)
+        do throws(DiskError) {
+            try await shard.host.disk.link(wanted.path, to: path)
+            try await shard.host.disk.syncDirectory(shard.folder)
+        } catch { throw StorageError(error) }
+        return try await SSTable.open(path: path, disk: shard.host.disk, clip: wanted.tokens.clamped(to: shard.tokens))
     }
 }

@@ -10,6 +10,8 @@ final class MemoryCluster: ImportTarget {
     private struct Contents {
         var tables: [String: MergedTable] = [:]
         var writeCount = 0
+        /// Tables between `begin` and `end`.
+        var held: Set<UUID> = []
     }
 
     private let keyspaces: Set<String>
@@ -42,8 +44,20 @@ final class MemoryCluster: ImportTarget {
         contents.withLock { $0.tables["\(table.keyspace).\(table.name)"] = MergedTable(table) }
     }
 
+    func begin(_ table: UUID) async throws {
+        try contents.withLock { contents in
+            guard contents.tables.values.contains(where: { $0.table.id == table }) else {
+                throw FileProblem("The table was dropped.")
+            }
+            contents.held.insert(table)
+        }
+    }
+
+    func end() async { contents.withLock { $0.held = [] } }
+
     func write(_ pieces: [PartitionPiece], of table: UUID) async throws {
         try contents.withLock { contents in
+            #expect(contents.held.contains(table))
             contents.writeCount += pieces.count
             let name: String = try #require(contents.tables.first { $0.value.table.id == table }?.key)
             for piece in pieces { try contents.tables[name]?.apply(piece.bytes) }

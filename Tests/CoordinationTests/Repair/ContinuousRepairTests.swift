@@ -158,7 +158,7 @@ import Testing
             func rule() async throws {
                 for node in test.nodes.compactMap(\.self) {
                     let table: RepairTable = CoordinatedNode.repairTable(ReplicaWorld.table)
-                    let start: PurgeStart? = table.purge.start(table.id, node.watermarks)
+                    let start: PurgeStart? = table.purge.start(table.id, node.watermarks, nowSeconds: test.nowSeconds)
                     try await node.engine.setPurgeRule { _ in start }
                 }
             }

@@ -63,17 +63,18 @@ import Testing
                 try StreamedPastTests.note(test.nodes[index], StreamedPastTests.low, seconds)
             }
             let target = test.nodes[3]
-            var pull = test.pull([StreamedPastTests.low], sources: [0, 1, 2])
-            pull.adoptsTruncations = true
+            let pull = test.pull([StreamedPastTests.low], sources: [0, 1, 2])
             for index in 0...2 { try await StreamedPastTests.truncate(test.nodes[index], 100 + Int64(index)) }
             test.nodes[1].isDead = true
             await #expect(throws: (any Error).self) {
                 try await target.receiver.pull(pull, held: StreamedPastTests.silent)
             }
+            // The first source alone vouches for nothing.
+            #expect(StreamedPastTests.watermark(target, StreamedPastTests.low) == TokenSeconds.never)
             test.nodes[1].isDead = false
             try await target.receiver.pull(pull, held: StreamedPastTests.silent)
             #expect(StreamedPastTests.watermark(target, StreamedPastTests.low) == 300)
-            #expect(target.truncations.finished(StreamWorld.table) == 100)
+            #expect(target.truncations.finished(StreamWorld.table) == 102)
         }
     }
 
@@ -94,18 +95,17 @@ import Testing
         }
     }
 
-    @Test(arguments: [true, false]) func onlyANewNodeTakesOverTruncations(_ isNew: Bool) throws {
+    @Test func everyPullTakesOverTruncations() throws {
         let test = StreamWorld(seed: 32)
         let stamps: [Int64] = try test.run(shards: [1, 1]) { test in
             try await test.nodes[0].write(1)
             try await StreamedPastTests.truncate(test.nodes[0], 42)
-            var pull = test.pull([.wholeRing])
-            pull.adoptsTruncations = isNew
+            let pull = test.pull([.wholeRing])
             let times: TruncationTimes = test.nodes[1].truncations
             try await test.nodes[1].receiver.pull(pull, held: StreamedPastTests.silent)
             return [times.begun(StreamWorld.table), times.finished(StreamWorld.table)]
         }
-        #expect(stamps == (isNew ? [42, 42] : [0, 0]))
+        #expect(stamps == [42, 42])
     }
 
     @Test func whatIsToldIsBounded() throws {

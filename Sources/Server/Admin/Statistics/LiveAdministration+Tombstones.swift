@@ -15,19 +15,16 @@ extension LiveAdministration {
         let now: Int64 = parts.host.time.wallSeconds
         let repair: NodeRepair = parts.repair
         let ranges: [RangeStatus] = repair.current?.continuous.status() ?? []
-        let purges: [UUID: TombstonePurge] = Dictionary(
-            repair.tables().map { ($0.id, $0.purge) }, uniquingKeysWith: { first, _ in first })
         var rows: [LiveViews.Row] = []
         for table in LiveAdministration.stored(LiveSchema.whole(metadata.schema)) {
-            let purge: TombstonePurge =
-                purges[table.id]
-                ?? TombstonePurge(
-                    table.options.tombstoneGC, graceSeconds: Int64(table.options.gcGraceSeconds), isReplicated: false)
+            let (purge, replicated): (TombstonePurge, ReplicaRanges) = repair.purge(of: table)
+            let isHeld: Bool = repair.watermarks.holds.isHeld(table.id, nowSeconds: now)
             let own: [RangeStatus] = ranges.filter { $0.keyspace == table.keyspace && $0.table == table.name }
             let engine: StorageEngine = parts.engine
             let files: [StoredTombstones] = try await carryOut { try await engine.tombstones(of: table.id) }
             for file in files {
-                let stay = TombstoneStay(file, purge, own, nowSeconds: now)
+                let isIncoming: Bool = isHeld || replicated.pending.intersects(file.tokens)
+                let stay = TombstoneStay(file, purge, own, isIncoming: isIncoming, nowSeconds: now)
                 var row: LiveViews.Row = [
                     "keyspace_name": .text(table.keyspace), "table_name": .text(table.name), "file": .text(file.file),
                     "tombstones": .bigint(file.count), "droppable": .bigint(stay.droppableCount),
@@ -51,6 +48,7 @@ struct TombstoneStay {
     enum Reason: String {
         case damage = "a damaged file"
         case never = "tombstone_gc is disabled"
+        case incoming = "a stream or an import is in progress"
         case grace = "within gc_grace_seconds"
         case unverified = "not verified on all replicas since"
         case older = "covers older data in other files"
@@ -67,8 +65,12 @@ struct TombstoneStay {
     /// Replicas that are down, without which it cannot be verified.
     let waitsFor: [NodeID]
 
-    /// - Parameter ranges: those of the table.
-    init(_ file: StoredTombstones, _ purge: TombstonePurge, _ ranges: [RangeStatus], nowSeconds: Int64) {
+    /// - Parameters:
+    ///   - ranges: those of the table that this node shares with other replicas.
+    ///   - isIncoming: whether older rows may still arrive by a stream or an import.
+    init(
+        _ file: StoredTombstones, _ purge: TombstonePurge, _ ranges: [RangeStatus], isIncoming: Bool, nowSeconds: Int64
+    ) {
         var start: Int64 = nowSeconds - purge.graceSeconds
         var slowest: RangeStatus?
         switch purge.mode {
@@ -79,13 +81,15 @@ struct TombstoneStay {
             slowest = ranges.filter { $0.range.meets(file.tokens) }.min {
                 ($0.watermarkSeconds ?? .min) < ($1.watermarkSeconds ?? .min)
             }
-            start = min(start, slowest?.watermarkSeconds ?? .min)
+            if let slowest { start = min(start, slowest.watermarkSeconds ?? .min) }
         }
-        droppableCount = file.times.count(before: start)
+        droppableCount = isIncoming ? 0 : file.times.count(before: start)
         oldestSeconds = file.oldestSeconds == .max ? nil : file.oldestSeconds
         let isUnverified: Bool = purge.mode == .repair && file.oldestSeconds < nowSeconds - purge.graceSeconds
         if file.meetsDamage {
             reason = .damage
+        } else if isIncoming, purge.mode != .disabled {
+            reason = .incoming
         } else if file.oldestSeconds >= start {
             reason = purge.mode == .disabled ? .never : isUnverified ? .unverified : .grace
         } else {

@@ -1,4 +1,5 @@
 import Administration
+import AntiEntropy
 import CQL
 import CassandraFiles
 import Cluster
@@ -8,6 +9,7 @@ import Environment
 import Primitives
 import Query
 import Storage
+import Synchronization
 import TableFiles
 
 /// Taking in files: those of a snapshot of this cluster as they are, and those of Cassandra, or of tables that are not
@@ -20,11 +22,12 @@ extension LiveAdministration {
         if paths.isEmpty { throw .invalid("The parameter directory is needed.") }
         let verifies: Bool = !request.flag("no_verify")
         return operations.begin("import") { operation in
-            let folders: [FileFolder] = try await FolderSearch.folders(paths, on: parts.host.disk)
+            let folders: [FileFolder] = try await FolderSearch.folders(
+                paths, on: parts.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.own.count }) files")
             if let wanted, folders.allSatisfy(\.cassandra.isEmpty) {
                 let files: [String] = folders.flatMap(\.own).map(\.path)
-                try await parts.engine.importFiles(files, into: wanted.id, verifies: verifies)
+                try await LiveAdministration.link(files, into: wanted, verifies: verifies, parts)
                 return .record(["files": .integer(files.count)])
             }
             var progress = TableImport.Progress()
@@ -37,6 +40,24 @@ extension LiveAdministration {
             )
             return try LiveAdministration.report(try await work.run(folders))
         }
+    }
+
+    /// Adds SSTables to this node as they are.
+    private static func link(
+        _ files: [String], into table: TableDefinition, verifies: Bool, _ parts: Node.Parts
+    ) async throws {
+        // No other node receives anything.
+        let hold = ImportHold(
+            table.id, watermarks: parts.repair.watermarks, messenger: parts.messages.service, host: parts.host
+        ) { [] }
+        try await hold.begin()
+        do {
+            try await parts.engine.importFiles(files, into: table.id, verifies: verifies).requireLive()
+        } catch {
+            await hold.end()
+            throw error
+        }
+        await hold.end()
     }
 
     /// - Throws: when something was not taken in: what, why, and what was.
@@ -87,8 +108,24 @@ extension LiveAdministration {
     }
 }
 
+extension TableIngest.Outcome {
+    /// Stops an import that would undo a TRUNCATE or a DROP.
+    fileprivate func requireLive() throws(AdminFailure) {
+        switch self {
+        case .live: return
+        case .truncated:
+            throw .unavailable(
+                "The table was truncated during the import. Import it again if its rows are still wanted.")
+        case .gone:
+            throw .unavailable("The table was dropped during the import. Import it again if its rows are still wanted.")
+        }
+    }
+}
+
 /// The cluster of a running node, for an import.
-private struct LiveImportTarget: ImportTarget {
+private final class LiveImportTarget: ImportTarget {
+    /// By table. The ingest takes no files: it tells whether the table is still the one that the import began with.
+    private let begun = Mutex<[(ingest: TableIngest, hold: ImportHold)]>([])
     private let parts: Node.Parts
     private let writes: PartitionWrites
     private static let timeoutMilliseconds: UInt32 = 10_000
@@ -129,19 +166,49 @@ private struct LiveImportTarget: ImportTarget {
         }
     }
 
+    func begin(_ table: UUID) async throws {
+        if begun.withLock({ $0.contains { $0.ingest.tableID == table } }) { return try await check(table) }
+        guard let ingest = try await TableIngest.begin(table, in: parts.engine, origin: .import) else {
+            return try TableIngest.Outcome.gone.requireLive()
+        }
+        let (metadata, liveness): (MetadataLog, Liveness) = (parts.metadata, parts.gossip.liveness)
+        let local = NodeID(parts.local.hostID)
+        let hold = ImportHold(
+            table, watermarks: parts.repair.watermarks, messenger: parts.messages.service, host: parts.host
+        ) {
+            guard let current = metadata.current, current.formats >= .checkedWrites else { return [] }
+            return current.members.filter { $0.state != .left && $0.id != local && liveness.isAlive($0.id) }.map(\.id)
+        }
+        try await hold.begin()
+        begun.withLock { $0.append((ingest, hold)) }
+    }
+
+    func end() async {
+        for hold in begun.withLock({ $0.map(\.hold) }) { await hold.end() }
+        begun.withLock { $0 = [] }
+    }
+
+    private func check(_ table: UUID) async throws {
+        let ingest: TableIngest? = begun.withLock { $0.first { $0.ingest.tableID == table }?.ingest }
+        try await (ingest?.check() ?? .gone).requireLive()
+    }
+
     func write(_ pieces: [PartitionPiece], of table: UUID) async throws {
         guard let replication = parts.coordination.tables.find(table) else {
-            throw AdminFailure.unavailable("The table has been dropped.")
+            return try TableIngest.Outcome.gone.requireLive()
         }
-        let limit: Int = parts.engine.shards[0].log.mutationLimit
-        if let large = pieces.first(where: { $0.bytes.count > limit }) {
+        let limit: Int = parts.coordination.replica.mutationLimit
+        var mutations: [[UInt8]] = []
+        for piece in pieces { mutations += try MutationSplitter.split(piece.bytes, byteLimit: limit) }
+        if let large = mutations.first(where: { $0.count > limit }) {
             throw AdminFailure.unavailable(
-                "A row takes \(large.bytes.count) bytes, and the commit log takes \(limit), half of "
+                "A value takes \(large.count) bytes, and the commit log takes \(limit), half of "
                     + "commitlog_segment_size.")
         }
-        var waiting: [PartitionWrite] = pieces.map { PartitionWrite(mutation: $0.bytes, replication: replication) }
+        var waiting: [PartitionWrite] = mutations.map { PartitionWrite(mutation: $0, replication: replication) }
         var pause: Duration = LiveImportTarget.firstPause
         for attempt in 1...LiveImportTarget.attemptCount {
+            try await check(table)
             let failures: [CoordinationFailure?] = await writes.write(
                 waiting, .quorum, .simple, timeoutMilliseconds: LiveImportTarget.timeoutMilliseconds)
             guard let failure = failures.compactMap({ $0 }).first else { return }

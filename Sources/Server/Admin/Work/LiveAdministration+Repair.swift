@@ -49,22 +49,18 @@ extension LiveAdministration {
 
     private func repair(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let (parts, metadata) = try current()
-        guard let running = parts.repair.current, let topology = parts.repair.topology() else {
+        guard let running = parts.repair.current else {
             throw .unavailable("The node is starting.")
         }
         let tables: [RepairTable] = try repairTables(request, parts.repair.tables(), metadata.schema)
         let options: RepairOptions = try repairOptions(request, tables, metadata)
-        let plan: RepairPlan
-        do throws(RepairRefusal) {
-            let liveness: Liveness = parts.gossip.liveness
-            plan = try RepairPlan(options, tables: tables, topology: topology, local: NodeID(parts.local.hostID)) {
-                liveness.isAlive($0)
-            }
-        } catch { throw .invalid(error.description) }
+        // Options that are wrong are refused now, not after a wait.
+        _ = try LiveAdministration.plan(options, tables, parts)
         let time: any TimeSource = parts.host.time
         let engine = parts.engine
         let history = RepairHistory(parts, options)
         return operations.begin("repair") { [self] operation in
+            let plan: RepairPlan = try await LiveAdministration.planInTurn(options, tables, parts, operation)
             let job: RepairJob = try running.coordinator.start(
                 options, plan, ended: { await history.note($0) }, finished: { await history.finish($0) })
             history.begin(job.report, plan)
@@ -83,6 +79,34 @@ extension LiveAdministration {
             case .completed, .running: return json(report)
             }
         }
+    }
+
+    private static func plan(
+        _ options: RepairOptions, _ tables: [RepairTable], _ parts: Node.Parts
+    ) throws(AdminFailure) -> RepairPlan {
+        guard let topology = parts.repair.topology() else { throw .unavailable("The node is starting.") }
+        let liveness: Liveness = parts.gossip.liveness
+        do throws(RepairRefusal) {
+            return try RepairPlan(options, tables: tables, topology: topology, local: NodeID(parts.local.hostID)) {
+                liveness.isAlive($0)
+            }
+        } catch { throw .invalid(error.description) }
+    }
+
+    /// Waits until no ALTER KEYSPACE is moving the data of the tables, and plans the repair of their replicas then.
+    private static func planInTurn(
+        _ options: RepairOptions, _ tables: [RepairTable], _ parts: Node.Parts, _ operation: Operation
+    ) async throws -> RepairPlan {
+        let keyspaces: [String] = Set(tables.map(\.keyspace)).sorted()
+        while let metadata = parts.metadata.current,
+            let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
+        {
+            if operation.isStopWanted { throw CancellationError() }
+            operation.note("Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
+            try await parts.host.time.sleep(for: lookPeriod)
+        }
+        let ids: Set<UUID> = Set(tables.map(\.id))
+        return try plan(options, parts.repair.tables().filter { ids.contains($0.id) }, parts)
     }
 
     private static func note(_ report: RepairReport, _ operation: Operation) {

@@ -1,0 +1,115 @@
+package import Cluster
+import DataModel
+package import Environment
+package import Primitives
+import Storage
+import Synchronization
+
+/// Keeps replicas from purging the tombstones of a table while it is imported, however long that takes.
+///
+/// An import writes rows that are older than tombstones which the replicas have already: those of its other files, and those
+/// that clients write meanwhile. It also voids the table's repair watermarks, since its rows are older than they are and do not
+/// reach all replicas at once.
+package final class ImportHold: Sendable {
+    private static let tick: Duration = .seconds(5)
+    private static let renewalNanoseconds: UInt64 = 30_000_000_000
+
+    private let table: UUID
+    private let id: UUID
+    private let watermarks: RepairWatermarks
+    private let messenger: any Messenger
+    private let host: Host
+    private let peers: @Sendable () -> [NodeID]
+    /// When each peer last confirmed its lease, on the monotonic clock.
+    private let confirmed = Mutex<[NodeID: UInt64]>([:])
+    private let renewal = Mutex<(any BackgroundWork)?>(nil)
+
+    /// - Parameter peers: the other nodes that are up and may receive rows of the import.
+    package init(
+        _ table: UUID, watermarks: RepairWatermarks, messenger: any Messenger, host: Host,
+        peers: @escaping @Sendable () -> [NodeID]
+    ) {
+        self.table = table
+        self.id = .version4(high: host.entropy.next(), low: host.entropy.next())
+        self.watermarks = watermarks
+        self.messenger = messenger
+        self.host = host
+        self.peers = peers
+    }
+
+    /// Returns once this node and all peers that answer hold the table. Unless this throws, `end` must follow.
+    package func begin() async throws {
+        watermarks.holds.begin(table)
+        watermarks.forget(table)
+        do {
+            try await LoopWork("save watermarks", on: host.loops[0], of: host) { [self] in try await watermarks.save() }
+                .value()
+        } catch {
+            watermarks.holds.end(table)
+            throw error
+        }
+        await renew()
+        let work: any BackgroundWork = host.background.run("renew import leases", on: host.loops[0]) { [self] in
+            while !Task.isCancelled {
+                do { try await host.time.sleep(for: ImportHold.tick) } catch { return }
+                await renew()
+            }
+        }
+        renewal.withLock { $0 = work }
+    }
+
+    /// Releases the table. The lease of a peer that does not hear of it expires.
+    package func end() async {
+        let work: (any BackgroundWork)? = renewal.withLock { $0 }
+        work?.cancel()
+        await work?.wait()
+        watermarks.holds.end(table)
+        _ = await send(isHeld: false, to: peers())
+    }
+
+    /// Asks the peers that have no recent lease, including those that have just come up.
+    private func renew() async {
+        let now: UInt64 = host.time.monotonicNanoseconds
+        let known: [NodeID: UInt64] = confirmed.withLock { $0 }
+        let due: [NodeID] = peers().filter { peer in
+            known[peer].map { now &- $0 >= ImportHold.renewalNanoseconds } ?? true
+        }
+        for peer in await send(isHeld: true, to: due) { confirmed.withLock { $0[peer] = now } }
+    }
+
+    /// Returns the nodes that have confirmed.
+    private func send(isHeld: Bool, to nodes: [NodeID]) async -> [NodeID] {
+        let body: [UInt8] = HoldRequest(table: table, holder: id, isHeld: isHeld).encoded()
+        let requests: [LoopWork<[UInt8], any Error>] = nodes.map { node in
+            LoopWork("hold tombstones", on: host.loops[0], of: host) { [self] in
+                try await messenger.request(.repairHold, body, to: node, timeout: ImportHold.tick)
+            }
+        }
+        var answered: [NodeID] = []
+        for (node, request) in zip(nodes, requests) {
+            // A node that does not answer takes no rows either, and is asked again at the next tick.
+            if (try? await request.value()) != nil { answered.append(node) }
+        }
+        return answered
+    }
+}
+
+/// Asks a node to keep the tombstones of a table for an import, or releases it.
+///
+///     hold := table (16) · import (16) · held u8
+struct HoldRequest: Equatable {
+    let table: UUID
+    let holder: UUID
+    let isHeld: Bool
+
+    func encoded() -> [UInt8] { table.bytes + holder.bytes + [isHeld ? 1 : 0] }
+}
+
+extension HoldRequest {
+    init(decoding bytes: RawSpan) throws(DecodingError) {
+        var reader = ByteReader(bytes)
+        let table = UUID(high: try reader.readUInt64(), low: try reader.readUInt64())
+        let holder = UUID(high: try reader.readUInt64(), low: try reader.readUInt64())
+        self.init(table: table, holder: holder, isHeld: try reader.readUInt8() != 0)
+    }
+}

@@ -1,0 +1,61 @@
+import Cluster
+import DataModel
+import Primitives
+import Synchronization
+
+/// The range repairs in which this process has taken part from their cut on, and that it may therefore vouch for.
+///
+/// Nothing of it is durable, on purpose: a replica that restarts during a repair may have lost rows and tombstones that the
+/// repair found or put in its memory.
+final class OpenRepairs: Sendable {
+    struct Repair {
+        /// The generation of the table's purge holds at the cut; nil if the table was held.
+        let holdGeneration: Int?
+        let startedAtNanoseconds: UInt64
+        /// Whether rows were compared one by one, which includes those in memory. Leaves cover SSTables only.
+        var hasComparedRows = false
+    }
+
+    private struct Key: Hashable {
+        let coordinator: NodeID
+        let place: RepairPlace
+    }
+
+    /// Previews and failed repairs never end here. Beyond this many, the older half is forgotten.
+    static let countLimit = 4_096
+
+    private let repairs = Mutex<[Key: Repair]>([:])
+
+    func begin(_ place: RepairPlace, of coordinator: NodeID, _ repair: Repair) {
+        repairs.withLock { repairs in
+            if repairs.count >= OpenRepairs.countLimit {
+                let middle: UInt64 = repairs.values.map(\.startedAtNanoseconds).sorted()[repairs.count / 2]
+                repairs = repairs.filter { $0.value.startedAtNanoseconds > middle }
+            }
+            let key = Key(coordinator: coordinator, place: place)
+            // Another repair of the same range may still be running.
+            let hasComparedRows: Bool = repairs[key]?.hasComparedRows ?? false
+            repairs[key] = repair
+            repairs[key]?.hasComparedRows = hasComparedRows
+        }
+    }
+
+    /// Notes that rows are compared in a part of a range.
+    func noteRows(in part: RepairPlace, of coordinator: NodeID) {
+        repairs.withLock { repairs in
+            let keys: [Key] = repairs.keys.filter { key in
+                key.coordinator == coordinator && key.place.table == part.table
+                    && key.place.tokens.overlaps(part.tokens)
+            }
+            for key in keys { repairs[key]?.hasComparedRows = true }
+        }
+    }
+
+    func repair(_ place: RepairPlace, of coordinator: NodeID) -> Repair? {
+        repairs.withLock { $0[Key(coordinator: coordinator, place: place)] }
+    }
+
+    func end(_ place: RepairPlace, of coordinator: NodeID) {
+        repairs.withLock { $0[Key(coordinator: coordinator, place: place)] = nil }
+    }
+}

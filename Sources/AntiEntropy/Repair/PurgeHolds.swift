@@ -1,0 +1,79 @@
+import Cluster
+import Coordination
+import DataModel
+import Environment
+package import Primitives
+import Synchronization
+
+/// The tables whose tombstones this node must keep for now, because older rows that they cover may still be on their way.
+///
+/// A stream or an import on this node holds a table until it ends. An import on another node holds it with a lease, which
+/// survives a restart of this node and expires if the importing node dies.
+package final class PurgeHolds: Sendable {
+    /// How long a lease lasts unless it is renewed.
+    package static let leaseSeconds: Int64 = 300
+
+    private struct Holds {
+        /// Streams and imports in progress on this node.
+        var localCount = 0
+        /// When each lease expires, by import.
+        var leases: [UUID: Int64] = [:]
+        /// How often the table has been held since the node started.
+        var generation = 0
+    }
+
+    private static let magic: UInt32 = 0x4D4C_5248
+
+    private let tables = Mutex<[UUID: Holds]>([:])
+    /// For each table, when its last lease expires.
+    private let expiries: TokenSecondsRecord
+
+    private init(_ expiries: TokenSecondsRecord) {
+        self.expiries = expiries
+    }
+
+    /// Reads the leases of former processes. On loop 0.
+    static func open(directory: String, disk: any Disk) async -> PurgeHolds {
+        PurgeHolds(await TokenSecondsRecord.open(name: "purge-holds", magic: magic, directory: directory, disk: disk))
+    }
+
+    /// Holds a table until `end` is called. Holds nest.
+    package func begin(_ table: UUID) {
+        tables.withLock { tables in
+            tables[table, default: Holds()].localCount += 1
+            tables[table]?.generation += 1
+        }
+    }
+
+    package func end(_ table: UUID) {
+        tables.withLock { $0[table]?.localCount -= 1 }
+    }
+
+    /// Grants, renews or, with nil, ends the lease of an import; durable when this returns. On loop 0.
+    func setLease(_ table: UUID, holder: UUID, untilSeconds: Int64?) async throws(MetadataError) {
+        let last: Int64? = tables.withLock { tables in
+            tables[table, default: Holds()].leases[holder] = untilSeconds
+            tables[table]?.generation += 1
+            return tables[table]?.leases.values.max()
+        }
+        expiries.change(table) { $0.set(.minimum ... .maximum, to: last ?? TokenSeconds.never) }
+        try await expiries.save()
+    }
+
+    package func isHeld(_ table: UUID, nowSeconds: Int64) -> Bool {
+        if tables.withLock({ $0[table]?.localCount ?? 0 }) > 0 { return true }
+        guard let expiry = expiries[table]?.seconds(of: .minimum) else { return false }
+        // A lease that was granted while the clock was far ahead would otherwise last until then.
+        return nowSeconds < expiry && expiry <= nowSeconds &+ 2 * PurgeHolds.leaseSeconds
+    }
+
+    /// A number that is the same at two times only if the table was not held in between; nil while it is held.
+    func generation(of table: UUID, nowSeconds: Int64) -> Int? {
+        isHeld(table, nowSeconds: nowSeconds) ? nil : tables.withLock { $0[table]?.generation ?? 0 }
+    }
+
+    /// Forgets the leases of tables that are not among these.
+    func keep(only known: Set<UUID>) {
+        expiries.keep(only: known)
+    }
+}

@@ -1,0 +1,76 @@
+import Cluster
+import Primitives
+
+/// Fetches versions of rows from one replica, also a row that is larger than a message may be.
+///
+///     repairFetch ─▶ too large? ─▶ several units: the caller asks for them one by one
+///                                  one unit: repairFetchPart, until the whole answer is here
+///
+///     part request := offset u64 · fetch        part := byte count of the answer u64 · its CRC-32C u32 · bytes
+struct RepairFetch: Sendable {
+    /// How often a row may change while its parts are fetched.
+    private static let attemptLimit = 4
+
+    let messenger: any Messenger
+    let node: NodeID
+    let timeout: Duration
+
+    /// Returns the answer to a fetch; empty when its first entry is too large and has several units.
+    func run(_ request: FetchRequest) async throws -> [UInt8] {
+        do throws(MessageFailure) {
+            return try await messenger.request(.repairFetch, request.encoded(), to: node, timeout: timeout)
+        } catch {
+            // Only replicas that know `repairFetchPart` refuse with this code.
+            guard case .refused(_, let code, _) = error, code == RepairReplica.refusesTooLarge else { throw error }
+        }
+        guard let first = request.entries.first, first.unitCount == 1 else { return [] }
+        let body: [UInt8] = FetchRequest(table: request.table, entries: [first]).encoded()
+        for _ in 0..<RepairFetch.attemptLimit {
+            if let answer = try await parts(of: body) { return answer }
+        }
+        throw MessageFailure.refused(
+            node, code: RepairReplica.refusesFailure, reason: "A very large row keeps changing while it is fetched")
+    }
+
+    /// Nil when the parts do not belong to one version of the row.
+    private func parts(of body: [UInt8]) async throws -> [UInt8]? {
+        var answer: [UInt8] = []
+        while true {
+            var writer = ByteWriter(capacity: 8 + body.count)
+            writer.write(UInt64(answer.count))
+            writer.write(body)
+            let part: [UInt8] = try await messenger.request(
+                .repairFetchPart, writer.array(), to: node, timeout: timeout)
+            let (byteCount, checksum): (UInt64, UInt32) = try RepairFetch.head(of: part)
+            answer += part[12...]
+            guard UInt64(answer.count) >= byteCount || part.count == 12 else { continue }
+            return UInt64(answer.count) == byteCount && RepairFetch.checksum(answer) == checksum ? answer : nil
+        }
+    }
+
+    /// Encodes the part of an answer that begins at an offset.
+    static func part(of answer: [UInt8], at offset: UInt64, byteLimit: Int) -> [UInt8] {
+        var writer = ByteWriter(capacity: 12)
+        writer.write(UInt64(answer.count))
+        writer.write(checksum(answer))
+        return writer.array() + answer.dropFirst(Int(clamping: offset)).prefix(byteLimit)
+    }
+
+    private static func head(of part: [UInt8]) throws(DecodingError) -> (byteCount: UInt64, checksum: UInt32) {
+        var reader = ByteReader(part.span.bytes)
+        let byteCount: UInt64 = try reader.readUInt64()
+        return (byteCount, try reader.readUInt32())
+    }
+
+    private static func checksum(_ bytes: [UInt8]) -> UInt32 { Checksum.crc32c(bytes.span.bytes, seed: 0) }
+}
+
+extension UnitEntry {
+    var unitCount: Int { rows.count + (hasHead ? 1 : 0) }
+
+    /// One entry for each of its units, in order.
+    var units: [UnitEntry] {
+        let head: [UnitEntry] = hasHead ? [UnitEntry(token: token, key: key, hasHead: true, rows: [])] : []
+        return head + rows.map { UnitEntry(token: token, key: key, hasHead: false, rows: [$0]) }
+    }
+}

@@ -1,0 +1,29 @@
+package import Cluster
+package import Storage
+
+/// The token ranges of a keyspace in which one node's tombstones matter to other replicas. A pure value.
+///
+/// In all other ranges the node is the only replica or none, so no repair ever verifies them there.
+package struct ReplicaRanges: Hashable, Sendable {
+    /// The node is a replica, and there are others, natural or pending.
+    package var shared: TokenRanges
+    /// The node is a pending replica: it receives deletions, but may not have the rows that they cover yet.
+    package var pending: TokenRanges
+
+    /// Of a table that exists on this node alone.
+    package static let local = ReplicaRanges(shared: .none, pending: .none)
+    /// Of a table that every node has.
+    package static let everywhere = ReplicaRanges(shared: TokenRanges([RingRange.wholeRing]), pending: .none)
+
+    package init(shared: TokenRanges, pending: TokenRanges) {
+        self.shared = shared
+        self.pending = pending
+    }
+
+    package init(of node: NodeID, in placement: Placement) {
+        let ranges: [PlacedRange] = placement.scanRanges
+        let shared: [PlacedRange] = ranges.filter { $0.replicas.count > 1 && $0.replicas.containsNatural(node) }
+        self.shared = TokenRanges(shared.map(\.range))
+        self.pending = TokenRanges(ranges.filter { $0.replicas.pending.contains(node) }.map(\.range))
+    }
+}

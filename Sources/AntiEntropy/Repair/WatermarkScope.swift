@@ -1,0 +1,51 @@
+package import Cluster
+import DataModel
+package import Storage
+
+/// The replicas that a keyspace's repair watermarks speak for at one epoch. A pure value.
+///
+/// A watermark says that all replicas have everything that is older. That stays true when a replica joins by streaming, and
+/// stops being true when one joins without data.
+package struct WatermarkScope: Sendable {
+    private let local: NodeID
+    private let ranges: [PlacedRange]
+    private let isStreaming: Bool
+
+    /// - Parameter isStreaming: whether pending replicas will have streamed their ranges when they become natural ones.
+    package init(_ placement: Placement, local: NodeID, isStreaming: Bool) {
+        self.local = local
+        self.ranges = placement.scanRanges
+        self.isStreaming = isStreaming
+    }
+
+    /// The tokens whose watermarks on this node no longer hold: those it does not replicate, and those with another replica that
+    /// it has not seen streaming them.
+    ///
+    /// - Parameter earlier: nil at the node's start.
+    package func voided(since earlier: WatermarkScope?) -> TokenRanges {
+        var voided: [RingRange] = []
+        var index = 0
+        for placed in ranges {
+            guard let tokens = placed.range.tokens else { continue }
+            let natural: [NodeID] = placed.replicas.natural
+            guard natural.contains(local) || placed.replicas.pending.contains(local) else {
+                voided.append(placed.range)
+                continue
+            }
+            guard let earlier else { continue }
+            // Both lists ascend and cover the ring.
+            while index < earlier.ranges.count, let old = earlier.ranges[index].range.tokens,
+                old.lowerBound <= tokens.upperBound
+            {
+                let set: ReplicaSet = earlier.ranges[index].replicas
+                let filled: [NodeID] = set.natural + (earlier.isStreaming ? set.pending : [])
+                if old.overlaps(tokens), natural.contains(where: { $0 != local && !filled.contains($0) }) {
+                    voided.append(RingRange(old.clamped(to: tokens)))
+                }
+                if old.upperBound > tokens.upperBound { break }
+                index += 1
+            }
+        }
+        return TokenRanges(voided)
+    }
+}

@@ -1,0 +1,138 @@
+import DataModel
+package import Primitives
+import Storage
+
+/// Splits a mutation that is too large for the commit log or for a message into smaller ones with the same combined effect.
+///
+/// Repairs and imports need it: many writes can add up to a partition or a row that no single write could have made. Partition
+/// and range deletions come first, so that nothing they cover is visible in between. A row is split into cells only if it does
+/// not fit by itself. A single cell is never split, so a piece with one cell can exceed the limit.
+package struct MutationSplitter {
+    private struct Piece {
+        var deletion: Deletion = .none
+        var staticRow: [UInt8] = []
+        var rows: [(clustering: [UInt8], body: [UInt8])] = []
+        var ranges: [RangeDeletion] = []
+        /// Encoded, without the head of the mutation.
+        var byteCount = 0
+    }
+
+    /// Table, token, key length, flags and two counts; the lengths in a row; the lengths and the deletion of a range.
+    private static let overhead: (mutation: Int, row: Int, range: Int) = (35, 8, 24)
+
+    private let table: UUID
+    private let token: Token
+    private let key: [UInt8]
+    /// How many bytes a piece has for its contents.
+    private let room: Int
+    private var piece = Piece()
+    private var pieces: [[UInt8]] = []
+
+    /// Returns the mutation itself if it has at most `byteLimit` bytes, otherwise its pieces in the order to apply them.
+    package static func split(_ mutation: [UInt8], byteLimit: Int) throws(DecodingError) -> [[UInt8]] {
+        if mutation.count <= byteLimit { return [mutation] }
+        var reader = try MutationReader(mutation.span.bytes)
+        let key = [UInt8](copying: reader.key)
+        var splitter = MutationSplitter(
+            table: reader.table, token: reader.token, key: key, room: byteLimit - overhead.mutation - key.count)
+        let staticRow = [UInt8](copying: reader.staticRow)
+        if !reader.partitionDeletion.isNone {
+            splitter.piece = Piece(deletion: reader.partitionDeletion, byteCount: 16)
+        }
+        var rows: [(clustering: [UInt8], body: [UInt8])] = []
+        while let row = try reader.nextRow() {
+            rows.append(([UInt8](copying: row.clustering), [UInt8](copying: row.body)))
+        }
+        while let range = try reader.nextRange() {
+            splitter.reserve(overhead.range + range.start.byteCount + range.end.byteCount)
+            splitter.piece.ranges.append(
+                RangeDeletion(
+                    start: [UInt8](copying: range.start), end: [UInt8](copying: range.end), deletion: range.deletion))
+        }
+        if !staticRow.isEmpty { try splitter.add(staticRow, at: nil) }
+        for row in rows { try splitter.add(row.body, at: row.clustering) }
+        splitter.endPiece()
+        return splitter.pieces
+    }
+
+    private init(table: UUID, token: Token, key: [UInt8], room: Int) {
+        self.table = table
+        self.token = token
+        self.key = key
+        self.room = room
+    }
+
+    /// - Parameter clustering: nil for the static row.
+    private mutating func add(_ row: [UInt8], at clustering: [UInt8]?) throws(DecodingError) {
+        let head: Int = MutationSplitter.overhead.row + (clustering?.count ?? 0)
+        let bodies: [[UInt8]] = try MutationSplitter.split(row: row, byteLimit: room - head)
+        for (index, body) in bodies.enumerated() {
+            if index > 0 { endPiece() }
+            reserve(head + body.count)
+            if let clustering { piece.rows.append((clustering, body)) } else { piece.staticRow = body }
+        }
+    }
+
+    /// Splits a row into rows with some of its cells each. The first has its marker and its deletion.
+    private static func split(row: [UInt8], byteLimit: Int) throws(DecodingError) -> [[UInt8]] {
+        if row.count <= byteLimit { return [row] }
+        let source: RawSpan = row.span.bytes
+        var reader = try RowReader(source)
+        var bodies: [[UInt8]] = []
+        var output = ByteWriter()
+        var writer = RowWriter(
+            marker: reader.marker, baseTimestamp: reader.baseTimestamp, deletion: reader.deletion, to: &output)
+        var isEmpty: Bool = reader.marker == nil && reader.deletion.isNone
+        var offset: Int = reader.offset
+        while let cell = try reader.next() {
+            // In a row with another base timestamp, the cell may need eight bytes for its own.
+            if isEmpty || output.count + reader.offset - offset + 8 > byteLimit {
+                writer.finish(&output)
+                if !isEmpty { bodies.append(output.array()) }
+                output.removeAll()
+                writer = RowWriter(marker: nil, baseTimestamp: cell.timestamp, deletion: .none, to: &output)
+            }
+            writer.copy(cell, from: source, to: &output)
+            (isEmpty, offset) = (false, reader.offset)
+        }
+        writer.finish(&output)
+        return bodies + [output.array()]
+    }
+
+    /// Makes room in the current piece, by starting another one if necessary.
+    private mutating func reserve(_ byteCount: Int) {
+        if piece.byteCount + byteCount > room { endPiece() }
+        piece.byteCount += byteCount
+    }
+
+    private mutating func endPiece() {
+        guard piece.byteCount > 0 else { return }
+        let (ended, key): (Piece, [UInt8]) = (piece, key)
+        piece = Piece()
+        var writer = ByteWriter(capacity: MutationSplitter.overhead.mutation + key.count + ended.byteCount)
+        var mutation = MutationWriter(table: table, token: token, key: key.span.bytes, to: &writer)
+        if !ended.deletion.isNone { mutation.partitionDeletion(ended.deletion, to: &writer) }
+        if !ended.staticRow.isEmpty {
+            let start: Int = mutation.beginStaticRow(&writer)
+            writer.write(ended.staticRow)
+            mutation.endBody(start, &writer)
+        }
+        mutation.beginRows(&writer)
+        for row in ended.rows {
+            let start: Int = mutation.beginRow(clustering: row.clustering.span.bytes, to: &writer)
+            writer.write(row.body)
+            mutation.endBody(start, &writer)
+        }
+        mutation.beginRanges(&writer)
+        for range in ended.ranges {
+            mutation.range(start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &writer)
+        }
+        mutation.finish(&writer)
+        pieces.append(writer.array())
+    }
+}
+
+extension NodeReplica {
+    /// The size of the largest mutation that this node's commit log takes.
+    package var mutationLimit: Int { shards[0].store.log.mutationLimit }
+}

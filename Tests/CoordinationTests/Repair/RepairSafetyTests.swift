@@ -1,0 +1,192 @@
+import AntiEntropy
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Storage
+import Testing
+
+/// What a repair must not spread or vouch for, and rows that are larger than any write.
+@Suite struct RepairSafetyTests {
+    private static func put(
+        _ kinds: [RepairChange.Kind], at timestamp: Int64, seconds: Int64, on indexes: [Int], _ test: CoordinatedWorld
+    ) async throws {
+        let bytes: [UInt8] = RepairChange(key: "k", kinds: kinds, timestamp: timestamp, nowSeconds: seconds).encoded()
+        for index in indexes { try await test.nodes[index]?.put(bytes) }
+    }
+
+    private static func areEqual(_ test: CoordinatedWorld) async throws -> Bool {
+        var pages: [UnitPage] = []
+        for node in test.nodes.compactMap(\.self) { pages.append(try await node.units()) }
+        return pages.allSatisfy { $0 == pages[0] }
+    }
+
+    private static func watermark(_ node: CoordinatedNode) -> Int64 {
+        node.watermarks.watermark(table: ReplicaWorld.table, range: .wholeRing)
+    }
+
+    /// One row of 12 cells with 50 KB each, written cell by cell: the commit log takes 128 KiB at once.
+    private static func putLargeRow(_ clustering: String, on node: CoordinatedNode) async throws {
+        let (key, name): ([UInt8], [UInt8]) = (Array("k".utf8), Array(clustering.utf8))
+        for column in 1...12 as ClosedRange<UInt16> {
+            let value = [UInt8](repeating: UInt8(column), count: 50_000)
+            var writer = ByteWriter()
+            var mutation = MutationWriter(
+                table: ReplicaWorld.table, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
+            mutation.beginRows(&writer)
+            let start: Int = mutation.beginRow(clustering: name.span.bytes, to: &writer)
+            let timestamp = Int64(column)
+            var row = RowWriter(marker: RowMarker(timestamp: 1), baseTimestamp: 1, deletion: .none, to: &writer)
+            row.live(column: column, timestamp: timestamp, value: value.span.bytes, to: &writer)
+            row.finish(&writer)
+            mutation.endBody(start, &writer)
+            mutation.beginRanges(&writer)
+            mutation.finish(&writer)
+            try await node.put(writer.array())
+        }
+    }
+
+    /// One replica has a cell's old tombstone, one its value and one neither, so the first and the last hash alike.
+    @Test(arguments: 0..<3) func aTombstonePastItsGraceReachesEveryReplica(_ coordinator: Int) throws {
+        try CoordinatedWorld(seed: 1).run { test in
+            try await RepairSafetyTests.put([.row("r", value: "secret")], at: 1, seconds: 1, on: [1], test)
+            // A row marker alone.
+            var writer = ByteWriter()
+            let (key, name): ([UInt8], [UInt8]) = (Array("k".utf8), Array("r".utf8))
+            var mutation = MutationWriter(
+                table: ReplicaWorld.table, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
+            mutation.beginRows(&writer)
+            let start: Int = mutation.beginRow(clustering: name.span.bytes, to: &writer)
+            RowWriter(marker: RowMarker(timestamp: 1), baseTimestamp: 1, deletion: .none, to: &writer).finish(&writer)
+            mutation.endBody(start, &writer)
+            mutation.beginRanges(&writer)
+            mutation.finish(&writer)
+            for node in test.nodes { try await node?.put(writer.array()) }
+            try await RepairSafetyTests.put([.deleteCell("r")], at: 2, seconds: 1, on: [0], test)
+            #expect(try await #require(test.nodes[coordinator]).repair().state == .completed)
+            #expect(try await RepairSafetyTests.areEqual(test))
+        }
+    }
+
+    @Test func whatARepairVouchesForSurvivesAPowerLossWithoutDurableWrites() throws {
+        try CoordinatedWorld(seed: 2).run { test in
+            try await RepairSafetyTests.put([.row("r", value: "v")], at: 1, seconds: 1, on: [0, 1, 2], test)
+            try await test.nodes[2]?.engine.setLogged(false, table: ReplicaWorld.table)
+            try await RepairSafetyTests.put([.deletePartition], at: 2, seconds: test.nowSeconds, on: [0, 1], test)
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            #expect(try await node.repair().state == .completed)
+            #expect(RepairSafetyTests.watermark(node) > TokenSeconds.never)
+            test.crash(2)
+            try await test.restart(2)
+            #expect(try await RepairSafetyTests.areEqual(test))
+        }
+    }
+
+    @Test func aReplicaDoesNotVouchForARepairWhoseCutItHasNotSeen() throws {
+        try CoordinatedWorld(seed: 3).run { test in
+            let (node, other) = (try #require(test.nodes[0]), try #require(test.nodes[1]))
+            let mark = RepairMark(
+                place: RepairPlace(table: ReplicaWorld.table, tokens: Token(1)...Token(2)), watermarkSeconds: 1,
+                cutSeconds: 2, owners: test.members.map(\.id))
+            let answer: [UInt8] = try await LoopWork("mark", on: node.host.loops[0], of: node.host) {
+                try await node.messages.request(.repairMark, mark.encoded(), to: other.id, timeout: .seconds(5))
+            }.value()
+            #expect(answer == [2])
+            #expect(
+                other.watermarks.watermark(table: ReplicaWorld.table, tokens: mark.place.tokens) == TokenSeconds.never)
+        }
+    }
+
+    /// With the smaller limit no row fits into one answer.
+    @Test(arguments: [24 << 20, 700_000, 100_000]) func rowsLargerThanTheCommitLogTakesAreRepaired(_ limit: Int) throws
+    {
+        try CoordinatedWorld(seed: 4).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            RepairReplica(
+                node: node.replica, engine: node.engine, watermarks: node.watermarks, host: node.host,
+                fragmentByteLimit: limit
+            ) { _, _ in nil }.register(on: node.messages)
+            for row in ["a", "b", "c"] { try await RepairSafetyTests.putLargeRow(row, on: node) }
+            try await RepairSafetyTests.put(
+                [.setStatic("s"), .deleteRange("x", "y"), .deletePartition], at: 0, seconds: test.nowSeconds, on: [0],
+                test)
+            let report: RepairReport = try await #require(test.nodes[1]).repair()
+            #expect(report.failures == [])
+            #expect(try await RepairSafetyTests.areEqual(test))
+        }
+    }
+
+    @Test func anImportHoldsTombstonesOnEveryNodeUntilItEnds() throws {
+        try CoordinatedWorld(seed: 5).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            func held() -> [Bool] {
+                test.nodes.map { $0?.watermarks.holds.isHeld(ReplicaWorld.table, nowSeconds: test.nowSeconds) == true }
+            }
+            _ = try await node.repair()
+            let peers: [NodeID] = test.members.dropFirst().map(\.id)
+            let hold = ImportHold(
+                ReplicaWorld.table, watermarks: node.watermarks, messenger: node.messages, host: node.host
+            ) { peers }
+            try await LoopWork("begin", on: node.host.loops[0], of: node.host) { try await hold.begin() }.value()
+            test.crash(2)
+            try await test.restart(2)
+            #expect(held() == [true, true, true])
+            await test.pause(.seconds(4 * PurgeHolds.leaseSeconds))
+            #expect(held() == [true, true, true])
+            _ = try await node.repair()
+            #expect(test.nodes.allSatisfy { $0.map(RepairSafetyTests.watermark) == TokenSeconds.never })
+            try await LoopWork<Void, any Error>("end", on: node.host.loops[0], of: node.host) { await hold.end() }
+                .value()
+            #expect(held() == [false, false, false])
+        }
+    }
+
+    @Test func theHoldOfAnImportWhoseNodeDiedExpires() throws {
+        try CoordinatedWorld(seed: 6).run { test in
+            let (node, other) = (try #require(test.nodes[0]), try #require(test.nodes[1]))
+            let hold = ImportHold(
+                ReplicaWorld.table, watermarks: node.watermarks, messenger: node.messages, host: node.host
+            ) { [other.id] }
+            try await LoopWork("begin", on: node.host.loops[0], of: node.host) { try await hold.begin() }.value()
+            test.kill(0)
+            await test.pause(.seconds(PurgeHolds.leaseSeconds - 5))
+            #expect(other.watermarks.holds.isHeld(ReplicaWorld.table, nowSeconds: test.nowSeconds))
+            await test.pause(.seconds(10))
+            #expect(!other.watermarks.holds.isHeld(ReplicaWorld.table, nowSeconds: test.nowSeconds))
+        }
+    }
+
+    @Test(arguments: [TombstonePurge.Mode.repair, .timeout, .immediate])
+    func aPendingReplicaPurgesNothingInItsNewRanges(_ mode: TombstonePurge.Mode) throws {
+        try CoordinatedWorld(seed: 7).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            let ranges = ReplicaRanges(shared: .none, pending: TokenRanges([Token(10)...Token(20)]))
+            let start: PurgeStart = try #require(
+                TombstonePurge(mode: mode, graceSeconds: 0).start(
+                    ReplicaWorld.table, node.watermarks, in: ranges, nowSeconds: 1_000))
+            #expect(start(Token(15)...Token(15), 1_000) == .min)
+            #expect(start(Token(0)...Token(30), 1_000) == .min)
+            #expect(start(Token(21)...Token(30), 1_000) >= 1_000)
+        }
+    }
+
+    @Test(arguments: [120, 200, 1_000]) func aSplitMutationHasTheSameEffectAndItsPiecesFit(_ limit: Int) throws {
+        try CoordinatedWorld(seed: 8).run { test in
+            let rows: [RepairChange.Kind] = (0..<40).map {
+                .row("r\($0)", value: String(repeating: "v", count: $0), ttl: 9_000)
+            }
+            let ranges: [RepairChange.Kind] = (0..<9).map { .deleteRange("x\($0)", "x\($0)z") }
+            let whole: [UInt8] = RepairChange(
+                key: "k", kinds: rows + ranges + [.setStatic("s"), .deleteRow("y")], timestamp: 5,
+                nowSeconds: test.nowSeconds
+            ).encoded()
+            let pieces: [[UInt8]] = try MutationSplitter.split(whole, byteLimit: limit)
+            #expect(pieces.count > 1 && pieces.allSatisfy { $0.count <= limit })
+            for index in 0...1 { try await test.nodes[index]?.put(whole) }
+            for piece in pieces { try await test.nodes[2]?.put(piece) }
+            #expect(try await RepairSafetyTests.areEqual(test))
+        }
+    }
+}
