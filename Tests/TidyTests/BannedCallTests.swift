@@ -43,6 +43,10 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
 
     static let calls: [BannedCall] = [
         BannedCall(
+            needle: "apply(", pattern: #"(?i)(store|shard|shards\[\w+\])\??\.apply\((together:|.*\bto:)"#,
+            instead: "apply mutations through ReplicaShard.write, which checks them",
+            allowed: ["Sources/Coordination/Replica/ReplicaShard.swift"]),
+        BannedCall(
             needle: "Date()", pattern: #"\bDate\(\)"#, instead: "ask a TimeSource", allowed: worlds + realTests,
             places: everywhere),
         BannedCall(

@@ -249,7 +249,7 @@ package final class RepairReplica: Sendable {
         let table = UUID(high: high, low: try reader.readUInt64())
         let span = try TruncationSpan(from: &reader)
         await node.hear(span, of: table)
-        let truncations: TruncationTimes? = node.truncations
+        let ticket = WriteTicket(.repair, truncation: span.oldest)
         var byShard: [[[UInt8]]] = node.shards.map { _ in [] }
         for mutation in try Fragments.read(&reader) {
             guard let token = Token(ofMutation: mutation.span.bytes), UUID(mutation.span.bytes) == table else {
@@ -262,15 +262,13 @@ package final class RepairReplica: Sendable {
                 let table: TableStore = try RepairReplica.table(table, shard)
                 var last: LogPosition = .start
                 for mutation in mutations {
-                    // Asked where the mutation is applied: a truncation that begins later removes it.
-                    guard
-                        let position = try await shard.applyWithPatience(
-                            mutation, to: table, unless: { (truncations?.begun(table.id) ?? 0) > span.oldest })
-                    else {
+                    do throws(ReplicaError) {
+                        last = max(last, try await shard.applyWithPatience(mutation, to: table, ticket))
+                    } catch {
+                        if case .storage(let failure) = error { throw failure }
                         throw Refusal(
-                            code: RepairReplica.refusesFailure, reason: "The table was truncated meanwhile")
+                            code: RepairReplica.refusesFailure, reason: "The table was truncated or dropped meanwhile")
                     }
-                    last = max(last, position)
                     node.passOn(mutation, on: index)
                 }
                 try await shard.waitUntilDurable(last)

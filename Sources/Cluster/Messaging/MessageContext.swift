@@ -100,6 +100,8 @@ final class MessageContext: Sendable {
     let settings: MessageSettings
     let callbacks: MessageCallbacks
     let epoch = Atomic<UInt64>(0)
+    /// Is told when a member has a later epoch than this node.
+    let memberIsAhead = Hook<@Sendable (UInt64) -> Void>()
     private let heldIdentity: Mutex<MessageIdentity>
     private let handlers = Mutex<[UInt8: Handler]>([:])
 

@@ -49,6 +49,8 @@ package final class MessageService: Messenger, Sendable {
             return listener
         }
         await former?.close()
+        // The function may refer to this service.
+        context.memberIsAhead.set { _ in }
         for shard in shards {
             await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
                 shard.loop.execute {
@@ -64,7 +66,10 @@ package final class MessageService: Messenger, Sendable {
     /// Says who this node is from now on: its cluster's id once that is known. The node itself stays the same.
     package func setIdentity(_ identity: MessageIdentity) {
         require(identity.node == context.identity.node, "a node stays itself")
+        let isUpgraded: Bool = identity.written != context.identity.written
         context.identity = identity
+        guard isUpgraded else { return }
+        for shard in shards { shard.run { $0.checksWrites = $0.formats >= .checkedWrites } }
     }
 
     /// Says who the members are, and where.
@@ -86,6 +91,14 @@ package final class MessageService: Messenger, Sendable {
     /// Says which epoch this node has.
     package func setEpoch(_ epoch: UInt64) {
         context.epoch.store(epoch, ordering: .relaxed)
+    }
+
+    /// The epoch that was last set, as a function that can be called on any loop.
+    package var epochReader: @Sendable () -> UInt64 { { [context] in context.epoch.load(ordering: .relaxed) } }
+
+    /// Names who is told, on any loop and before the message is handled, that a member has a later epoch than this node.
+    package func whenBehind(_ body: @escaping @Sendable (UInt64) -> Void) {
+        context.memberIsAhead.set(body)
     }
 
     /// Refuses, on every loop once this returns, requests that were planned by an older placement than that of an epoch.

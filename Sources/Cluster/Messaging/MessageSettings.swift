@@ -84,7 +84,7 @@ extension Verb {
             .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
-            .paxosPropose, .paxosCommit, .batchStore, .batchRemove:
+            .paxosPropose, .paxosCommit, .batchStore, .batchRemove, .checkedMutation, .checkedForwardedMutation:
             .data
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,
             .repairCut,

@@ -50,7 +50,9 @@ public final class ShardMessages: @unchecked Sendable {
     private(set) var turnClock: Int64 = 0
     private(set) var turnEpoch: UInt64 = 0
     /// Requests that were planned by an older placement than that of this epoch are refused.
-    var requiredEpoch: UInt64 = 0
+    public internal(set) var requiredEpoch: UInt64 = 0
+    /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
+    public internal(set) var checksWrites: Bool
     /// The latest epoch of others that the node has been told of, and when.
     private var toldEpoch: UInt64 = 0
     private var toldEpochNanoseconds: UInt64 = 0
@@ -66,6 +68,7 @@ public final class ShardMessages: @unchecked Sendable {
         self.context = context
         self.loop = loop
         self.loopIndex = loop.index
+        self.checksWrites = context.identity.written >= .checkedWrites
         self.requests = RequestTable(
             loopIndex: loop.index, limit: context.settings.outstandingCount,
             limitPerLink: context.settings.outstandingCountPerLink)
@@ -361,8 +364,10 @@ public final class ShardMessages: @unchecked Sendable {
     }
 
     /// A node knows a later epoch than this one: tells of it, again only when some time has passed in vain.
-    func saw(_ epoch: UInt64, of node: NodeID) {
+    package func saw(_ epoch: UInt64, of node: NodeID) {
         guard epoch > turnEpoch else { return }
+        // The epochs of another cluster say nothing about this one.
+        if knows(node) { context.memberIsAhead.function?(epoch) }
         guard epoch > toldEpoch || now &- toldEpochNanoseconds >= 1_000_000_000 else { return }
         toldEpoch = epoch
         toldEpochNanoseconds = now

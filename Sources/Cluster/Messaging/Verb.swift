@@ -28,6 +28,9 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case truncate = 38
     /// Searches an index.
     case findPlaces = 39
+    /// `mutation` and `forwardedMutation` with a ticket in front of the mutation (`Formats.checkedWrites`).
+    case checkedMutation = 40
+    case checkedForwardedMutation = 41
 
     // Lightweight transactions.
     case paxosPrepare = 48
@@ -69,6 +72,7 @@ extension Verb {
     var followsPlacement: Bool {
         switch self {
         case .mutation, .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .forwardedMutation: true
+        case .checkedMutation, .checkedForwardedMutation: true
         default: false
         }
     }

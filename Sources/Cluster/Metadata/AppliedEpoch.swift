@@ -27,6 +27,9 @@ package final class AppliedEpoch: Sendable {
     /// The node acts by this epoch or a later one.
     package var epoch: UInt64 { state.withLock(\.epoch) }
 
+    /// Why the last attempt to apply an epoch failed; nil when it did not.
+    package var failure: String? { state.withLock(\.obstacle) }
+
     /// Why the node does not act by an epoch yet that it has learned; nil when it does.
     package func obstacle(to epoch: UInt64) -> String? {
         state.withLock { state in

@@ -29,11 +29,12 @@ package final class BatchCoordinator: @unchecked Sendable {
     /// - Throws: `CoordinationFailure`: of kind `.batchLog` when nobody could keep the batch, which then may or may not
     ///   happen; of kind `.batch` when it will happen, but has not reached its level yet.
     package func write(
-        _ batch: [PartitionWrite], _ level: Consistency, timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
+        _ batch: [PartitionWrite], _ level: Consistency, ticket: WriteTicket = WriteTicket(.client),
+        timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
     ) async throws(CoordinationFailure) {
         guard batch.count > 1 else {
             let failures: [CoordinationFailure?] = await writes.write(
-                batch, level, .simple, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
+                batch, level, .simple, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
             for case let failure? in failures { throw failure }
             return
         }
@@ -41,7 +42,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         let stored = StoredBatch(id: identifier(), mutations: batch.map(\.mutation))
         let keepers: [NodeID] = try await store(stored, level, timeoutMilliseconds, trace)
         let failures: [CoordinationFailure?] = await writes.write(
-            batch, level, .batch, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
+            batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.afterStoring(failure) }
         forget(stored.id, keepers, trace)
     }

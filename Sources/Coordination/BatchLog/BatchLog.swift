@@ -119,7 +119,7 @@ package final class BatchLog: Sendable {
     /// Keeps a batch; it is durable when this returns.
     func store(_ batch: StoredBatch) async throws {
         let now: Int64 = clock.next()
-        try await node.apply(table.storing(batch, at: now))
+        try await node.apply(table.storing(batch, at: now), WriteTicket(.batchLog))
         shared.withLock { shared in
             shared.storedAt[batch.id] = now
             shared.counters.stored += 1
@@ -132,7 +132,7 @@ package final class BatchLog: Sendable {
         let removal: [UInt8] = table.removing(
             batch, at: max(clock.next(), storedAt == .min ? .min : storedAt &+ 1), nowSeconds: host.time.wallSeconds)
         do {
-            try await node.apply(removal)
+            try await node.apply(removal, WriteTicket(.batchLog))
         } catch {
             if storedAt != .min { shared.withLock { $0.storedAt[batch] = storedAt } }
         }
@@ -233,10 +233,16 @@ package final class BatchLog: Sendable {
             }
             kept = first
         } catch { return false }
-        let writes: [PartitionWrite] = wanted(kept.mutations, storedAt: kept.storedAt)
-        try await pace(writes.reduce(0) { $0 + $1.mutation.count })
+        try await pace(kept.mutations.reduce(0) { $0 + $1.count })
+        // The ticket is taken before the mutations are chosen: replicas refuse them after any later truncation. Hints
+        // get the age of the batch.
+        let admission: WriteAdmission = node.shards[0].admission
+        let ticket = WriteTicket(
+            .batchLog, schemaEpoch: admission.schemaEpoch, truncation: admission.newestTruncation, madeAt: kept.storedAt
+        )
         let failures: [CoordinationFailure?] = await self.writes.write(
-            writes, .any, .batch, timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
+            wanted(kept.mutations, storedAt: kept.storedAt), .any, .batch, ticket: ticket,
+            timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         let isDone: Bool = failures.allSatisfy { $0 == nil }
         shared.withLock { shared in
             if isDone { shared.counters.replayed += 1 } else { shared.counters.failedReplays += 1 }
@@ -250,7 +256,7 @@ package final class BatchLog: Sendable {
         let age: Int64 = max(0, clock.current &- storedAt) / 1_000_000
         let wanted: [PartitionWrite] = mutations.compactMap { mutation in
             guard let id = UUID(mutation.span.bytes), let table = tables(id), age < Int64(table.graceSeconds),
-                storedAt > truncatedAt(id) ?? .min
+                storedAt > truncatedAt(id) ?? .min, storedAt >= node.truncations?.graces.floor(of: id) ?? .min
             else { return nil }
             return PartitionWrite(mutation: mutation, replication: table)
         }

@@ -35,12 +35,12 @@ package final class PartitionWrites: Sendable {
     ///
     /// - Returns: why each has failed, in the order in which they were given; nil for those that have not.
     package func write(
-        _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind, timeoutMilliseconds: UInt32,
-        trace: RequestTrace? = nil
+        _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind,
+        ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
     ) async -> [CoordinationFailure?] {
         let unknown = CoordinationFailure.writeFailed(kind, level, received: 0, required: 1, failures: [:])
         if let writer = writerOfAll(writes), writer.replica.store.loop.isCurrent {
-            return await PartitionWrites.write(writes, by: writer, level, kind, timeoutMilliseconds, trace)
+            return await PartitionWrites.write(writes, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
                 .map { error in error.map { $0 as? CoordinationFailure ?? unknown } }
         }
         var places: [[Int]] = Array(repeating: [], count: writers.count)
@@ -49,7 +49,7 @@ package final class PartitionWrites: Sendable {
         let works: [LoopWork<[(any Error)?], any Error>] = shards.map { shard in
             let (writer, own): (WriteCoordinator, [PartitionWrite]) = (writers[shard], places[shard].map { writes[$0] })
             return LoopWork("write partitions", on: writer.replica.store.loop, of: host) {
-                await PartitionWrites.write(own, by: writer, level, kind, timeoutMilliseconds, trace)
+                await PartitionWrites.write(own, by: writer, level, kind, ticket, timeoutMilliseconds, trace)
             }
         }
         var failures: [CoordinationFailure?] = Array(repeating: unknown, count: writes.count)
@@ -71,7 +71,7 @@ package final class PartitionWrites: Sendable {
     /// On the shard that has all of them.
     private static func write(
         _ writes: [PartitionWrite], by writer: WriteCoordinator, _ level: Consistency, _ kind: WriteKind,
-        _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
+        _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
     ) async -> [(any Error)?] {
         let outcomes = AwaitedWrites(count: writes.count)
         for (place, write) in writes.enumerated() {
@@ -79,7 +79,8 @@ package final class PartitionWrites: Sendable {
                 let plan: ReplicaPlan = try writer.view.plan(for: write.replication, write.token)
                 let table: TableStore? = UUID(write.mutation.span.bytes).flatMap { writer.replica.store.table($0) }
                 try writer.write(
-                    write.mutation.span.bytes, to: table, plan, level, kind, timeoutMilliseconds: timeoutMilliseconds,
+                    write.mutation.span.bytes, to: table, plan, level, kind, ticket: ticket,
+                    timeoutMilliseconds: timeoutMilliseconds,
                     observer: outcomes, tag: UInt64(place), trace: trace)
             } catch { outcomes.coordinatedWriteEnded(UInt64(place), error) }
             if place % writesInATurn == writesInATurn - 1 { await Task.yield() }

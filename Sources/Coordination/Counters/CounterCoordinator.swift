@@ -170,7 +170,12 @@ package final class CounterCoordinator: @unchecked Sendable {
             do throws(DecodingError) {
                 mutation = try deltas.counted(by: &shards, number: numbers.next())
             } catch { throw .decoding(error) }
-            return (mutation, try await replica.applyWithPatience(mutation, to: table))
+            do throws(ReplicaError) {
+                return (mutation, try await replica.applyWithPatience(mutation, to: table, WriteTicket(.counter)))
+            } catch {
+                guard case .storage(let failure) = error else { throw .closed }
+                throw failure
+            }
         } catch {
             switch error {
             case .overloaded: throw .overloaded

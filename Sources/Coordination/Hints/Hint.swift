@@ -11,6 +11,8 @@ package struct Hint: Hashable, Sendable {
     package let graceSeconds: UInt32
     /// In the one encoding of mutations.
     package let mutation: [UInt8]
+    /// What its sender knew when it sent the hint; nil on disk, and before `Formats.checkedWrites`.
+    package var sent: WriteTicket?
 
     /// The largest mutation that is kept: the commit log takes no larger one.
     package static let maximumMutationByteCount = 16 << 20
@@ -24,6 +26,11 @@ package struct Hint: Hashable, Sendable {
     /// The table that the mutation is of; nil when the bytes are too few for one.
     package var table: UUID? { UUID(mutation.span.bytes) }
 
+    /// What the replica checks it against.
+    var ticket: WriteTicket {
+        WriteTicket(.hint, schemaEpoch: sent?.schemaEpoch, truncation: sent?.truncation, madeAt: createdMicroseconds)
+    }
+
     package func isExpired(atMicroseconds now: Int64) -> Bool {
         now &- createdMicroseconds > Int64(graceSeconds) &* 1_000_000
     }
@@ -31,14 +38,15 @@ package struct Hint: Hashable, Sendable {
 
 /// Hints on their way to their replica, as one message.
 ///
-///     batch  := format u8 (1) · target (16) · count u16 · hint*
-///     hint   := created i64 · grace u32 · length u32 · mutation
+///     batch  := format u8 (1, 2) · target (16) · count u16 · hint*
+///     hint   := created i64 · grace u32 · length u32 · mutation · ticket (format 2 only)
 ///     answer := applied u32 · malformed u32
 package struct HintBatch: Hashable, Sendable {
     package let target: NodeID
     package let hints: [Hint]
 
     private static let format: UInt8 = 1
+    private static let formatWithTickets: UInt8 = 2
     /// The most hints of a batch.
     package static let maximumCount = 4_096
 
@@ -49,7 +57,8 @@ package struct HintBatch: Hashable, Sendable {
 
     package var bytes: [UInt8] {
         var writer = ByteWriter(capacity: hints.reduce(32) { $0 + 16 + $1.mutation.count })
-        writer.write(HintBatch.format)
+        let hasTickets: Bool = !hints.isEmpty && hints.allSatisfy { $0.sent != nil }
+        writer.write(hasTickets ? HintBatch.formatWithTickets : HintBatch.format)
         writer.write(target.uuid.high)
         writer.write(target.uuid.low)
         writer.write(UInt16(truncatingIfNeeded: hints.count))
@@ -58,6 +67,7 @@ package struct HintBatch: Hashable, Sendable {
             writer.write(hint.graceSeconds)
             writer.write(UInt32(truncatingIfNeeded: hint.mutation.count))
             writer.write(hint.mutation)
+            if hasTickets { hint.sent?.write(to: &writer) }
         }
         return writer.array()
     }
@@ -65,7 +75,8 @@ package struct HintBatch: Hashable, Sendable {
     /// Reads a batch; nothing in it is trusted, the mutations themselves are not looked at.
     package init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(bytes.span.bytes)
-        guard try reader.readUInt8() == HintBatch.format else {
+        let format: UInt8 = try reader.readUInt8()
+        guard format == HintBatch.format || format == HintBatch.formatWithTickets else {
             throw .invalid(offset: 0, what: "its format is unknown")
         }
         let high: UInt64 = try reader.readUInt64()
@@ -83,7 +94,13 @@ package struct HintBatch: Hashable, Sendable {
                 throw .invalid(offset: reader.offset, what: "a mutation that is too large")
             }
             let mutation: [UInt8] = try reader.readArray(byteCount)
-            hints.append(Hint(createdMicroseconds: created, graceSeconds: grace, mutation: mutation))
+            var hint = Hint(createdMicroseconds: created, graceSeconds: grace, mutation: mutation)
+            if format == HintBatch.formatWithTickets {
+                let ticket: [UInt8] = try reader.readArray(WriteTicket.byteCount)
+                hint.sent = WriteTicket(ticket.span.bytes)
+                guard hint.sent != nil else { throw .invalid(offset: reader.offset, what: "an unknown origin") }
+            }
+            hints.append(hint)
         }
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
         self.hints = hints

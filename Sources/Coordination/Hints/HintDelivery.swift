@@ -43,6 +43,7 @@ package final class HintDelivery: @unchecked Sendable {
     private let loop: any Loop
     private let tableExists: @Sendable (UUID) -> Bool
     private let truncatedAt: @Sendable (UUID) -> Int64?
+    private let ticket: @Sendable (UUID) -> WriteTicket?
     private let missed: MissedWrites?
 
     private var sessions: [NodeID: any BackgroundWork] = [:]
@@ -59,11 +60,13 @@ package final class HintDelivery: @unchecked Sendable {
     /// - Parameters:
     ///   - tableExists: whether a table is still there; asked on loop 0.
     ///   - truncatedAt: when a table was last truncated, by the clock that hints are dated with.
+    ///   - ticket: what this node knows of a table now, for the replica to check hints against; asked on loop 0.
     ///   - missed: told of hints that are too old to be delivered.
     package init(
         store: HintStore, host: Host, messenger: any Messenger, liveness: Liveness,
         tableExists: @escaping @Sendable (UUID) -> Bool,
-        truncatedAt: @escaping @Sendable (UUID) -> Int64? = { _ in nil }, missed: MissedWrites? = nil
+        truncatedAt: @escaping @Sendable (UUID) -> Int64? = { _ in nil },
+        ticket: @escaping @Sendable (UUID) -> WriteTicket? = { _ in nil }, missed: MissedWrites? = nil
     ) {
         self.store = store
         self.missed = missed
@@ -74,6 +77,7 @@ package final class HintDelivery: @unchecked Sendable {
         self.loop = host.loops[0]
         self.tableExists = tableExists
         self.truncatedAt = truncatedAt
+        self.ticket = ticket
         self.throttleBytesPerSecond = store.options.throttleBytesPerSecond
     }
 
@@ -209,6 +213,11 @@ package final class HintDelivery: @unchecked Sendable {
             await opened.close()
             return outcome
         } catch {
+            if case .notFound = error {
+                // `truncatehints` removes files too.
+                if folder.has(file.name) { store.report(.missing(path: path, byteCount: 0, expected: file.byteCount)) }
+                return .delivered
+            }
             store.report(.failed(path: path, reason: "\(error)"))
             return .unreadable
         }
@@ -234,7 +243,12 @@ package final class HintDelivery: @unchecked Sendable {
             let isEnd: Bool = window.count < wanted || start + wanted >= file.byteCount
             let entries: [HintFileReader.Entry] = reader.read(window, isEnd: isEnd)
             isGoingOn = await send(entries, file.name, folder, &flight)
-            if window.count < wanted { break }
+            if window.count < wanted {
+                store.report(
+                    .missing(
+                        path: folder.path(file.name.name), byteCount: start + window.count, expected: file.byteCount))
+                break
+            }
         }
         let areAllAnswered: Bool = await flight.land(all: true)
         if reader.damagedCount > 0, isGoingOn, areAllAnswered {
@@ -311,7 +325,11 @@ package final class HintDelivery: @unchecked Sendable {
     private func send(_ chosen: [Hint], to id: NodeID) -> HintBatchOnItsWay {
         let way = HintBatchOnItsWay()
         // The throttle may have held them for long, and tables may have been truncated meanwhile.
-        let hints: [Hint] = chosen.filter { !isFromBeforeTruncation($0) }
+        let hints: [Hint] = chosen.filter { !isFromBeforeTruncation($0) }.map { stored in
+            var hint: Hint = stored
+            hint.sent = stored.table.flatMap(ticket)
+            return hint
+        }
         counters.ofTruncatedTables += chosen.count - hints.count
         guard !hints.isEmpty else {
             way.isAnswered = true

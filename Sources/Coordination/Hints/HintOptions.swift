@@ -12,6 +12,8 @@ package struct HintOptions: Sendable {
 
     /// (`hints_directory`)
     package var directory: String
+    /// Where the list of hint files is kept, by which lost ones are noticed; nil for no list.
+    package var inventoryDirectory: String?
     package var durability: Durability = .synced
     /// (`hinted_handoff_enabled`)
     package var isEnabled = true
@@ -63,6 +65,8 @@ package enum HintProblem: Hashable, Sendable, CustomStringConvertible {
     case damaged(path: String, recordCount: Int)
     /// Nothing of a file can be read; it has been given another name.
     case unreadable(path: String, reason: String)
+    /// A file has been removed, or is shorter than it was.
+    case missing(path: String, byteCount: Int, expected: Int)
     /// A file could not be read or removed now; it is tried again.
     case failed(path: String, reason: String)
 
@@ -75,6 +79,8 @@ package enum HintProblem: Hashable, Sendable, CustomStringConvertible {
             "\(recordCount) hints in \(path) are damaged; the others were brought. \(repair)"
         case .unreadable(let path, let reason):
             "Nothing in \(path) can be read, so it was given another name: \(reason). \(repair)"
+        case .missing(let path, let byteCount, let expected):
+            "The hint file \(path) has \(byteCount) of its \(expected) bytes; the other hints are lost. \(repair)"
         case .failed(let path, let reason): "\(path) could not be read or removed and is tried again: \(reason)"
         }
     }

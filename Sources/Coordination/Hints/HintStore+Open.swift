@@ -20,6 +20,42 @@ extension HintStore {
             let stem: Substring = text.dropLast(HintFileName.progressEnding.utf8.count)
             if !names.contains("\(stem)\(HintFileName.ending)") { await removeFile("\(options.directory)/\(text)") }
         }
+        await compareWithInventory()
+    }
+
+    /// Reports the files that the last process left and that are missing or shorter now.
+    private func compareWithInventory() async {
+        guard let directory = options.inventoryDirectory else { return }
+        var inventory: HintInventory
+        do {
+            guard let payload = try await HintInventory.record(in: directory, on: disk).load() else { return }
+            inventory = try HintInventory(payload)
+        } catch {
+            // Nothing is known then, as after a crash.
+            inventory = HintInventory(isClosed: false)
+        }
+        if !inventory.isClosed { mayHaveLost = true }
+        for (name, expected) in inventory.byteCounts.sorted(by: { $0.key < $1.key }) {
+            let found: Int = folders[name.target]?.files.first { $0.name == name }?.byteCount ?? 0
+            guard found < expected else { continue }
+            mayHaveLost = true
+            report(.missing(path: "\(options.directory)/\(name.name)", byteCount: found, expected: expected))
+        }
+    }
+
+    /// Records the present files, or that a process runs and changes them. On loop 0.
+    func storeInventory(isClosed: Bool) async {
+        guard let directory = options.inventoryDirectory else { return }
+        var inventory = HintInventory(isClosed: isClosed)
+        if isClosed {
+            for file in sortedFolders.flatMap(\.files) { inventory.byteCounts[file.name] = file.byteCount }
+        }
+        let record: DurableRecord = HintInventory.record(in: directory, on: disk)
+        do throws(MetadataError) {
+            try await record.store(inventory.payload)
+        } catch {
+            report(.failed(path: record.path, reason: "\(error)"))
+        }
     }
 
     private static let unwrittenName = "unwritten"
@@ -27,6 +63,7 @@ extension HintStore {
 
     /// Says on the disk that there may be hints in memory.
     func markUnwritten() async {
+        await storeInventory(isClosed: false)
         do throws(DiskError) {
             if try await disk.kind(of: unwrittenPath) == nil {
                 await (try await disk.open(unwrittenPath, .create)).close()

@@ -105,7 +105,9 @@ package final class HintStore: @unchecked Sendable {
         await onLoop { [self] in bell.ring() }
         await work?.wait()
         // What the disk did not take is looked for after the next start.
-        if isMarked, counters.lost == 0 { await removeFile(unwrittenPath) }
+        guard isMarked, counters.lost == 0 else { return }
+        await background.run("list hints", on: loops[0]) { [self] in await storeInventory(isClosed: true) }.wait()
+        await removeFile(unwrittenPath)
     }
 
     // MARK: Taking hints

@@ -27,7 +27,7 @@ extension PaxosCoordinator {
     }
 
     private func stamp(_ run: PaxosRun) -> PlacementStamp {
-        replica.placement?.stamp(of: run.plan) ?? .none
+        replica.placement?.stamp(of: run.plan, incarnation: replica.incarnation(of: run.request.table)) ?? .none
     }
 
     /// A ballot after all that this node and the run have seen.

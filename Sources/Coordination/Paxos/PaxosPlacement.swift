@@ -7,7 +7,7 @@ import Primitives
 package struct PlacementStamp: Sendable, Hashable {
     /// The epoch of the metadata by which the coordinator acts.
     package let epoch: UInt64
-    /// Which replicas the partition has there (`ReplicaSet.fingerprint`).
+    /// Which replicas the partition has there (`ReplicaSet.fingerprint`), XOR the incarnation of its table.
     package let fingerprint: UInt64
 
     package init(epoch: UInt64, fingerprint: UInt64) {
@@ -62,8 +62,8 @@ package final class PaxosPlacement: @unchecked Sendable {
     }
 
     /// What this node's messages say of the placement that they go by.
-    func stamp(of plan: ReplicaPlan) -> PlacementStamp {
-        PlacementStamp(epoch: applied.epoch, fingerprint: plan.set.fingerprint)
+    func stamp(of plan: ReplicaPlan, incarnation: UInt64) -> PlacementStamp {
+        PlacementStamp(epoch: applied.epoch, fingerprint: plan.set.fingerprint ^ incarnation)
     }
 
     /// Whether a placement is the present one.
@@ -71,11 +71,9 @@ package final class PaxosPlacement: @unchecked Sendable {
         plan(of: table, token)?.set.fingerprint == fingerprint
     }
 
-    /// Whether a coordinator places a partition where this node does, once the node knows as much as the coordinator.
-    func agrees(with stamp: PlacementStamp, _ table: UUID, _ token: Token) async -> Bool {
-        if isCurrent(stamp.fingerprint, table, token) { return true }
+    /// Waits until this node knows as much as a coordinator; false when it did already, or does not in time.
+    func catchUp(with stamp: PlacementStamp) async -> Bool {
         guard stamp.epoch > applied.epoch else { return false }
-        guard await applied.wait(for: stamp.epoch, within: PaxosPlacement.patience, on: loop) else { return false }
-        return isCurrent(stamp.fingerprint, table, token)
+        return await applied.wait(for: stamp.epoch, within: PaxosPlacement.patience, on: loop)
     }
 }

@@ -37,6 +37,7 @@ extension PaxosReplica {
         defer { locks.leave(token) }
         let stored: PaxosTable.Stored = try await read(request.table, request.key, token)
         if let placement, !placement.isCurrent(run.plan.set.fingerprint, request.table, token) { return nil }
+        let placementEpoch: UInt64? = shard.admission.view?.placementEpoch
         let now: UInt64 = shard.host.time.monotonicNanoseconds
         guard stored.state.isFinished, !courtesy.mustWait(token, since: run.since, now: now) else { return nil }
         let pages: [MergedPage] = try await ownPages(run)
@@ -49,9 +50,13 @@ extension PaxosReplica {
         let decision = PaxosProposal(
             ballot: ballot, ancestors: stored.state.committed?.lineage ?? [.none], mutation: mutation)
         let next: PaxosState = acceptor.commit(decision, stored.state).0
-        do throws(StorageError) {
-            _ = try await shard.applyWithPatience(mutation, to: target)
-        } catch { throw ReplicaError.storage(error) }
+        do throws(ReplicaError) {
+            // After a truncation the condition has to be evaluated again.
+            guard try await applyRows(of: decision, to: target, soleAt: placementEpoch) else { return nil }
+        } catch {
+            guard error == .otherPlacement else { throw error }
+            return nil
+        }
         do throws(ReplicaError) {
             let position: LogPosition = try await write(next, over: stored, request.table, request.key)
             return LoneDecision(result: choice.result, isWritten: true, position: position)

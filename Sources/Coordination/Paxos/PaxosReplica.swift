@@ -1,6 +1,6 @@
 import DataModel
 import Environment
-package import Primitives
+import Primitives
 import Storage
 
 /// This node as a replica in the decisions of the partitions of one shard: promises, accepts, commits, and has it in the
@@ -16,8 +16,6 @@ package final class PaxosReplica: @unchecked Sendable {
     package let shard: ReplicaShard
     private let table: PaxosTable
     let acceptor: PaxosAcceptor
-    /// When a table was last truncated on this node, in microseconds since 1970.
-    private let truncatedAt: @Sendable (UUID) -> Int64?
     /// Where partitions are; nil in tests of one replica alone.
     let placement: PaxosPlacement?
     let locks = PartitionLocks()
@@ -26,15 +24,17 @@ package final class PaxosReplica: @unchecked Sendable {
 
     /// How long a message waits for its partition.
     static let patience: Duration = .seconds(2)
+    /// How long the commit of a decision may be under way.
+    private static let commitMicroseconds: Int64 = 5_000_000
+    /// How long a request may still be waiting for its value to be decided, the clock drift that nodes accept included.
+    private static let requestMicroseconds: Int64 = 120_000_000
 
     /// - Parameter courtesy: for how long those who began later let somebody finish to whom a promise was made.
     package init(
         shard: ReplicaShard, table: PaxosTable, acceptor: PaxosAcceptor = PaxosAcceptor(),
-        courtesy: Duration = .milliseconds(200), placement: PaxosPlacement? = nil,
-        truncatedAt: @escaping @Sendable (UUID) -> Int64? = { _ in nil }
+        courtesy: Duration = .milliseconds(200), placement: PaxosPlacement? = nil
     ) {
         self.placement = placement
-        self.truncatedAt = truncatedAt
         self.shard = shard
         self.table = table
         self.acceptor = acceptor
@@ -91,7 +91,7 @@ package final class PaxosReplica: @unchecked Sendable {
             try checkPlacement(request.placement, request.table, token)
             var stored: PaxosTable.Stored = try await read(request.table, request.key, token)
             if let decision = request.decision {
-                _ = try await apply(decision, &stored, request.table, request.key)
+                _ = try await apply(decision, &stored, request.table, request.key, isCatchUp: true)
             }
             let (next, refusedBy): (PaxosState, Ballot?) = acceptor.propose(request.proposal, stored.state)
             if request.proposal.isEmpty || refusedBy != nil { courtesy.finished(token, request.proposal.ballot) }
@@ -108,7 +108,7 @@ package final class PaxosReplica: @unchecked Sendable {
         let position: LogPosition = try await inTurn(token) { () throws(ReplicaError) in
             var stored: PaxosTable.Stored = try await read(request.table, request.key, token)
             courtesy.finished(token, request.decision.ballot)
-            return try await apply(request.decision, &stored, request.table, request.key)
+            return try await apply(request.decision, &stored, request.table, request.key, isCatchUp: false)
         }
         try await waitUntilDurable(position)
     }
@@ -120,36 +120,80 @@ package final class PaxosReplica: @unchecked Sendable {
 
     /// The row first and then the state, in the order of the log: a state that says that a decision has been applied is
     /// never there without it.
+    ///
+    /// - Parameter isCatchUp: whether it is an earlier decision that comes with a proposal.
     private func apply(
-        _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8]
+        _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8], isCatchUp: Bool
     ) async throws(ReplicaError) -> LogPosition {
         let (next, isToApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
-        let isGone: Bool = truncatedAt(table).map { decision.origin.microseconds <= $0 } ?? false
-        guard isToApply, !isGone else { return shard.store.log.lastPosition }
+        guard isToApply else { return shard.store.log.lastPosition }
         guard let target = shard.store.table(table) else { throw .unknownTable(table) }
-        if !decision.isEmpty {
-            do throws(StorageError) {
-                _ = try await shard.applyWithPatience(decision.mutation, to: target)
-            } catch { throw .storage(error) }
+        if mayUndoDeletion(decision, stored.state, target, isCatchUp: isCatchUp) {
+            let bytes: [UInt8] = decision.mutation
+            shard.missed?.note(bytes.span.bytes)
+        } else if !decision.isEmpty {
+            guard try await applyRows(of: decision, to: target) else { return shard.store.log.lastPosition }
         }
         let position: LogPosition = try await write(next, over: stored, table, key)
         stored = try await read(table, key, Token(ofKey: key.span.bytes))
         return position
     }
 
+    /// Applies the mutation of a decision; false when its table has been truncated since it was proposed.
+    func applyRows(
+        of decision: PaxosProposal, to target: TableStore, soleAt placementEpoch: UInt64? = nil
+    ) async throws(ReplicaError) -> Bool {
+        var ticket = WriteTicket(.paxos, placementEpoch: placementEpoch, madeAt: decision.origin.microseconds)
+        ticket.isSoleReplica = placementEpoch != nil
+        do throws(ReplicaError) {
+            _ = try await shard.applyWithPatience(decision.mutation, to: target, ticket)
+            return true
+        } catch {
+            guard error == .obsolete else { throw error }
+            return false
+        }
+    }
+
+    /// Whether a decision comes so late that the tombstones of later deletions may have been purged. It is then recorded
+    /// without its rows, which repair or streaming has brought if they are still alive.
+    private func mayUndoDeletion(
+        _ decision: PaxosProposal, _ state: PaxosState, _ target: TableStore, isCatchUp: Bool
+    ) -> Bool {
+        // The commit of a value that was proposed only once is a new write.
+        guard isCatchUp || decision.ballot != decision.origin,
+            let token = Token(ofMutation: decision.mutation.span.bytes)
+        else { return false }
+        // The quorum that accepted a value must have its rows for as long as they can be acknowledged.
+        let isAcceptor: Bool = !isCatchUp || state.accepted?.origin == decision.origin
+        let margin: Int64 = isAcceptor ? PaxosReplica.requestMicroseconds : PaxosReplica.commitMicroseconds
+        let madeAt: Int64 = decision.origin.microseconds
+        guard madeAt < shard.host.time.wallMicroseconds &- margin else { return false }
+        return madeAt < shard.admission.purgeStart(of: target, token)
+    }
+
     // MARK: Where the partition is
+
+    /// Tells a table from dropped ones that had its id.
+    func incarnation(of table: UUID) -> UInt64 { shard.store.table(table)?.definition.incarnation ?? 0 }
+
+    /// The id under which the state of a table is kept: a table that is created again does not inherit it.
+    private func stateID(of table: UUID) -> UUID { UUID(high: table.high, low: table.low ^ incarnation(of: table)) }
 
     /// Waits until this node knows as much as a coordinator; refuses one that places the partition elsewhere.
     private func agree(on stamp: PlacementStamp, _ table: UUID, _ token: Token) async throws(ReplicaError) {
         guard let placement else { return }
         guard shard.store.table(table) != nil else { throw .unknownTable(table) }
-        guard await placement.agrees(with: stamp, table, token) else { throw .otherPlacement }
+        if placement.isCurrent(stamp.fingerprint ^ incarnation(of: table), table, token) { return }
+        guard await placement.catchUp(with: stamp) else { throw .otherPlacement }
+        try checkPlacement(stamp, table, token)
     }
 
     /// The same for a message that had to wait for its turn.
     private func checkPlacement(_ stamp: PlacementStamp, _ table: UUID, _ token: Token) throws(ReplicaError) {
         guard let placement else { return }
-        guard placement.isCurrent(stamp.fingerprint, table, token) else { throw .otherPlacement }
+        guard placement.isCurrent(stamp.fingerprint ^ incarnation(of: table), table, token) else {
+            throw .otherPlacement
+        }
     }
 
     // MARK: The state
@@ -170,7 +214,11 @@ package final class PaxosReplica: @unchecked Sendable {
         _ table: UUID, _ key: [UInt8], _ token: Token
     ) async throws(ReplicaError) -> PaxosTable.Stored {
         var stored: PaxosTable.Stored = try await readRow(table, key, token)
-        if let time = truncatedAt(table) { stored.state = stored.state.truncated(at: time) }
+        if let target = shard.store.table(table),
+            let time = shard.admission.truncations?.paxosCutoff(of: target.definition)
+        {
+            stored.state = stored.state.truncated(at: time)
+        }
         return stored
     }
 
@@ -180,7 +228,7 @@ package final class PaxosReplica: @unchecked Sendable {
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
         let now: Int64 = shard.host.time.wallSeconds
         do {
-            let clustering: [UInt8] = try self.table.clustering(of: table)
+            let clustering: [UInt8] = try self.table.clustering(of: stateID(of: table))
             let answer: RowAnswer = try store.readRow(
                 token: token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch)
             switch answer {
@@ -213,8 +261,9 @@ package final class PaxosReplica: @unchecked Sendable {
         let grace = Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
         let lifetime = PaxosTable.Lifetime(now: shard.host.time.wallSeconds, graceSeconds: grace)
         do {
-            let mutation: [UInt8] = try self.table.mutation(for: table, key: key, from: stored, to: state, lifetime)
-            return try await shard.applyWithPatience(mutation, to: store)
+            let mutation: [UInt8] = try self.table.mutation(
+                for: stateID(of: table), key: key, from: stored, to: state, lifetime)
+            return try await shard.applyWithPatience(mutation, to: store, WriteTicket(.paxos))
         } catch {
             throw PaxosReplica.failure(error)
         }

@@ -1,7 +1,7 @@
 package import Cluster
 package import DataModel
 package import Environment
-import Primitives
+package import Primitives
 package import Storage
 
 /// This node as a replica, over all its shards: what it does for requests that are not hot.
@@ -15,8 +15,14 @@ package final class NodeReplica: Sendable {
     private let handover: [HandoverWrites]
 
     package init(
-        shards: [ReplicaShard], host: Host, truncations: TruncationTimes? = nil, handover: [HandoverWrites] = []
+        shards: [ReplicaShard], host: Host, truncations: TruncationTimes? = nil, handover: [HandoverWrites] = [],
+        missed: MissedWrites? = nil
     ) {
+        for shard in shards {
+            shard.missed = missed
+            shard.admission.truncations = truncations
+            truncations?.publish(to: shard.admission.fence)
+        }
         self.shards = shards
         self.handover = handover
         self.truncations = truncations
@@ -36,27 +42,47 @@ package final class NodeReplica: Sendable {
     /// Applies a mutation; it may be acknowledged when this returns.
     ///
     /// - Throws: `ReplicaError`.
-    package func apply(_ mutation: [UInt8], _ trace: RequestTrace? = nil) async throws {
+    package func apply(
+        _ mutation: [UInt8], _ ticket: WriteTicket = WriteTicket(.client), _ trace: RequestTrace? = nil
+    ) async throws {
         let bytes: [UInt8] = mutation
         let token: Token
         do {
             token = try MutationReader(bytes.span.bytes).token
         } catch { throw ReplicaError.storage(.decoding(error)) }
-        try await run(on: slices.shard(of: token)) { shard in try await shard.apply(bytes, trace) }
+        try await run(on: slices.shard(of: token)) { shard in try await shard.apply(bytes, ticket, trace) }
     }
 
     /// Applies a hint, as durably as a write; one of a partition that this node does not own any more goes on to its
-    /// owners.
+    /// owners. A hint that can never be applied is discarded, so that it does not block those behind it.
     ///
-    /// - Throws: `ReplicaError`.
+    /// - Throws: `ReplicaError`, when the hint is to be sent again later.
     package func apply(_ hint: Hint) async throws {
         guard let token = Token(ofMutation: hint.mutation.span.bytes) else { return }
         let index: Int = slices.shard(of: token)
         try await run(on: index) { [self] shard in
             guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
-            try await shard.apply(hint.mutation)
+            do throws(ReplicaError) {
+                try await shard.apply(hint.mutation, hint.ticket)
+            } catch {
+                switch error {
+                case .unknownTable, .staleSchema: return
+                case .obsolete, .storage(.tooLarge), .storage(.decoding): shard.missed?.note(hint.mutation.span.bytes)
+                default: throw error
+                }
+                return
+            }
+            // The partition may have moved while the hint waited.
+            guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
             passOn(hint.mutation, on: index, madeAt: hint.createdMicroseconds)
         }
+    }
+
+    /// What this node knows of a table when it sends hints for it; nil while the cluster's formats have no tickets. On loop 0.
+    package func hintTicket(for table: UUID) -> WriteTicket? {
+        let admission: WriteAdmission = shards[0].admission
+        guard admission.view?.messages.checksWrites == true else { return nil }
+        return WriteTicket(.hint, schemaEpoch: admission.schemaEpoch, truncation: truncations?.begun(table) ?? 0)
     }
 
     /// Has those who are about to own a partition get what was applied here past the coordinators of writes. On the loop of

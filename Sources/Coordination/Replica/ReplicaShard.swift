@@ -1,24 +1,42 @@
 package import Cluster
 package import Environment
-package import Primitives
+public import Primitives
 public import Storage
+import Synchronization
 
 /// Why this node could not do its part as a replica.
-package enum ReplicaError: Error, Equatable, Sendable {
+public enum ReplicaError: Error, Equatable, Sendable {
     /// Its schema has no such table: it has to catch up first.
     case unknownTable(UUID)
     /// A read has passed more of them than it may.
     case tooManyTombstones
     /// Its metadata places the partition elsewhere than the coordinator's.
     case otherPlacement
+    /// The mutation was encoded for the schema of this epoch, which this node has not reached.
+    case schemaBehind(UInt64)
+    /// The mutation was encoded for a table or a column that has been dropped since.
+    case staleSchema
+    /// The table was truncated, with this stamp, and whoever made the mutation did not know.
+    case truncated(Int64)
+    /// The mutation was stored for so long that it could undo a deletion. It must never be applied.
+    case obsolete
     case storage(StorageError)
 }
 
 extension ReplicaError {
+    /// Whether the same mutation may be applied after a wait.
+    var isTemporary: Bool {
+        switch self {
+        case .storage(.overloaded), .schemaBehind: true
+        default: false
+        }
+    }
+
     /// What the coordinator is told.
     package static func reason(_ error: any Error) -> ReplicaFailure {
         switch error {
-        case ReplicaError.unknownTable: .incompatibleSchema
+        case ReplicaError.unknownTable, ReplicaError.staleSchema: .incompatibleSchema
+        case ReplicaError.schemaBehind: .timedOut
         case ReplicaError.tooManyTombstones: .tooManyTombstones
         case ReplicaError.otherPlacement: .otherPlacement
         default: .unknown
@@ -28,17 +46,22 @@ extension ReplicaError {
 
 /// This node as a replica, on one shard: what it writes and reads for itself and for others.
 ///
-///     mutation ─▶ store ─▶ commit log ─▶ durable ─▶ waiter
+///     mutation ─▶ admission ─▶ store ─▶ commit log ─▶ durable ─▶ waiter
 ///     page request ─▶ cursor ─▶ page
 ///
 /// `Sendable` is unchecked because everything in it is used on its loop only.
 public final class ReplicaShard: @unchecked Sendable {
     package let store: ShardStore
     package let host: Host
+    let admission: WriteAdmission
+    /// Told of mutations that are discarded, so that repair brings their rows if these are still alive. Set at start.
+    var missed: MissedWrites?
+    /// Wakes the writes that wait for a schema.
+    private let schema = AppliedEpoch()
     private var durability = DurabilityQueue()
     /// How long writes wait for the log, in ticks of the queue.
-    private let writeTicks: UInt64
-    private let counterWriteTicks: UInt64
+    private var writeTicks: UInt64
+    private var counterWriteTicks: UInt64
     private var isTicking = false
 
     /// How often late writes are looked for.
@@ -49,9 +72,25 @@ public final class ReplicaShard: @unchecked Sendable {
     ) {
         self.store = store
         self.host = host
+        self.admission = WriteAdmission(byteLimit: store.log.mutationLimit, time: host.time)
         self.writeTicks = ReplicaShard.ticks(writeTimeout)
         self.counterWriteTicks = ReplicaShard.ticks(counterWriteTimeout)
     }
+
+    /// Changes how long writes wait for the commit log.
+    package func setTimeouts(write: Duration, counterWrite: Duration) {
+        writeTicks = ReplicaShard.ticks(write)
+        counterWriteTicks = ReplicaShard.ticks(counterWrite)
+    }
+
+    /// Notes that the shard's statements are planned against the schema of an epoch. Called on any loop.
+    package func reachSchema(epoch: UInt64) {
+        admission.fence.schemaEpoch.store(epoch, ordering: .relaxed)
+        schema.reached(epoch)
+    }
+
+    /// Whether requests have to ask `MetadataLag` before they write or are authorized. Hot: once per request.
+    public var isMetadataStale: Bool { admission.fence.isStale.load(ordering: .relaxed) }
 
     private static func ticks(_ duration: Duration) -> UInt64 {
         UInt64(max(1, min(1e15, duration / tick)))
@@ -116,57 +155,77 @@ public final class ReplicaShard: @unchecked Sendable {
         if case .failed(let failure) = await waiter.wait() { throw failure }
     }
 
-    /// Applies a mutation, waiting for room where there is none, and returns once it may be acknowledged.
-    ///
-    /// - Throws: `.storage(.overloaded)` when no room came in time.
-    package func apply(_ mutation: [UInt8], _ trace: RequestTrace? = nil) async throws(ReplicaError) {
-        _ = try await apply(mutation, trace) { false }
-    }
-
-    /// The same; returns false, and applies nothing, when it is not wanted at the time at which it would be applied.
-    func apply(
-        _ mutation: [UInt8], _ trace: RequestTrace?, unless isUnwanted: () -> Bool
-    ) async throws(ReplicaError) -> Bool {
+    /// Applies a mutation, waiting where `write` asks for it, and returns once it may be acknowledged.
+    package func apply(
+        _ mutation: [UInt8], _ ticket: WriteTicket, _ trace: RequestTrace? = nil
+    ) async throws(ReplicaError) {
         guard let id = UUID(mutation.span.bytes) else {
             throw .storage(.decoding(.truncated(offset: mutation.count, missing: 16 - mutation.count)))
         }
+        // Only then is a table that is missing known to be dropped.
+        if let epoch = ticket.schemaEpoch { try await waitForSchema(epoch) }
         guard let table = store.table(id) else { throw .unknownTable(id) }
+        let position: LogPosition = try await applyWithPatience(mutation, to: table, ticket)
+        trace?.addWrite(to: table)
         do throws(StorageError) {
-            guard let position = try await applyWithPatience(mutation, to: table, unless: isUnwanted) else {
-                return false
-            }
-            trace?.addWrite(to: table)
             try await waitUntilDurable(position)
-            return true
         } catch { throw .storage(error) }
     }
 
-    /// Applies a mutation once there is room for it, which need not be now.
-    package func applyWithPatience(_ mutation: [UInt8], to table: TableStore) async throws(StorageError) -> LogPosition
-    {
-        // It is always wanted, so that there is a position.
-        try await applyWithPatience(mutation, to: table) { false } ?? .start
-    }
-
-    /// The same; returns nil, and applies nothing, when it is not wanted at the time at which it would be applied.
+    /// Applies a mutation once there is room for it and this shard has its schema. It is checked again after each wait.
+    ///
+    /// - Throws: `.storage(.overloaded)` or `.schemaBehind` when the wait was too long, and whatever `write` throws.
     package func applyWithPatience(
-        _ mutation: [UInt8], to table: TableStore, unless isUnwanted: () -> Bool
-    ) async throws(StorageError) -> LogPosition? {
+        _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket
+    ) async throws(ReplicaError) -> LogPosition {
         let deadline: UInt64 = host.time.monotonicNanoseconds &+ ReplicaShard.patienceNanoseconds
         var hasTurn = false
         while true {
-            if isUnwanted() { return nil }
-            do throws(StorageError) {
-                return try store.attempt(hasTurn: hasTurn) { () throws(StorageError) in
-                    try store.apply(mutation.span.bytes, to: table)
+            do throws(ReplicaError) {
+                return try store.attempt(hasTurn: hasTurn) { () throws(ReplicaError) in
+                    try write(mutation.span.bytes, to: table, ticket)
                 }
             } catch {
-                guard case .overloaded = error, host.time.monotonicNanoseconds < deadline else { throw error }
+                if case .schemaBehind(let epoch) = error {
+                    try await waitForSchema(epoch)
+                    continue
+                }
+                guard case .storage(.overloaded) = error, host.time.monotonicNanoseconds < deadline else { throw error }
             }
             hasTurn = await withUnsafeContinuation { (waiter: UnsafeContinuation<Bool, Never>) in
                 store.waitForTurn(byteCount: mutation.count, until: deadline) { waiter.resume(returning: $0) }
             }
         }
+    }
+
+    private func waitForSchema(_ epoch: UInt64) async throws(ReplicaError) {
+        guard epoch > admission.schemaEpoch else { return }
+        let limit: Duration = .nanoseconds(ReplicaShard.patienceNanoseconds)
+        guard await schema.wait(for: epoch, within: limit, on: store.loop) else { throw .schemaBehind(epoch) }
+    }
+
+    /// Checks a mutation and applies it, without waiting. Every mutation reaches storage through this method.
+    ///
+    /// Hot: once per write.
+    ///
+    /// - Returns: its position in the commit log, which must be durable before it is acknowledged.
+    /// - Throws: what `WriteAdmission` or storage refuses; nothing was applied then.
+    public func write(
+        _ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket
+    ) throws(ReplicaError) -> LogPosition {
+        try admission.check(mutation, table, ticket)
+        do throws(StorageError) {
+            return try store.apply(mutation, to: table)
+        } catch { throw .storage(error) }
+    }
+
+    /// Whether a mutation that was encoded for the schema of an epoch names only a table and columns that still exist.
+    package func isCurrent(_ mutation: [UInt8], schemaEpoch: UInt64) -> Bool {
+        guard let id = UUID(mutation.span.bytes), let table = store.table(id) else { return false }
+        do throws(ReplicaError) {
+            try admission.checkOlderSchema(mutation.span.bytes, table, WriteTicket(.client, schemaEpoch: schemaEpoch))
+            return true
+        } catch { return false }
     }
 
     // MARK: Reads

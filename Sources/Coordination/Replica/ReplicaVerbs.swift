@@ -43,7 +43,8 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     package static func register(on messages: [ShardMessages], _ node: NodeReplica, _ host: Host) -> [ReplicaVerbs] {
         let all: [ReplicaVerbs] = messages.enumerated().map { ReplicaVerbs($0.offset, $0.element, node, host) }
         for verbs in all {
-            for verb in [Verb.mutation, .forwardedMutation, .readRepair, .readRange, .findPlaces] {
+            let writes: [Verb] = [.mutation, .forwardedMutation, .checkedMutation, .checkedForwardedMutation]
+            for verb in writes + [.readRepair, .readRange, .findPlaces] {
                 verbs.messages.handle(verb, by: verbs)
             }
         }
@@ -52,9 +53,10 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
 
     public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
         switch verb {
-        case .mutation: write(body, sender, reply)
+        case .mutation, .checkedMutation: write(verb, body, sender, reply)
         case .readRepair: repair(body, reply)
-        case .forwardedMutation: forward(body, sender, reply)
+        case .forwardedMutation: forward(.mutation, body, sender, reply)
+        case .checkedForwardedMutation: forward(.checkedMutation, body, sender, reply)
         case .readRange: read(body, sender, reply)
         case .findPlaces: search(body, reply)
         default: messages.fail(reply, code: 0, reason: "This node does not know the message")
@@ -62,14 +64,19 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     }
 
     public func expect(_ verb: Verb, body: RawSpan) {
-        guard verb == .mutation, let id = UUID(body), let token = Token(ofMutation: body) else { return }
+        guard verb == .mutation || verb == .checkedMutation else { return }
+        let mutation: RawSpan = body.extracting(droppingFirst: verb == .mutation ? 0 : WriteTicket.byteCount)
+        guard let id = UUID(mutation), let token = Token(ofMutation: mutation) else { return }
         if node.slices.shard(of: token) == index { replica.store.expect(token, in: id) }
     }
 
     // MARK: Writes
 
-    private func write(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
-        guard let id = UUID(body), let token = Token(ofMutation: body) else {
+    private func write(_ verb: Verb, _ whole: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
+        let body: RawSpan = whole.extracting(droppingFirst: verb == .mutation ? 0 : WriteTicket.byteCount)
+        guard let ticket = verb == .mutation ? WriteTicket(.client) : WriteTicket(whole), let id = UUID(body),
+            let token = Token(ofMutation: body)
+        else {
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "The mutation is cut short")
         }
         #if PLANTS
@@ -79,13 +86,13 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         #endif
         // A trace is kept by the loop of the connection.
         if shard != index, !reply.isTraced {
-            return messages.pass(.mutation, from: sender, body: body, reply: reply, to: shard)
+            return messages.pass(verb, from: sender, body: whole, reply: reply, to: shard)
         }
         guard shard == index, let table = replica.store.table(id) else {
-            return writeLater([UInt8](copying: body), reply)
+            return writeLater([UInt8](copying: body), ticket, sender, reply)
         }
-        do throws(StorageError) {
-            let position: LogPosition = try replica.store.apply(body, to: table)
+        do throws(ReplicaError) {
+            let position: LogPosition = try replica.write(body, to: table, ticket)
             if reply.isTraced { messages.trace(of: reply)?.addWrite(to: table) }
             let tag: Int = free.last ?? waiting.count
             guard replica.wait(for: position, self, tag: UInt64(tag)) else { return acknowledge(reply) }
@@ -96,18 +103,20 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
                 waiting[tag] = reply
             }
         } catch {
-            guard case .overloaded = error else { return refuse(reply, error) }
-            writeLater([UInt8](copying: body), reply)
+            guard error.isTemporary else { return refuse(reply, error) }
+            writeLater([UInt8](copying: body), ticket, sender, reply)
         }
     }
 
     /// Passes a mutation on to other replicas of this data centre, and writes it here.
-    private func forward(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
+    ///
+    /// - Parameter verb: that of the message inside.
+    private func forward(_ verb: Verb, _ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
         do throws(DecodingError) {
             let offset: Int = try ForwardedMutation.validate(body)
             let mutation: RawSpan = body.extracting(offset..<body.byteCount)
-            try relay.pass(body, mutation, reply)
-            write(mutation, sender, reply)
+            try relay.pass(verb, body, mutation, reply)
+            write(verb, mutation, sender, reply)
         } catch {
             messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }
@@ -124,25 +133,40 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         free.append(place)
         switch end {
         case .durable: acknowledge(reply)
-        case .failed(let failure): refuse(reply, failure)
+        case .failed(let failure): refuse(reply, .storage(failure))
         case .timedOut:
             messages.fail(
                 reply, code: ReplicaFailure.timedOut.rawValue, reason: "The log has not taken the write in time")
         }
     }
 
-    private func refuse(_ reply: ReplyPlace, _ failure: StorageError) {
-        messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(failure)")
+    @inline(never)
+    private func refuse(_ reply: ReplyPlace, _ error: ReplicaError) {
+        switch error {
+        case .truncated(let stamp):
+            var writer = ByteWriter(capacity: 8)
+            writer.write(stamp)
+            messages.reply(reply, writer.span)
+        case .otherPlacement:
+            messages.fail(reply, code: TransportFailure.stalePlacement, reason: "The data has moved meanwhile")
+        case .storage(let failure): messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(failure)")
+        default: fail(reply, error)
+        }
     }
 
     /// There is no room, or the table is not known here, or a trace has to follow the write to another shard.
-    private func writeLater(_ bytes: [UInt8], _ reply: ReplyPlace) {
+    @inline(never)
+    private func writeLater(_ bytes: [UInt8], _ ticket: WriteTicket, _ sender: NodeID, _ reply: ReplyPlace) {
         let node: NodeReplica = self.node
         let trace: RequestTrace? = messages.trace(of: reply)
+        // The header of a mutation has the epoch of its placement only.
+        if let epoch = ticket.schemaEpoch { messages.saw(epoch, of: sender) }
         host.background.run("write as a replica", on: replica.store.loop) { [self] in
             do {
-                try await node.apply(bytes, trace)
+                try await node.apply(bytes, ticket, trace)
                 acknowledge(reply)
+            } catch let error as ReplicaError {
+                refuse(reply, error)
             } catch {
                 fail(reply, error)
             }

@@ -107,7 +107,8 @@ package final class TruncationCoordinator: Sendable {
         let members: [Member] = members.filter { $0.state != .left }
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
-        var newest: Int64 = times.begun(table)
+        // Newer than those of all tables, because a write names only the newest stamp that its coordinator knows.
+        var newest: Int64 = times.newest
         for _ in 0..<TruncationCoordinator.attemptLimit {
             let (next, isTooLarge) = newest.addingReportingOverflow(1)
             let stamp: Int64 = max(clock.next(), isTooLarge ? newest : next)

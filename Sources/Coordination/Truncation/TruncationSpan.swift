@@ -91,15 +91,16 @@ extension NodeReplica {
         guard let token = Token(ofMutation: bytes.span.bytes) else {
             throw ReplicaError.storage(.decoding(.truncated(offset: bytes.count, missing: 1)))
         }
-        let truncations: TruncationTimes? = self.truncations
         let index: Int = slices.shard(of: token)
         return try await run(on: index) { [self] shard in
-            // Asked where the mutation is applied: a truncation that begins later removes it.
-            let isApplied: Bool = try await shard.apply(bytes, trace) {
-                (truncations?.begun(table) ?? 0) > span.oldest
+            do throws(ReplicaError) {
+                try await shard.apply(bytes, WriteTicket(.readRepair, truncation: span.oldest), trace)
+            } catch {
+                guard case .truncated = error else { throw error }
+                return false
             }
-            if isApplied { passOn(bytes, on: index) }
-            return isApplied
+            passOn(bytes, on: index)
+            return true
         }
     }
 

@@ -1,6 +1,8 @@
 package import Cluster
+import DataModel
 package import Environment
 package import Primitives
+import Storage
 import Synchronization
 
 /// When each table was last truncated on this node, by this node's clock: what was set aside before (hints, batches) must
@@ -24,8 +26,13 @@ package final class TruncationTimes: Sendable {
         var entries: [UUID: Entry]
         /// Truncations that others have finished and this node has not, and since when it knows.
         var heard: [UUID: (stamp: Int64, sinceNanoseconds: UInt64)] = [:]
+        /// The newest stamp of any table, whether this node has taken part or only heard of it.
+        var newest: Int64 = 0
+        var fences: [ShardFence] = []
     }
 
+    /// The other record of what old mutations must not undo.
+    let graces: GraceHistory
     private let record: DurableRecord
     private let state: Mutex<State>
     private let gate = SerialGate()
@@ -35,17 +42,19 @@ package final class TruncationTimes: Sendable {
     /// After that a truncation is over on all nodes or has failed: far more than any `truncate_request_timeout`.
     private static let longestTruncation: Duration = .seconds(600)
 
-    private init(_ record: DurableRecord, _ entries: [UUID: Entry]) {
+    private init(_ record: DurableRecord, _ entries: [UUID: Entry], _ graces: GraceHistory) {
         self.record = record
-        self.state = Mutex(State(entries: entries))
+        self.graces = graces
+        self.state = Mutex(State(entries: entries, newest: entries.values.map(\.begun).max() ?? 0))
     }
 
     /// Reads what former processes have noted. On loop 0.
     package static func open(directory: String, disk: any Disk) async throws(MetadataError) -> TruncationTimes {
         let record = DurableRecord(disk: disk, directory: directory, name: "truncations", magic: magic)
-        guard let payload = try await record.load() else { return TruncationTimes(record, [:]) }
+        let graces = try await GraceHistory(directory: directory, disk: disk)
+        guard let payload = try await record.load() else { return TruncationTimes(record, [:], graces) }
         do throws(DecodingError) {
-            return TruncationTimes(record, try entries(payload))
+            return TruncationTimes(record, try entries(payload), graces)
         } catch { throw .damaged(path: record.path, reason: "\(error)") }
     }
 
@@ -78,7 +87,47 @@ package final class TruncationTimes: Sendable {
         }
     }
 
+    /// Paxos values of a table that were first proposed up to this time are gone; nil when none is.
+    ///
+    /// A node that joined after a truncation knows its stamp only. The local time of a recreation does not count: a node
+    /// that was down learns of it late, when values have been decided for the new table.
+    func paxosCutoff(of table: TableDefinition) -> Int64? {
+        guard let entry = state.withLock({ $0.entries[table.id] }) else { return nil }
+        return entry.begun == table.recreatedAtMicroseconds ? entry.begun : max(entry.microseconds, entry.begun)
+    }
+
+    /// Treats each `CREATE TABLE … WITH ID` that is new to this node as a truncation, stamped with its time. Called once
+    /// storage has removed the rows of the former table, and before statements see the new one. On loop 0.
+    func noteRecreations(_ tables: [TableDefinition], clock: HybridClock) async throws(MetadataError) {
+        for table in tables where table.incarnation > 0 && begun(table.id) < table.recreatedAtMicroseconds {
+            _ = try await begin(table.id, stamp: table.recreatedAtMicroseconds, at: clock.next())
+            finish(table.id, stamp: table.recreatedAtMicroseconds)
+        }
+    }
+
     // MARK: Stamps
+
+    /// The newest stamp that this node knows, of any table: a write that begins now begins after that truncation did.
+    var newest: Int64 { state.withLock { $0.newest } }
+
+    /// Notes that a truncation has begun somewhere.
+    func hear(_ stamp: Int64) {
+        state.withLock { TruncationTimes.raise(&$0, to: stamp) }
+    }
+
+    /// Keeps a shard's copy of `newest` up to date.
+    func publish(to fence: ShardFence) {
+        state.withLock { state in
+            state.fences.append(fence)
+            fence.truncation.store(state.newest, ordering: .relaxed)
+        }
+    }
+
+    private static func raise(_ state: inout State, to stamp: Int64) {
+        guard stamp > state.newest else { return }
+        state.newest = stamp
+        for fence in state.fences { fence.truncation.store(stamp, ordering: .relaxed) }
+    }
 
     /// The last truncation of a table that this node has finished; 0 for none. What is read after asking is of after it.
     package func finished(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.finished ?? 0 } }
@@ -191,6 +240,7 @@ package final class TruncationTimes: Sendable {
                 if let known = next[table]?.finished { next[table]?.finished = max(known, entry.finished) }
             }
             state.entries = next
+            TruncationTimes.raise(&state, to: next.values.map(\.begun).max() ?? 0)
         }
         return nil
     }

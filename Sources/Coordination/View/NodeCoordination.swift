@@ -1,4 +1,5 @@
 package import Cluster
+package import DataModel
 package import Environment
 package import Primitives
 package import Storage
@@ -89,6 +90,7 @@ package final class NodeCoordination: Sendable {
     package let tables: TableDirectory
     package let batchLog: BatchLog
     package let truncation: TruncationCoordinator
+    package let lag: MetadataLag
     private let verbs: [ReplicaVerbs]
     private let rowVerbs: [RowReadVerb]
 
@@ -119,7 +121,7 @@ package final class NodeCoordination: Sendable {
             shards: replicas, host: host, truncations: parts.truncations,
             handover: zip(views, replicas).map { view, shard in
                 HandoverWrites(view: view, tables: { tables.find($0) }, hints: parts.keeper(shard))
-            })
+            }, missed: parts.missed)
         let writes = PartitionWrites(node: replica, writers: writers, host: host)
         var batchOptions: BatchLog.Options = batchLog
         batchOptions.writeTimeout = writeTimeout
@@ -131,14 +133,16 @@ package final class NodeCoordination: Sendable {
         self.replica = replica
         self.tables = tables
         self.batchLog = log
+        self.lag = MetadataLag(
+            learned: parts.messages.epochReader, applied: parts.applied, time: host.time,
+            fences: replicas.map(\.admission.fence))
         self.truncation = TruncationCoordinator(
             local: parts.local, engine: engine, times: truncations, clock: parts.clock, messenger: parts.messages,
             liveness: parts.liveness, host: host)
         let deciders: [PaxosReplica] = zip(replica.shards, views).map { shard, view in
             let placement = PaxosPlacement(
                 view: view, tables: { tables.find($0) }, applied: parts.applied, loop: shard.store.loop)
-            return PaxosReplica(
-                shard: shard, table: paxos, placement: placement, truncatedAt: { truncations.time(of: $0) })
+            return PaxosReplica(shard: shard, table: paxos, placement: placement)
         }
         self.shards = zip(writers, deciders).map { writer, decider in
             let loop: any Loop = writer.replica.store.loop
@@ -169,12 +173,19 @@ package final class NodeCoordination: Sendable {
             view.topology.member(node).map { $0.state != .left } ?? false
         }
         HintReceiver.register(on: parts.messages, local: parts.local, succession: succession) { _, hint in
-            do {
-                try await replica.apply(hint)
-            } catch ReplicaError.unknownTable {
-                // Of a table that is gone. Whoever sends hints of a new one has its schema first, and this node with it.
-            }
+            try await replica.apply(hint)
         }
+        parts.messages.whenBehind { [lag] in lag.hear($0) }
+    }
+
+    /// Records what a schema means for hints, batches and Paxos state. Called before statements see it.
+    package func prepare(for schema: Schema) async throws {
+        let shared: [TableDefinition] = schema.sortedKeyspaces.filter { !$0.isLocal }.flatMap(\.sortedTables)
+        let parts: Parts = self.parts
+        try await LoopWork("note a schema", on: parts.host.loops[0], of: parts.host) {
+            try await parts.truncations.noteRecreations(shared, clock: parts.clock)
+            await parts.truncations.graces.follow(shared, atMicroseconds: parts.host.time.wallMicroseconds)
+        }.value()
     }
 
     /// Sees another set of members on all shards; returns when all do.
@@ -187,13 +198,14 @@ package final class NodeCoordination: Sendable {
     /// Forgets what was noted of tables that are gone.
     package func forget(_ tables: [UUID]) async {
         let truncations: TruncationTimes = parts.truncations
+        let gone: [UUID] = tables.filter { self.tables.find($0) == nil }
         let work = LoopWork("forget tables", on: parts.host.loops[0], of: parts.host) {
-            try await truncations.forget(tables)
+            try await truncations.forget(gone)
         }
         do {
             try await work.value()
         } catch {
-            // The time of a table that is gone does no harm, and its id is never given again.
+            // The time of a table that is gone does no harm: a table that gets its id has a later one.
         }
     }
 }

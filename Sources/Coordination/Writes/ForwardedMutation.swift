@@ -5,7 +5,7 @@ import Primitives
 
 /// A mutation for several replicas of one data centre, sent to one of them.
 ///
-///     body := count u8 · (node (16) · request u64)* · mutation
+///     body := count u8 · (node (16) · request u64)* · [ticket] · mutation
 ///
 /// Whoever gets it writes the mutation, as the answer to the message's own request, and passes it on to the nodes that it
 /// names; what each of them says is the answer to the request beside it. So every replica counts for itself, as if it had
@@ -61,7 +61,7 @@ final class MutationRelay: ReplyReceiver {
     }
 
     /// Passes a mutation on to those that the message names.
-    func pass(_ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyPlace) throws(DecodingError) {
+    func pass(_ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyPlace) throws(DecodingError) {
         let now: UInt64 = time.monotonicNanoseconds
         guard now < reply.deadlineNanoseconds else { return }
         let milliseconds = UInt32(clamping: (reply.deadlineNanoseconds &- now) / 1_000_000 &+ 1)
@@ -70,12 +70,13 @@ final class MutationRelay: ReplyReceiver {
             let high: UInt64 = try reader.readUInt64()
             let node = NodeID(UUID(high: high, low: try reader.readUInt64()))
             let own: ReplyPlace = reply.forRequest(try reader.readUInt64())
-            pass(mutation, to: node, own, messages.trace(of: reply), milliseconds)
+            pass(verb, mutation, to: node, own, messages.trace(of: reply), milliseconds)
         }
     }
 
     private func pass(
-        _ mutation: RawSpan, to node: NodeID, _ reply: ReplyPlace, _ trace: RequestTrace?, _ milliseconds: UInt32
+        _ verb: Verb, _ mutation: RawSpan, to node: NodeID, _ reply: ReplyPlace, _ trace: RequestTrace?,
+        _ milliseconds: UInt32
     ) {
         // The answer for the other node has a story of its own: this node's may have gone back before.
         let trace: RequestTrace? = trace.map { RequestTrace(branchOf: $0) }
@@ -86,7 +87,7 @@ final class MutationRelay: ReplyReceiver {
         let tag: Int = free.last ?? waiting.count
         let link: PeerLink = messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .mutation, for: self, tag: UInt64(tag), timeoutMilliseconds: milliseconds, trace: trace)
+            verb, for: self, tag: UInt64(tag), timeoutMilliseconds: milliseconds, trace: trace)
         guard outcome == .ready else {
             return messages.fail(
                 reply, code: ReplicaFailure.nodeDown.rawValue, reason: "The node can not be reached from here")
@@ -110,7 +111,7 @@ final class MutationRelay: ReplyReceiver {
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if let reply = take(tag) { messages.beginReply(reply)?.end() }
+        if let reply = take(tag) { messages.reply(reply, body) }
     }
 
     /// The coordinator's own deadline has passed with the one here, so that nobody waits to hear of it.

@@ -46,19 +46,28 @@ public final class WriteCoordinator: @unchecked Sendable {
         self.view = view
         self.replica = replica
         self.hints = hints
+        replica.admission.view = view
     }
 
     /// Starts a write. `observer` is told how it ends, perhaps before this returns.
     ///
     /// Hot: once per write to more than one replica.
     ///
-    /// - Parameter trace: told what is done, by this node and by the replicas.
-    /// - Throws: `CoordinationFailure.unavailable` and `.overloaded` before anything is done.
+    /// - Parameters:
+    ///   - ticket: what it leaves open is taken from this node's present state.
+    ///   - trace: told what is done, by this node and by the replicas.
+    /// - Throws: `CoordinationFailure` and `StorageError.tooLarge`, before anything is done.
     public func write(
         _ mutation: RawSpan, to table: TableStore?, _ plan: ReplicaPlan, _ level: Consistency, _ kind: WriteKind,
-        timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64, trace: RequestTrace? = nil
+        ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, observer: any WriteObserver,
+        tag: UInt64, trace: RequestTrace? = nil
     ) throws {
         replica.store.loop.mustBeCurrent()
+        // What no replica would take must not become a hint, which counts at ANY.
+        guard mutation.byteCount <= replica.admission.byteLimit else {
+            throw StorageError.tooLarge(byteCount: mutation.byteCount, limit: replica.admission.byteLimit)
+        }
+        if ticket.schemaEpoch != nil, let table { try checkSchema(mutation, table, ticket, level, kind) }
         let plan: ReplicaPlan = plan.placement == view.placementEpoch ? plan : renewed(plan, mutation)
         let rule: AnswerRule = plan.writeRule(level)
         let alive: UInt64 = view.writable(of: plan)
@@ -67,9 +76,21 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
         guard operations.usedCount < WriteCoordinator.activeLimit else { throw CoordinationFailure.overloaded }
         let operation: WriteOperation = begin(
-            mutation, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
+            mutation, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
         if plan.localPosition >= 0 { writeHere(mutation, table, plan, operation) }
         writeElsewhere(mutation, plan, alive, operation, timeoutMilliseconds)
+    }
+
+    @inline(never)
+    private func checkSchema(
+        _ mutation: RawSpan, _ table: TableStore, _ ticket: WriteTicket, _ level: Consistency, _ kind: WriteKind
+    ) throws(CoordinationFailure) {
+        do throws(ReplicaError) {
+            try replica.admission.checkOlderSchema(mutation, table, ticket)
+        } catch {
+            throw .writeFailed(
+                kind, level, received: 0, required: 1, failures: [view.local: ReplicaError.reason(error)])
+        }
     }
 
     /// Brings a mutation to the other replicas that this node, one of them, has applied already: it stands at `position`
@@ -83,7 +104,8 @@ public final class WriteCoordinator: @unchecked Sendable {
     ) {
         let plan: ReplicaPlan = plan.placement == view.placementEpoch ? plan : renewed(plan, mutation)
         let operation: WriteOperation = begin(
-            mutation, plan, plan.writeRule(level), level, kind, timeoutMilliseconds, observer, tag: tag, trace)
+            mutation, WriteTicket(.counter), plan, plan.writeRule(level), level, kind, timeoutMilliseconds, observer,
+            tag: tag, trace)
         if plan.localPosition < 0 {
             // This node has lost the partition since.
         } else if !replica.wait(for: position, operation, tag: operation.generation, isCounter: kind == .counter) {
@@ -112,7 +134,8 @@ public final class WriteCoordinator: @unchecked Sendable {
     }
 
     private func begin(
-        _ mutation: RawSpan, _ plan: ReplicaPlan, _ rule: AnswerRule, _ level: Consistency, _ kind: WriteKind,
+        _ mutation: RawSpan, _ ticket: WriteTicket, _ plan: ReplicaPlan, _ rule: AnswerRule, _ level: Consistency,
+        _ kind: WriteKind,
         _ timeoutMilliseconds: UInt32, _ observer: any WriteObserver, tag: UInt64, _ trace: RequestTrace?
     ) -> WriteOperation {
         let operation: WriteOperation = take()
@@ -120,6 +143,11 @@ public final class WriteCoordinator: @unchecked Sendable {
         let deadline: UInt64 = start &+ UInt64(timeoutMilliseconds) &* 1_000_000
         operation.begin(plan, rule, level, kind, start: start, deadline: deadline, observer, tag: tag, trace)
         operation.mutation.write(mutation)
+        operation.ticket = WriteTicket(
+            ticket.origin, schemaEpoch: ticket.schemaEpoch ?? replica.admission.schemaEpoch,
+            placementEpoch: plan.placement == 0 ? nil : plan.placement,
+            truncation: ticket.truncation ?? replica.admission.newestTruncation, madeAt: ticket.madeAt)
+        observer.holds(byteCount: mutation.byteCount)
         return operation
     }
 
@@ -150,52 +178,55 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ mutation: RawSpan, _ table: TableStore?, _ plan: ReplicaPlan, _ operation: WriteOperation
     ) {
         guard let table else { return operation.refuse(plan.localPosition, view.local, .incompatibleSchema) }
-        do throws(StorageError) {
-            let position: LogPosition = try replica.store.apply(mutation, to: table)
+        do throws(ReplicaError) {
+            let position: LogPosition = try replica.write(mutation, to: table, operation.ticket)
             operation.trace?.addWrite(to: table)
             if !replica.wait(for: position, operation, tag: operation.generation) {
                 operation.confirm(plan.localPosition)
             }
         } catch {
-            guard case .overloaded = error else {
-                return operation.refuse(plan.localPosition, view.local, .unknown)
-            }
-            writeHereLater(mutation, table, plan, operation)
+            guard error.isTemporary else { return operation.refuseHere(error, generation: operation.generation) }
+            writeHereLater([UInt8](copying: mutation), operation)
         }
     }
 
-    /// There is no room now: the other replicas get the write meanwhile.
-    private func writeHereLater(
-        _ mutation: RawSpan, _ table: TableStore, _ plan: ReplicaPlan, _ operation: WriteOperation
-    ) {
-        let bytes = [UInt8](copying: mutation)
-        let generation: UInt64 = operation.generation
+    /// This node cannot take the write now: the other replicas get it meanwhile.
+    private func writeHereLater(_ bytes: [UInt8], _ operation: WriteOperation) {
+        let (generation, ticket, trace) = (operation.generation, operation.ticket, operation.trace)
         let box = OperationBox(operation)
+        // The copy may outlive the answer to the client.
+        box.observer?.holds(byteCount: bytes.count)
         replica.host.background.run("write that waits for room", on: replica.store.loop) { [self] in
-            var end = WriteEnd.durable
-            do throws(StorageError) {
-                let position: LogPosition = try await replica.applyWithPatience(bytes, to: table)
-                box.operation.trace?.addWrite(to: table)
-                try await replica.waitUntilDurable(position)
-            } catch { end = .failed(error) }
-            box.operation.writeEnded(generation, end)
+            defer { box.observer?.holds(byteCount: -bytes.count) }
+            do throws(ReplicaError) {
+                try await replica.apply(bytes, ticket, trace)
+                box.operation.writeEnded(generation, .durable)
+            } catch { box.operation.refuseHere(error, generation: generation) }
         }
     }
 
     /// The work above runs on the loop to which the operation is confined.
     private struct OperationBox: @unchecked Sendable {
         let operation: WriteOperation
-        init(_ operation: WriteOperation) { self.operation = operation }
+        let observer: (any WriteObserver)?
+
+        init(_ operation: WriteOperation) {
+            self.operation = operation
+            self.observer = operation.observer
+        }
     }
 
     private func send(
         _ mutation: RawSpan, over link: PeerLink, _ position: Int, _ operation: WriteOperation,
         _ timeoutMilliseconds: UInt32
     ) {
+        let isChecked: Bool = view.messages.checksWrites
         let outcome: SendOutcome = link.begin(
-            .mutation, for: operation, tag: operation.tag(position), timeoutMilliseconds: timeoutMilliseconds,
+            isChecked ? .checkedMutation : .mutation, for: operation, tag: operation.tag(position),
+            timeoutMilliseconds: timeoutMilliseconds,
             placement: operation.placement, trace: operation.trace)
         guard outcome == .ready else { return operation.refuse(position, link.peer, .nodeDown) }
+        if isChecked { operation.ticket.write(to: &link.output) }
         link.output.write(mutation)
         link.end()
     }
@@ -210,11 +241,13 @@ public final class WriteCoordinator: @unchecked Sendable {
     ) -> UInt64 {
         relayCount &+= 1
         let count: Int = positions.nonzeroBitCount
+        let isChecked: Bool = view.messages.checksWrites
         for attempt in 0..<count {
             let first: Int = WriteCoordinator.position((relayCount &+ attempt) % count, in: positions)
             let link: PeerLink = view.messages.link(to: plan.set.node(at: first), lane: .data)
             let outcome: SendOutcome = link.begin(
-                .forwardedMutation, for: operation, tag: operation.tag(first), timeoutMilliseconds: timeoutMilliseconds,
+                isChecked ? .checkedForwardedMutation : .forwardedMutation, for: operation, tag: operation.tag(first),
+                timeoutMilliseconds: timeoutMilliseconds,
                 placement: operation.placement, trace: operation.trace)
             guard outcome == .ready else { continue }
             var forwarded = ForwardedMutation(to: &link.output)
@@ -231,6 +264,7 @@ public final class WriteCoordinator: @unchecked Sendable {
                 forwarded.add(plan.set.node(at: position), request, to: &link.output)
                 taken |= 1 << UInt64(position)
             }
+            if isChecked { operation.ticket.write(to: &link.output) }
             forwarded.finish(mutation, to: &link.output)
             operation.relay(to: taken)
             link.end()
@@ -246,19 +280,16 @@ public final class WriteCoordinator: @unchecked Sendable {
         return rest.trailingZeroBitCount
     }
 
-    /// Sends the mutation to a replica itself, after another one has not passed it on.
+    /// Sends the mutation to a replica itself, after another one has not passed it on or its ticket was renewed.
     func sendAgain(_ position: Int, _ node: NodeID, _ operation: WriteOperation) {
         let now: UInt64 = replica.host.time.monotonicNanoseconds
         let deadline: UInt64 = operation.deadlineNanoseconds
         guard now < deadline else { return operation.timeIsUp() }
-        let link: PeerLink = view.messages.link(to: node, lane: .data)
-        let outcome: SendOutcome = link.begin(
-            .mutation, for: operation, tag: operation.tag(position),
-            timeoutMilliseconds: UInt32(clamping: (deadline &- now) / 1_000_000 &+ 1),
-            placement: operation.placement, trace: operation.trace)
-        guard outcome == .ready else { return operation.refuse(position, node, .nodeDown) }
-        operation.mutation.withUnsafeBytes { link.output.write($0) }
-        link.end()
+        let bytes: [UInt8] = operation.mutation.array()
+        guard node != view.local else { return writeHereLater(bytes, operation) }
+        send(
+            bytes.span.bytes, over: view.messages.link(to: node, lane: .data), position, operation,
+            UInt32(clamping: (deadline &- now) / 1_000_000 &+ 1))
     }
 
     func hint(_ node: NodeID, _ operation: WriteOperation) {
@@ -270,7 +301,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         if Plant.isOn(.forgetHint) { return }
         #endif
         let age: UInt64 = (replica.host.time.monotonicNanoseconds &- operation.startNanoseconds) / 1_000
-        let madeAt: Int64 = view.clock.current &- Int64(clamping: age)
+        let madeAt: Int64 = operation.ticket.madeAt ?? view.clock.current &- Int64(clamping: age)
         guard operation.level == .any else {
             operation.mutation.withUnsafeBytes {
                 hints.keep(unsafe RawSpan(_unsafeBytes: $0), for: node, madeAt: madeAt)

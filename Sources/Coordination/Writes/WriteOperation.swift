@@ -6,6 +6,12 @@ import Storage
 /// Who is told how a coordinated write has ended. On the loop that coordinates it, once.
 public protocol WriteObserver: AnyObject {
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?)
+    /// The coordinator holds so many more bytes for the observer's writes; fewer when the count is negative.
+    func holds(byteCount: Int)
+}
+
+extension WriteObserver {
+    public func holds(byteCount: Int) {}
 }
 
 /// One write on its way to its replicas: remembers who has answered, and the bytes, for the hints of those who have not.
@@ -30,7 +36,10 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// Counts the writes that the object has been, so that answers to a former one are told apart.
     private(set) var generation: UInt64 = 0
     var mutation = ByteWriter(capacity: 512)
-    private var observer: (any WriteObserver)?
+    /// What the replicas check the mutation against.
+    var ticket = WriteTicket(.client)
+    /// Nil once the client has been answered.
+    private(set) var observer: (any WriteObserver)?
     private var tag: UInt64 = 0
     private var failures: [NodeID: ReplicaFailure] = [:]
     /// Positions of the replicas that another one of their data centre brings the write to.
@@ -83,7 +92,25 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     // MARK: What comes
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        if let position = position(tag) { confirm(position) }
+        guard let position = position(tag) else { return }
+        if body.isEmpty { return confirm(position) }
+        var reader = ByteReader(body)
+        metTruncation((try? reader.readInt64()) ?? 0, at: position)
+    }
+
+    /// A replica has refused the write, because it began before this node knew of a truncation.
+    ///
+    /// A write that has not been acknowledged overlaps the TRUNCATE, so it may come after it, and is sent again. Any other
+    /// one becomes a hint, which this node's own part of the truncation discards.
+    @inline(never)
+    func metTruncation(_ stamp: Int64, at position: Int) {
+        guard let plan else { return }
+        let node: NodeID = plan.set.node(at: position)
+        coordinator.replica.admission.truncations?.hear(stamp)
+        guard observer != nil, ticket.madeAt == nil else { return refuse(position, node, .timedOut) }
+        ticket.truncation = max(stamp, ticket.truncation ?? 0)
+        relayed &= ~(1 << UInt64(position))
+        coordinator.sendAgain(position, node, self)
     }
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
@@ -112,6 +139,14 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     func confirm(_ position: Int) {
         guard isActive else { return }
         settle(quorum.replicaConfirmed(position))
+    }
+
+    /// This node has refused the write as a replica.
+    func refuseHere(_ error: ReplicaError, generation: UInt64) {
+        guard isActive, generation == self.generation, let plan else { return }
+        if case .truncated(let stamp) = error { return metTruncation(stamp, at: plan.localPosition) }
+        if case .otherPlacement = error { isStale = true }
+        refuse(plan.localPosition, coordinator.view.local, isStale ? .unknown : ReplicaError.reason(error))
     }
 
     func refuse(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
@@ -174,14 +209,16 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 
     private func tell(_ failure: CoordinationFailure?) {
-        observer.take()?.coordinatedWriteEnded(tag, failure)
+        guard let observer = observer.take() else { return }
+        observer.holds(byteCount: 0 &- mutation.count)
+        observer.coordinatedWriteEnded(tag, failure)
     }
 
     private func finishIfOver() {
         guard isActive, quorum.isOver, quorum.isDecided else { return }
         isActive = false
         plan = nil
-        if observer != nil { observer = nil }
+        if observer != nil { observer.take()?.holds(byteCount: 0 &- mutation.count) }
         if trace != nil { trace = nil }
         if !failures.isEmpty { failures = [:] }
         mutation.removeAll(keepingAtMost: WriteOperation.keptByteCount)

@@ -1,5 +1,6 @@
 package import CQL
 package import Cluster
+package import Coordination
 package import DataModel
 package import Environment
 package import Primitives
@@ -22,6 +23,10 @@ package struct RequestContext: Sendable {
     package var client: SocketAddress?
     /// Who has logged in; nil where nobody has to, and for the node itself.
     package var login: Login?
+    /// The epoch of the schema that its statements were planned against; nil for the present one.
+    package var schemaEpoch: UInt64?
+    /// Set when the node knows that its cluster metadata is out of date.
+    package var staleness: StaleMetadata?
 
     package init(
         consistency: Consistency = .one, serialConsistency: Consistency = .serial, pageSize: Int = -1,

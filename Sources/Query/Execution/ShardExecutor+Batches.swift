@@ -9,7 +9,9 @@ import Storage
 /// Logged batches over several partitions.
 extension ShardExecutor {
     /// Has a batch kept by other nodes until all of it is written, so that it happens as a whole or not at all.
-    func writeLogged(_ works: [PartitionWork], _ level: Consistency, _ trace: RequestTrace?) async throws {
+    func writeLogged(_ works: [PartitionWork], _ level: Consistency, _ ticket: WriteTicket, _ trace: RequestTrace?)
+        async throws
+    {
         let deadline = Deadline(timeouts.write, host.time)
         let writes: [PartitionWrite] = try await encoded(works, level, deadline, trace)
         let limit: Int = store.log.mutationLimit
@@ -18,7 +20,8 @@ extension ShardExecutor {
         guard byteCount <= limit else { throw StorageError.tooLarge(byteCount: byteCount, limit: limit) }
         do {
             try await coordination.batches.write(
-                writes, level, timeoutMilliseconds: max(1, deadline.leftMilliseconds(host.time)), trace: trace)
+                writes, level, ticket: ticket, timeoutMilliseconds: max(1, deadline.leftMilliseconds(host.time)),
+                trace: trace)
         } catch { throw told(error) }
     }
 

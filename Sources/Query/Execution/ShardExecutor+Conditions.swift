@@ -10,6 +10,8 @@ import Storage
 struct DecisionLevels: Sendable {
     let serial: Consistency
     let commit: Consistency
+    /// The epoch of the schema that the transaction was planned against.
+    let schemaEpoch: UInt64
 }
 
 /// Lightweight transactions, and reads that see all of them.
@@ -31,7 +33,9 @@ extension ShardExecutor {
         let work: PartitionWork = try visible(first, context)
         context.trace?.add("Determining participants of the decision")
         let shard: Int = group.slices.shard(of: work.token)
-        let levels = DecisionLevels(serial: context.serialConsistency, commit: context.consistency)
+        let levels = DecisionLevels(
+            serial: context.serialConsistency, commit: context.consistency,
+            schemaEpoch: context.schemaEpoch ?? catalog.epoch)
         let rows: QueryRows =
             shard == index
             ? try await decideHere(work, isBatch: isBatch, levels, context.trace)
@@ -63,8 +67,9 @@ extension ShardExecutor {
             key: work.key, plan: try replicaPlan(of: work.table, work.token), serial: levels.serial,
             commit: levels.commit, read: read, isOnePage: wantsFirst,
             timeouts: PaxosTimeouts(contention: timeouts.contention, write: timeouts.write), trace: trace)
+        var written: [UInt8] = []
         do {
-            return try await coordination.paxos.decide(request) { pages, ballot in
+            let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
                 var found = StoredPartition()
                 // What pages hold is in memory, so that nothing has to be waited for.
                 for page in pages { _ = try found.take(page.cursor(isReversed: false)) }
@@ -81,9 +86,23 @@ extension ShardExecutor {
                     at: time, tie: ballot.tie, host.entropy, isDecided: true
                 ).encoded(after: found)
                 try checkSize(mutation, work.key)
+                guard mutation.isEmpty || replica.isCurrent(mutation, schemaEpoch: levels.schemaEpoch) else {
+                    throw refusal(.staleSchema, work.table, .compareAndSet, levels.serial)
+                }
+                written = mutation
                 return PaxosChoice(mutation: mutation, result: decision.rows)
             }
+            if !written.isEmpty { try await confirmSchema(of: written, levels) }
+            return rows
         } catch let failure as CoordinationFailure { throw cqlError(failure) }
+    }
+
+    /// Withholds the acknowledgement if the replicas' answers have shown this node's schema to be out of date, and the
+    /// transaction wrote to a table or a column that is gone.
+    private func confirmSchema(of mutation: [UInt8], _ levels: DecisionLevels) async throws(CoordinationFailure) {
+        guard await catchUp() == nil, replica.isCurrent(mutation, schemaEpoch: levels.schemaEpoch) else {
+            throw .outcomeUnknown(levels.serial, received: 0, required: 1)
+        }
     }
 
     /// What a proposal has beside its mutation when it is kept, generously: ballots, ancestors, the names of its place.

@@ -64,12 +64,6 @@ struct PartitionWork: Sendable {
     }
 }
 
-/// Where in the log a mutation stands, and its size.
-struct AppliedWrite: Sendable {
-    let position: LogPosition
-    let byteCount: Int
-}
-
 /// Writes that are more than one simple row: collections, ranges, batches, counters, conditions.
 extension ShardExecutor {
     /// Carries out one modification, or the modifications of a batch when `kind` is given.
@@ -77,6 +71,7 @@ extension ShardExecutor {
         _ statements: [(plan: ModificationPlan, values: [TermValue])], kind: BatchStatement.Kind?,
         _ context: RequestContext
     ) async throws -> QueryResult {
+        try refuseWriteIfStale(context)
         if let kind { try BatchRules.check(kind, statements.map(\.plan), hasTimestamp: false) }
         let isConditional: Bool = statements.contains { $0.plan.condition.isPresent }
         let timestamp: Int64 = context.timestamp ?? nextTimestamp()
@@ -146,10 +141,12 @@ extension ShardExecutor {
         let level: Consistency = context.consistency
         if works.contains(where: \.needsRead) { try ConsistencyCheck.validateReadBeforeWrite(level) }
         try checkWriters(works, level)
-        if kind == .logged, works.count > 1 { return try await writeLogged(works, level, context.trace) }
+        let ticket = WriteTicket(.client, schemaEpoch: context.schemaEpoch)
+        if kind == .logged, works.count > 1 { return try await writeLogged(works, level, ticket, context.trace) }
         let kind: WriteKind = works.count <= 1 ? .simple : .unloggedBatch
         let terms = WriteTerms(
-            level: level, kind: kind, deadline: Deadline(timeouts.write, host.time), trace: context.trace)
+            level: level, kind: kind, deadline: Deadline(timeouts.write, host.time), trace: context.trace,
+            ticket: ticket)
         if areHere(works) { return try await writeHere(works, terms) }
         _ = try await group.run(byShard(works), from: self) { executor, works in
             try await executor.writeHere(works, terms)
@@ -183,19 +180,7 @@ extension ShardExecutor {
             guard let table = store.table(work.table.definition.id) else {
                 throw CQLError.invalid(message: "table \(work.table.name) does not exist")
             }
-            let plan: ReplicaPlan = try replicaPlan(of: work.table, work.token)
-            if plan.isLocalOnly {
-                do {
-                    last = max(last, try await apply(work, table, within: timeouts.write))
-                    terms.trace?.addWrite(to: table)
-                } catch is WriteTimedOut {
-                    throw CQLError.writeTimeout(terms.kind.writeType, terms.level, received: 0, required: 1)
-                }
-            } else if work.needsRead {
-                try await readAndSend(work, table, plan, terms, gather)
-            } else {
-                try send(try work.mutation ?? work.encoded(after: StoredPartition()), table, plan, terms, gather)
-            }
+            last = max(last, try await start(work, table, terms, gather))
         }
         do {
             try await waitUntilDurable(last)
@@ -205,17 +190,58 @@ extension ShardExecutor {
         if let failure = await gather.allEnded() { throw told(failure) }
     }
 
+    /// Applies what a request changes in a partition if this node is its only replica, and returns the position in the
+    /// commit log; otherwise sends it to the replicas.
+    private func start(
+        _ work: PartitionWork, _ table: TableStore, _ terms: WriteTerms, _ gather: WriteGather
+    ) async throws -> LogPosition {
+        var plan: ReplicaPlan = try replicaPlan(of: work.table, work.token)
+        while plan.isLocalOnly {
+            var ticket: WriteTicket = terms.ticket
+            (ticket.placementEpoch, ticket.isSoleReplica) = (coordination.view.placementEpoch, true)
+            do {
+                let position: LogPosition = try await apply(work, table, ticket, within: timeouts.write)
+                terms.trace?.addWrite(to: table)
+                return position
+            } catch ReplicaError.otherPlacement {
+                // The ring changed while the write waited.
+                plan = try replicaPlan(
+                    of: catalog.table(work.table.keyspace, work.table.name) ?? work.table, work.token)
+            } catch let error as ReplicaError {
+                throw refusal(error, work.table, terms.kind, terms.level)
+            } catch is WriteTimedOut {
+                throw CQLError.writeTimeout(terms.kind.writeType, terms.level, received: 0, required: 1)
+            }
+        }
+        if work.needsRead {
+            try await readAndSend(work, table, plan, terms, gather)
+        } else {
+            try send(try work.mutation ?? work.encoded(after: StoredPartition()), table, plan, terms, gather)
+        }
+        return .start
+    }
+
+    /// What a client is told when this node, as the only replica, refuses its write.
+    @inline(never)
+    func refusal(_ error: ReplicaError, _ table: CompiledTable, _ kind: WriteKind, _ level: Consistency) -> any Error {
+        switch error {
+        case .storage(let failure): return failure
+        case .unknownTable: return CQLError.invalid(message: "table \(table.name) does not exist")
+        default:
+            let failures = [coordination.view.local: ReplicaError.reason(error)]
+            return cqlError(.writeFailed(kind, level, received: 0, required: 1, failures: failures))
+        }
+    }
+
     /// Brings a mutation on its way to its replicas.
     private func send(
         _ mutation: [UInt8], _ table: TableStore, _ plan: ReplicaPlan, _ terms: WriteTerms, _ gather: WriteGather
     ) throws {
         if mutation.isEmpty { return }
-        let limit: Int = store.log.mutationLimit
-        guard mutation.count <= limit else { throw StorageError.tooLarge(byteCount: mutation.count, limit: limit) }
         gather.begin()
         do {
             try coordination.writes.write(
-                mutation.span.bytes, to: table, plan, terms.level, terms.kind,
+                mutation.span.bytes, to: table, plan, terms.level, terms.kind, ticket: terms.ticket,
                 timeoutMilliseconds: max(1, terms.deadline.leftMilliseconds(host.time)), observer: gather, tag: 0,
                 trace: terms.trace)
         } catch { throw told(error) }
@@ -243,14 +269,16 @@ extension ShardExecutor {
     // MARK: This node's own data
 
     /// Applies what a request changes in a partition of which this node is the only replica.
-    private func apply(_ work: PartitionWork, _ table: TableStore, within limit: Duration) async throws -> LogPosition {
+    private func apply(_ work: PartitionWork, _ table: TableStore, _ ticket: WriteTicket, within limit: Duration)
+        async throws -> LogPosition
+    {
         if let mutation = work.mutation {
-            return mutation.isEmpty ? .start : try await replica.applyWithPatience(mutation, to: table)
+            return mutation.isEmpty ? .start : try await replica.applyWithPatience(mutation, to: table, ticket)
         }
-        guard work.needsRead else { return try await apply(work, StoredPartition(), table) }
+        guard work.needsRead else { return try await apply(work, StoredPartition(), table, ticket) }
         guard await locks.enter(work.token, within: limit, on: loop) else { throw WriteTimedOut() }
         defer { locks.leave(work.token) }
-        return try await apply(work, try await stored(work, table), table)
+        return try await apply(work, try await stored(work, table), table, ticket)
     }
 
     func clusteringKeys(_ work: PartitionWork) throws -> [[UInt8]] {
@@ -264,10 +292,10 @@ extension ShardExecutor {
     }
 
     private func apply(
-        _ work: PartitionWork, _ found: StoredPartition, _ table: TableStore
+        _ work: PartitionWork, _ found: StoredPartition, _ table: TableStore, _ ticket: WriteTicket
     ) async throws -> LogPosition {
         let mutation: [UInt8] = try work.encoded(after: found)
-        return mutation.isEmpty ? .start : try await replica.applyWithPatience(mutation, to: table)
+        return mutation.isEmpty ? .start : try await replica.applyWithPatience(mutation, to: table, ticket)
     }
 
     /// Returns once the write at `position` may be acknowledged.

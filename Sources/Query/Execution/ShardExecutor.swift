@@ -64,6 +64,7 @@ public final class ShardExecutor: @unchecked Sendable {
         self.time = host.time
         self.dataClock = coordination.view.clock.data
         self.catalog = catalog
+        coordination.replica.reachSchema(epoch: catalog.epoch)
         self.identifiers = TimeUUIDSource(time: host.time, entropy: host.entropy)
         self.statements = StatementCache(byteLimit: limits.statementCacheByteCount)
         self.timeouts = limits.timeouts
@@ -75,6 +76,7 @@ public final class ShardExecutor: @unchecked Sendable {
     /// Gives requests from now on other time-outs.
     package func take(_ timeouts: RequestTimeouts) {
         self.timeouts = timeouts
+        replica.setTimeouts(write: timeouts.write, counterWrite: timeouts.counterWrite)
         readTimeoutMilliseconds = UInt32(clamping: timeouts.read.clampedNanoseconds / 1_000_000)
         writeTimeoutMilliseconds = UInt32(clamping: timeouts.write.clampedNanoseconds / 1_000_000)
     }
@@ -101,6 +103,7 @@ public final class ShardExecutor: @unchecked Sendable {
                     "Invalid amount of bind variables: expected \(statement.markers.columns.count), got \(values.count)"
             )
         }
+        try refuseAccessIfStale(statement, context)
         try context.login?.check(statement, keyspace: context.keyspace, catalog.schema)
         switch statement.plan {
         case .access(let statement): return try await changeAccess(statement, context)

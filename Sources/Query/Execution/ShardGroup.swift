@@ -89,6 +89,7 @@ public final class ShardGroup: @unchecked Sendable {
 
     /// Gives every shard a new catalog, one after the other; returns when all have it.
     package func publish(_ catalog: Catalog) async throws {
+        try await coordination.prepare(for: catalog.schema)
         coordination.tables.take(catalog.replications)
         for shard in executors.indices {
             try await run(on: shard) { executor in executor.take(catalog) }
@@ -100,6 +101,7 @@ extension ShardExecutor {
     /// Plans against another schema from now on, and forgets statements that do not hold in it.
     func take(_ catalog: Catalog) {
         self.catalog = catalog
+        replica.reachSchema(epoch: catalog.epoch)
         placements.forget()
         fastStatements.forget()
         texts.forget()

@@ -9,6 +9,7 @@ struct WriteTerms: Sendable {
     let kind: WriteKind
     let deadline: Deadline
     let trace: RequestTrace?
+    let ticket: WriteTicket
 }
 
 /// Waits for coordinated writes that were started together. The first failure counts, and ends the waiting.

@@ -32,10 +32,12 @@ extension ShardExecutor {
         guard plan.isWrittenHere(at: level) else {
             return try writeWithOthers(statement, plan, level, observer, request.tag)
         }
-        do throws(StorageError) {
-            return .written(try store.apply(buffers.mutation.span, to: statement.store))
-        } catch .overloaded {
-            return .noRoom
+        do throws(ReplicaError) {
+            // Planned and applied in one turn of the loop, so the ticket needs no epochs.
+            return .written(try replica.write(buffers.mutation.span, to: statement.store, WriteTicket(.client)))
+        } catch {
+            if case .storage(.overloaded) = error { return .noRoom }
+            throw refusal(error, statement.table, .simple, level)
         }
     }
 

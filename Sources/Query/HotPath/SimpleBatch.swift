@@ -85,6 +85,7 @@ extension ShardExecutor {
     package func write(
         _ batch: SimpleBatch, _ kind: BatchStatement.Kind, _ context: RequestContext
     ) async throws -> QueryResult {
+        try refuseWriteIfStale(context)
         defer { requests.noteBatch(kind.statisticsPlace, partitions: batch.works.count) }
         return try await writeUnconditionally(batch.works, kind, context)
     }

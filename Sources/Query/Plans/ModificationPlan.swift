@@ -208,10 +208,10 @@ public final class FastWrite: Sendable {
         namesRows: Bool
     ) {
         let deleted: Deleted? = kind != .delete ? nil : namesRows ? .row : .partition
-        guard statics.isEmpty, !condition.isPresent, namesRows || deleted == .partition, !table.isCounter,
+        guard statics.isEmpty, !condition.isPresent, namesRows || deleted == .partition,
             restrictions.clusteringTuples == nil, restrictions.clusteringRange == nil,
-            restrictions.clustering.count == (namesRows ? table.clustering.count : 0), !table.keepsWrittenKeys,
-            !table.hasChecks
+            restrictions.clustering.count == (namesRows ? table.clustering.count : 0),
+            TableFeatures(of: table).isSubset(of: .hotWrites)
         else { return nil }
         guard let partitionKey = FastValue.keys(restrictions.partitionKey, table.partitionKey),
             let clustering = FastValue.keys(restrictions.clustering, table.clustering)

@@ -184,7 +184,8 @@ package final class SelectPlan: Sendable {
         self.countsEveryRow = takesEveryRow && !aggregates.isEmpty && aggregates.allSatisfy { $0.argument == nil }
         let isSimple: Bool = showsEveryRow && plainColumns != nil && perPartitionLimit == nil && indexes.isEmpty
         self.fast =
-            isSimple && masked == nil && restrictedMasks.isEmpty && warnings.isEmpty && !table.isComputed
+            isSimple && masked == nil && restrictedMasks.isEmpty && warnings.isEmpty
+                && TableFeatures(of: table).isSubset(of: .hotReads)
             ? FastRead(table: table, restrictions: restrictions, outputs: plain ?? [], limit: limit) : nil
     }
 

@@ -23,6 +23,7 @@ extension NodeConfiguration {
     var hints: HintOptions {
         let directory: String = text("hints_directory")
         var options = HintOptions(directory: directory.isEmpty ? dataDirectory + "/hints" : directory)
+        options.inventoryDirectory = dataDirectory + "/metadata"
         options.durability = text("commitlog_sync") == "periodic" ? .written : .synced
         options.isEnabled = boolean("hinted_handoff_enabled")
         options.disabledDatacenters = text("hinted_handoff_disabled_datacenters").split(separator: ",").map {

@@ -153,6 +153,7 @@ struct NodeStart {
         let certificates = CertificateWatch(admin.administration.certificates, host, log).begin()
         let chores: [any BackgroundWork] = [
             admin.administration.watchSnapshots(host), seedWatch.begin(), settling, upgrades, certificates,
+            MetadataLagWatch(lag: parts.coordination.lag, condition: parts.condition, host: host).begin(),
         ].compactMap(\.self)
         open.add(.chores) {
             for work in chores { work.cancel() }
@@ -289,7 +290,7 @@ struct NodeStart {
         let hints = try await HintStore.open(host: host, options: configuration.hints) { problem in
             hintLog.warning("Hints need attention", metadata: ["reason": "\(problem)"])
             switch problem {
-            case .lost, .damaged, .unreadable: repair.missed.noteEverything()
+            case .lost, .damaged, .unreadable, .missing: repair.missed.noteEverything()
             default: break
             }
         }
@@ -322,7 +323,8 @@ struct NodeStart {
             tableExists: { table in
                 metadata.current?.schema.sortedKeyspaces.contains { $0.tables.values.contains { $0.id == table } }
                     ?? true
-            }, truncatedAt: { truncations.time(of: $0) }, missed: repair.missed)
+            }, truncatedAt: { truncations.time(of: $0) }, ticket: coordination.replica.hintTicket, missed: repair.missed
+        )
         return DataParts(
             coordination: coordination, gossip: gossip, hints: hints, delivery: delivery,
             condition: ConditionKeeper(gossip, log))
@@ -480,19 +482,5 @@ struct NodeStart {
         log.info("Starting listening for CQL clients", metadata: ["client.address": "\(parts.door.address)"])
         try await place.metadata.clientsConnect(at: try await native(parts.door.address))
         parts.gossip.publish(.nativeReady, "true")
-    }
-}
-
-extension SchemaChange {
-    /// What has changed, for the log.
-    var metadata: Logger.Metadata {
-        var values: Logger.Metadata = ["change": "\(change.rawValue)", "keyspace.name": "\(keyspace)"]
-        switch target {
-        case .keyspace: break
-        case .table(let name): values["table.name"] = "\(name)"
-        case .type(let name): values["type.name"] = "\(name)"
-        case .function(let name, _), .aggregate(let name, _): values["function.name"] = "\(name)"
-        }
-        return values
     }
 }

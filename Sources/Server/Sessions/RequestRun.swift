@@ -1,5 +1,6 @@
 import CQL
 import Cluster
+import Coordination
 import DataModel
 import Environment
 import Primitives
@@ -13,6 +14,7 @@ struct RequestRun {
     private let version: ProtocolVersion
     private let running: RunningRequest
     private let isDrawn: Bool
+    private var staleness: StaleMetadata?
 
     /// - Parameter isDrawn: whether it is traced although the client has not asked for it, and is not told.
     init(_ session: Session, _ header: FrameHeader, _ body: [UInt8], _ running: RunningRequest, isDrawn: Bool) {
@@ -27,6 +29,13 @@ struct RequestRun {
     private var executor: ShardExecutor { session.executor }
 
     func answer() async throws -> Reply {
+        var run: RequestRun = self
+        // Before a statement is looked up or parsed, so that it is planned against the newer schema.
+        run.staleness = await executor.catchUp()
+        return try await run.traced()
+    }
+
+    private func traced() async throws -> Reply {
         let (body, payload) = try messageBody()
         let isAsked: Bool = header.flags.contains(.tracing)
         var told = TracedRequest(client: session.connection?.remoteAddress.host ?? [127, 0, 0, 1])
@@ -202,6 +211,8 @@ struct RequestRun {
             trace: trace)
         context.client = session.connection?.remoteAddress
         context.login = session.login
+        context.schemaEpoch = executor.catalog.epoch
+        context.staleness = staleness
         return context
     }
 

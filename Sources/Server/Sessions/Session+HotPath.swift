@@ -88,6 +88,7 @@ extension Session: DurabilityWaiter, FastObserver {
         // The general way says what is missing, and that there is too much.
         if let login, !login.permits(statement.prepared) { return false }
         if throwsOnOverload, isFull { return false }
+        if replica.isMetadataStale, !statement.isRead || login != nil { return false }
         let tag = WriteTag(bits: request.tag)
         // Until it is known to have been answered; a write that others take part in may end within the call.
         inFlightCount &+= 1
@@ -101,7 +102,9 @@ extension Session: DurabilityWaiter, FastObserver {
             return refuse(tag, StorageFailure.cqlError(error), statement.isRead ? .read : .write)
         }
         switch outcome {
-        case .pending: return true
+        case .pending:
+            if !statement.isRead, isFull { pauseIfFull() }
+            return true
         case .replied: noteAnswer(.read, tag)
         case .written(let position):
             if replica.wait(for: position, self, tag: tag.bits) { return true }
@@ -191,6 +194,9 @@ extension Session: DurabilityWaiter, FastObserver {
         }
         scheduleFlush()
     }
+
+    /// Counts replicated writes toward the limits on bytes in flight.
+    package func holds(byteCount: Int) { load?.add(byteCount) }
 
     /// The other replicas of a row of the hot path have said whether they have the same.
     package func rowReadEnded(_ read: RowRead, _ end: RowReadEnd) {

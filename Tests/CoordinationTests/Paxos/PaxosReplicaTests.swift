@@ -89,17 +89,28 @@ import Testing
         }
     }
 
-    @Test func whatIsFromBeforeATruncationDoesNotComeBack() throws {
+    @Test(arguments: [false, true]) func whatIsFromBeforeATruncationDoesNotComeBack(hasJoinedLater: Bool) throws {
         let test = PaxosWorld(seed: 5, nodes: 1)
         try test.run { test in
             let node = try #require(test.node(0))
             let shard: Int = node.shard("a")
             let table = try #require(PaxosTable(PaxosWorld.definition))
             let truncated: Int64 = PaxosReplicaTests.ballot(5).microseconds
+            let host: Host = node.host
+            let times = try await LoopWork("note a truncation", on: host.loops[0], of: host) {
+                let times = try await TruncationTimes.open(directory: "/data", disk: host.disk)
+                if hasJoinedLater {
+                    try await times.adopt(truncated, of: ReplicaWorld.table)
+                } else {
+                    try await times.note(ReplicaWorld.table, at: truncated)
+                }
+                return times
+            }.value()
             try await node.replica.run(on: shard) { own in
                 let before = PaxosReplica(shard: own, table: table)
                 _ = try await before.propose(PaxosReplicaTests.propose(3, "y"))
-                let replica = PaxosReplica(shard: own, table: table, truncatedAt: { _ in truncated })
+                _ = NodeReplica(shards: [own], host: host, truncations: times)
+                let replica = PaxosReplica(shard: own, table: table)
                 let late = PaxosCommitMessage(
                     table: ReplicaWorld.table, key: PaxosReplicaTests.key, decision: PaxosReplicaTests.value(4, "x"))
                 try await replica.commit(late)

@@ -146,7 +146,7 @@ final class CoordinatedNode: @unchecked Sendable {
         }
         let replica = NodeReplica(
             shards: shards, host: host, truncations: times,
-            handover: zip(views, sinks).map { HandoverWrites(view: $0, tables: lookup, hints: $1) })
+            handover: zip(views, sinks).map { HandoverWrites(view: $0, tables: lookup, hints: $1) }, missed: missed)
         for index in shards.indices { try await replica.run(on: index) { $0.watchLog() } }
         self.id = member.id
         self.host = host
@@ -166,7 +166,7 @@ final class CoordinatedNode: @unchecked Sendable {
         self.truncationTimes = times
         self.delivery = HintDelivery(
             store: hints, host: host, messenger: messages, liveness: liveness, tableExists: { lookup($0) != nil },
-            truncatedAt: { times.time(of: $0) })
+            truncatedAt: { times.time(of: $0) }, ticket: replica.hintTicket)
         self.views = views
         for (index, view) in views.enumerated() {
             let writer = WriteCoordinator(view: view, replica: shards[index], hints: sinks[index])
@@ -205,7 +205,7 @@ final class CoordinatedNode: @unchecked Sendable {
     private static func messages(_ member: Member, _ host: Host, _ clock: HybridClock) -> MessageService {
         let identity = MessageIdentity(
             node: member.id, address: member.internode, datacenter: member.datacenter, clusterName: "test",
-            clusterID: UUID(high: 5, low: 5))
+            clusterID: UUID(high: 5, low: 5), written: .newest)
         var callbacks = MessageCallbacks { clock.current }
         callbacks.clockSeen = { clock.observe($0) }
         return MessageService(host: host, identity: identity, callbacks: callbacks)

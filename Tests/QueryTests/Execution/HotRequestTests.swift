@@ -38,6 +38,20 @@ import Testing
         #expect(answered == [false, true])
     }
 
+    @Test(arguments: [("tombstone_gc = {'mode': 'timeout'}", true), ("extensions = {'feed': 0x01}", false)])
+    func aTableWithAFeatureThatIsNotListedGoesTheGeneralWay(option: String, isHot: Bool) throws {
+        let node = try NodeUnderTest("CREATE TABLE t (k int PRIMARY KEY, v text) WITH \(option)")
+        let group: ShardGroup = node.group
+        let taken: [Bool] = try node.world.run {
+            try await group.run(on: 0) { executor in
+                try ["INSERT INTO t (k, v) VALUES (?, ?)", "SELECT v FROM t WHERE k = ?"].map { text in
+                    executor.fastStatement(try executor.parse(text, keyspace: "ks")) != nil
+                }
+            }
+        }
+        #expect(taken == [isHot, isHot])
+    }
+
     /// Some drivers send the keyspace with everything.
     @Test func aKeyspaceInTheRequestDoesNotKeepItFromTheHotPath() throws {
         let node = try NodeUnderTest("CREATE TABLE t (k int PRIMARY KEY, v text)")

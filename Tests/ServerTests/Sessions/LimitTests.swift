@@ -156,6 +156,32 @@ import Testing
         #expect(!refused.isEmpty && !accepted.isEmpty && refused.count + accepted.count == answers.count)
     }
 
+    @Test(arguments: [false, true]) func replicatedWritesCountTowardTheBytesInFlight(wantsToKnow: Bool) throws {
+        let cluster = try SimulatedCluster(
+            seed: 1, nodeCount: 3, shardCount: 1,
+            settings: ["native_transport_max_request_data_in_flight_per_ip": "64KiB"])
+        try cluster.start()
+        let answers = try cluster.run { cluster in
+            try await cluster.execute(
+                "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+            try await cluster.execute(NodeFixture.table)
+            let client = try await cluster.clients.start(
+                on: cluster.node, version: .v5, compression: .none,
+                options: wantsToKnow ? ["THROW_ON_OVERLOAD": "1"] : [:])
+            let insert = try await client.prepare(NodeFixture.insert)
+            for node in cluster.nodes {
+                node.machine.disk.faults.latency = SimulatedLatency(
+                    minimum: .milliseconds(20), maximum: .milliseconds(20))
+            }
+            let value = NodeFixture.text(String(repeating: "y", count: 8_000))
+            client.send(client.executions(insert, (0..<100).map { [NodeFixture.int($0), value] }))
+            return try await client.next(100)
+        }
+        let refused = answers.filter { $0.error?.code == 0x1001 }
+        #expect(refused.isEmpty != wantsToKnow)
+        #expect(answers.count { $0.error == nil } + refused.count == 100)
+    }
+
     @Test(arguments: [false, true]) func writesWaitForRoomOnWhateverShardTheyAre(wantsToKnow: Bool) throws {
         let cluster = try NodeFixture.started(shardCount: 2, settings: ["memtable_heap_space": "2MiB"])
         let answers = try cluster.run { cluster in

@@ -1,3 +1,4 @@
+import Administration
 import CQL
 import DataModel
 import Environment
@@ -51,6 +52,18 @@ import Testing
                 Issue.record("\(String(describing: cold.error))")
                 return
             }
+        }
+    }
+
+    @Test func aRaisedWriteTimeoutReachesTheWaitForTheCommitLog() throws {
+        let cluster = try NodeFixture.started()
+        try cluster.run { cluster in
+            let admin = AdminClient("127.0.0.1", port: 7_199, host: cluster.node.machine.host)
+            try await admin.post("/settings", [.init("name", "write_request_timeout"), .init("value", "20s")])
+            let client = try await cluster.clients.start(on: cluster.node)
+            cluster.node.machine.disk.faults.latency = SimulatedLatency(minimum: .seconds(3), maximum: .seconds(3))
+            let write = try await timed(cluster) { try await client.query("INSERT INTO k.t (id, v) VALUES (1, 'a')") }
+            #expect(write.error == nil && write.milliseconds >= 3_000)
         }
     }
 

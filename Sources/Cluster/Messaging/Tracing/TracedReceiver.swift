@@ -49,7 +49,7 @@ extension Verb {
     /// What traces call messages: the names that Cassandra has for them.
     package var traceName: String {
         switch self {
-        case .mutation, .forwardedMutation: "MUTATION"
+        case .mutation, .forwardedMutation, .checkedMutation, .checkedForwardedMutation: "MUTATION"
         case .readRow, .readRange: "READ"
         case .readRepair: "READ_REPAIR"
         case .counterMutation: "COUNTER_MUTATION"

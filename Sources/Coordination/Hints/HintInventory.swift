@@ -1,0 +1,46 @@
+import Cluster
+import Environment
+import Primitives
+
+/// Which hint files the last process left, so that the next one notices files that were removed or truncated meanwhile.
+///
+///     payload of the record := is closed u8 · (target (16) · number u64 · length u64)*
+///
+/// It is kept outside the hints directory, which may be lost as a whole.
+struct HintInventory: Equatable, Sendable {
+    /// False while a process runs: nothing is known of its hints if it does not shut down cleanly.
+    var isClosed: Bool
+    var byteCounts: [HintFileName: Int] = [:]
+
+    /// `MLHI`.
+    private static let magic: UInt32 = 0x4D4C_4849
+
+    static func record(in directory: String, on disk: any Disk) -> DurableRecord {
+        DurableRecord(disk: disk, directory: directory, name: "hint-inventory", magic: magic)
+    }
+
+    var payload: [UInt8] {
+        var writer = ByteWriter(capacity: 16 + 32 * byteCounts.count)
+        writer.write(UInt8(isClosed ? 1 : 0))
+        for (name, byteCount) in byteCounts.sorted(by: { $0.key < $1.key }) {
+            writer.write(name.target.uuid.high)
+            writer.write(name.target.uuid.low)
+            writer.write(name.number)
+            writer.write(UInt64(byteCount))
+        }
+        return writer.array()
+    }
+}
+
+extension HintInventory {
+    init(_ payload: [UInt8]) throws(DecodingError) {
+        var reader = ByteReader(payload.span.bytes)
+        self.init(isClosed: try reader.readUInt8() == 1)
+        while !reader.isAtEnd {
+            let high: UInt64 = try reader.readUInt64()
+            let target = NodeID(UUID(high: high, low: try reader.readUInt64()))
+            let name = HintFileName(target: target, number: try reader.readUInt64())
+            byteCounts[name] = Int(clamping: try reader.readUInt64())
+        }
+    }
+}

@@ -1,0 +1,13 @@
+import Synchronization
+
+/// One shard's copy of the node-wide values that every write is compared with.
+///
+/// Written rarely, from any loop. Hot: each shard reads its own, so a write takes no lock and retains nothing shared.
+final class ShardFence: Sendable {
+    /// The epoch of the schema that the shard's statements are planned against.
+    let schemaEpoch = Atomic<UInt64>(0)
+    /// The newest truncation stamp that the node knows, of any table.
+    let truncation = Atomic<Int64>(0)
+    /// Whether the node knows of newer cluster metadata than it acts on (`MetadataLag`).
+    let isStale = Atomic<Bool>(false)
+}

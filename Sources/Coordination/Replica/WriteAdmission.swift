@@ -1,0 +1,152 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import Storage
+import Synchronization
+
+/// The rules that a mutation must pass at the moment when a replica applies it, whatever its origin.
+///
+/// | rule | refused as |
+/// |---|---|
+/// | The table is not dropped. | `unknownTable` |
+/// | The mutation fits into the commit log. | `storage(.tooLarge)` |
+/// | The placement that chose this replica is still in force. | `otherPlacement` |
+/// | The replica has the schema that the mutation was encoded for. | `schemaBehind` |
+/// | The table was not recreated since, and a new write names no dropped column. | `staleSchema` |
+/// | The table was not truncated since. | `truncated` |
+/// | A hint is younger than every tombstone that may have been purged. | `obsolete` |
+///
+/// Confined to the shard's loop.
+final class WriteAdmission {
+    let fence = ShardFence()
+    /// Set at start; nil where a replica runs without a cluster.
+    var view: ClusterView?
+    var truncations: TruncationTimes?
+    private let time: any TimeSource
+    let byteLimit: Int
+
+    /// How long the nodes of one truncation may take to reach it: the default `truncate_request_timeout`.
+    private static let truncationMicroseconds: Int64 = 60_000_000
+
+    init(byteLimit: Int, time: any TimeSource) {
+        self.byteLimit = byteLimit
+        self.time = time
+    }
+
+    var schemaEpoch: UInt64 { fence.schemaEpoch.load(ordering: .relaxed) }
+    var newestTruncation: Int64 { fence.truncation.load(ordering: .relaxed) }
+
+    /// Hot: once per write. A ticket that agrees with the fence costs a few comparisons.
+    @inline(__always)
+    func check(_ mutation: RawSpan, _ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
+        #if PLANTS
+        if Plant.isOn(.skipWriteAdmission) { return }
+        #endif
+        if table.isDropped { throw .unknownTable(table.id) }
+        guard mutation.byteCount <= byteLimit else {
+            throw .storage(.tooLarge(byteCount: mutation.byteCount, limit: byteLimit))
+        }
+        if let epoch = ticket.placementEpoch, !isInForce(epoch, ticket.isSoleReplica) { throw .otherPlacement }
+        if let epoch = ticket.schemaEpoch, epoch != schemaEpoch {
+            guard epoch < schemaEpoch else { throw .schemaBehind(epoch) }
+            try checkOlderSchema(mutation, table, ticket)
+        }
+        if ticket.origin == .hint || ticket.origin == .paxos {
+            try checkAge(table, ticket)
+        } else if let known = ticket.truncation, known < newestTruncation {
+            try checkTruncation(table, known)
+        }
+    }
+
+    /// The ring barrier waits for writes that have several replicas, and then has older ones refused. It does not see
+    /// a write to a sole replica, which therefore needs the present placement.
+    private func isInForce(_ epoch: UInt64, _ isSoleReplica: Bool) -> Bool {
+        guard let view else { return true }
+        return isSoleReplica ? epoch == view.placementEpoch : epoch >= view.messages.requiredEpoch
+    }
+
+    // MARK: Schema
+
+    /// Checks a mutation that may have been encoded for an older schema than this shard's.
+    @inline(never)
+    func checkOlderSchema(_ mutation: RawSpan, _ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
+        #if PLANTS
+        if Plant.isOn(.acknowledgeWhenStale) { return }
+        #endif
+        guard let epoch = ticket.schemaEpoch, epoch < schemaEpoch else { return }
+        let definition: TableDefinition = table.definition
+        guard epoch >= definition.incarnation else { throw .staleSchema }
+        // A stored mutation has been acknowledged or given up already; its other columns still matter.
+        guard ticket.madeAt == nil, !definition.droppedColumns.isEmpty else { return }
+        let columns: Set<UInt16> = Set((definition.statics + definition.regulars).map(\.id))
+        let isCurrent: Bool
+        do throws(DecodingError) {
+            isCurrent = try WriteAdmission.writesOnly(columns, mutation)
+        } catch { throw .storage(.decoding(error)) }
+        guard isCurrent else { throw .staleSchema }
+    }
+
+    private static func writesOnly(_ columns: Set<UInt16>, _ mutation: RawSpan) throws(DecodingError) -> Bool {
+        var reader = try MutationReader(mutation)
+        if !reader.staticRow.isEmpty, try !hasOnly(columns, row: reader.staticRow) { return false }
+        while let row = try reader.nextRow() {
+            if try !hasOnly(columns, row: row.body) { return false }
+        }
+        return true
+    }
+
+    private static func hasOnly(_ columns: Set<UInt16>, row: RawSpan) throws(DecodingError) -> Bool {
+        var reader = try RowReader(row)
+        while let cell = try reader.next() {
+            if !columns.contains(cell.column) { return false }
+        }
+        return true
+    }
+
+    // MARK: Deletions
+
+    @inline(never)
+    private func checkTruncation(_ table: TableStore, _ known: Int64) throws(ReplicaError) {
+        guard let stamp = truncations?.begun(table.id), stamp > known else { return }
+        throw .truncated(stamp)
+    }
+
+    /// Checks a mutation that was stored for a while.
+    @inline(never)
+    private func checkAge(_ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
+        guard let madeAt = ticket.madeAt else { return }
+        if ticket.origin == .paxos {
+            if let cutoff = truncations?.paxosCutoff(of: table.definition), madeAt <= cutoff { throw .obsolete }
+            return
+        }
+        guard madeAt >= graceStart(of: table) else { throw .obsolete }
+        #if PLANTS
+        if Plant.isOn(.hintOutlivesTruncation) { return }
+        #endif
+        // A sender that has begun the truncation has left out older hints, by its own clock.
+        guard let truncations, case let stamp = truncations.begun(table.id), stamp > ticket.truncation ?? 0 else {
+            return
+        }
+        guard madeAt > stamp else { throw .obsolete }
+        // The sender's clock may be ahead. It gets the time to do its part of the truncation, and then decides itself.
+        if ticket.truncation != nil, let began = truncations.time(of: table.id),
+            (view?.clock.current ?? time.wallMicroseconds) &- began < WriteAdmission.truncationMicroseconds
+        {
+            throw .truncated(stamp)
+        }
+    }
+
+    /// Tombstones from before this time may have outlived their grace period, the present one or a former one. In
+    /// microseconds since 1970.
+    func graceStart(of table: TableStore) -> Int64 {
+        let start: Int64 = time.wallMicroseconds &- Int64(table.definition.options.gcGraceSeconds) &* 1_000_000
+        return max(start, truncations?.graces.floor(of: table.id) ?? .min)
+    }
+
+    /// As `graceStart`, but no later than the table's `tombstone_gc` has let tombstones of a partition be purged.
+    func purgeStart(of table: TableStore, _ token: Token) -> Int64 {
+        let seconds: Int64? = table.purgeStartWithoutGrace(token, nowSeconds: time.wallSeconds)
+        return min(graceStart(of: table), seconds.map { $0 &* 1_000_000 } ?? .max)
+    }
+}

@@ -1,0 +1,126 @@
+import Cluster
+package import Environment
+import Synchronization
+
+/// Knows whether this node acts on older cluster metadata than another member has, and lets requests wait for it.
+///
+///     a member's message has a higher epoch ─▶ requests wait ─┬─▶ caught up: they go on
+///                                                             └─▶ no progress for 2 s: they are refused
+///
+/// It depends on evidence, not on a majority: a node that hears of nothing newer keeps serving. The evidence expires, so
+/// an epoch that only dead nodes had does not stop the survivors. Used on any loop.
+package final class MetadataLag: Sendable {
+    private enum Standing: Equatable {
+        case current
+        case catchingUp
+        /// Why the node is behind, and whether it may lack changes of roles and permissions.
+        case stale(StaleMetadata)
+    }
+
+    private struct State {
+        var heard: UInt64 = 0
+        var heardAtNanoseconds: UInt64 = 0
+        /// The epoch that the node had learned when it last made progress or fell behind, and when that was.
+        var learned: UInt64 = 0
+        var sinceNanoseconds: UInt64 = 0
+    }
+
+    private let learned: @Sendable () -> UInt64
+    private let applied: AppliedEpoch
+    private let time: any TimeSource
+    private let fences: [ShardFence]
+    private let state = Mutex(State())
+
+    private static let patienceNanoseconds: UInt64 = 2_000_000_000
+    /// How long requests wait for a change that has been learned and is being applied. Replicas check what is later.
+    private static let applyingNanoseconds: UInt64 = 250_000_000
+    /// A member that is ahead repeats its epoch with every message, gossip included.
+    private static let evidenceNanoseconds: UInt64 = 10_000_000_000
+    private static let step: Duration = .milliseconds(50)
+
+    /// - Parameter learned: the epoch whose roles and permissions are in force.
+    init(
+        learned: @escaping @Sendable () -> UInt64, applied: AppliedEpoch, time: any TimeSource, fences: [ShardFence]
+    ) {
+        self.learned = learned
+        self.applied = applied
+        self.time = time
+        self.fences = fences
+    }
+
+    /// Notes that a member has an epoch.
+    func hear(_ epoch: UInt64) {
+        #if PLANTS
+        if Plant.isOn(.acknowledgeWhenStale) { return }
+        #endif
+        let (own, now): (UInt64, UInt64) = (learned(), time.monotonicNanoseconds)
+        guard epoch > own else { return }
+        state.withLock { state in
+            if state.heard <= own || now > state.heardAtNanoseconds &+ MetadataLag.evidenceNanoseconds {
+                state = State(learned: own, sinceNanoseconds: now)
+            }
+            state.heard = max(state.heard, epoch)
+            state.heardAtNanoseconds = now
+            for fence in fences { fence.isStale.store(true, ordering: .relaxed) }
+        }
+    }
+
+    /// Why the node cannot catch up; nil while it is current or makes progress.
+    package var staleness: StaleMetadata? {
+        guard case .stale(let staleness) = standing() else { return nil }
+        return staleness
+    }
+
+    /// Waits until the node has what it had heard of before the call. On `loop`.
+    ///
+    /// - Returns: why it has not; nil when it has.
+    package func catchUp(on loop: any Loop) async -> StaleMetadata? {
+        let target: UInt64 = state.withLock { $0.heard }
+        while true {
+            switch standing() {
+            case .current: return nil
+            case .stale(let staleness): return staleness
+            case .catchingUp:
+                if await applied.wait(for: target, within: MetadataLag.step, on: loop) { return nil }
+            }
+        }
+    }
+
+    /// Also tells the shards whether their hot paths may run.
+    private func standing() -> Standing {
+        let (acted, failure): (UInt64, String?) = (applied.epoch, applied.failure)
+        return state.withLock { state in
+            let standing: Standing = MetadataLag.standing(
+                &state, learned: learned(), applied: acted, failure: failure, now: time.monotonicNanoseconds)
+            for fence in fences { fence.isStale.store(standing != .current, ordering: .relaxed) }
+            return standing
+        }
+    }
+
+    private static func standing(
+        _ state: inout State, learned: UInt64, applied: UInt64, failure: String?, now: UInt64
+    ) -> Standing {
+        if learned > state.learned { (state.learned, state.sinceNanoseconds) = (learned, now) }
+        let waited: UInt64 = now &- state.sinceNanoseconds
+        let isUnlearned: Bool = state.heard > learned && now <= state.heardAtNanoseconds &+ evidenceNanoseconds
+        if isUnlearned, waited >= patienceNanoseconds || failure != nil {
+            let reason =
+                "has cluster metadata of epoch \(learned) and cannot fetch or store epoch \(state.heard), which "
+                + "other nodes have: check its disk space and its connections"
+            return .stale(StaleMetadata(reason: reason, affectsAccess: true))
+        }
+        if let failure {
+            let reason = "cannot apply the cluster metadata of epoch \(learned): \(failure)"
+            return .stale(StaleMetadata(reason: reason, affectsAccess: false))
+        }
+        return isUnlearned || state.heard > applied && waited < applyingNanoseconds ? .catchingUp : .current
+    }
+}
+
+/// Why a node refuses writes: its cluster metadata is out of date.
+package struct StaleMetadata: Equatable, Sendable {
+    /// Continues a sentence that begins with the name of the node.
+    package let reason: String
+    /// Whether roles and permissions may be out of date too.
+    package let affectsAccess: Bool
+}

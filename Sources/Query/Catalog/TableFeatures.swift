@@ -1,0 +1,42 @@
+import DataModel
+import Storage
+
+/// What a table uses beyond plain columns. The hot path lists the features that it implements and takes no table that has
+/// another one, so a new feature goes the general way until it is added to a list.
+struct TableFeatures: OptionSet, Sendable {
+    let rawValue: UInt16
+
+    static let counters = TableFeatures(rawValue: 1 << 0)
+    static let staticColumns = TableFeatures(rawValue: 1 << 1)
+    static let masks = TableFeatures(rawValue: 1 << 2)
+    static let checks = TableFeatures(rawValue: 1 << 3)
+    static let indexes = TableFeatures(rawValue: 1 << 4)
+    /// Rows store decimal keys a second time, as they were written.
+    static let writtenKeys = TableFeatures(rawValue: 1 << 5)
+    /// Rows are computed when they are read.
+    static let computed = TableFeatures(rawValue: 1 << 6)
+    /// An entry of the option `extensions` that the hot path does not know.
+    static let otherExtensions = TableFeatures(rawValue: 1 << 7)
+
+    /// Plans exclude single statements besides: those that name a static column or an indexed vector, for example.
+    static let hotWrites: TableFeatures = [.staticColumns, .masks, .indexes]
+    static let hotReads: TableFeatures = [.counters, .staticColumns, .masks, .checks, .indexes, .writtenKeys]
+
+    /// Extensions that concern only storage.
+    private static let storageExtensions: Set<String> = [TableOptions.tombstoneGCName, TableOptions.incarnationName]
+}
+
+extension TableFeatures {
+    init(of table: CompiledTable) {
+        let extensions: [String: [UInt8]] = table.definition.options.extensions
+        self = []
+        if table.isCounter { insert(.counters) }
+        if !table.statics.isEmpty { insert(.staticColumns) }
+        if table.hasMasks { insert(.masks) }
+        if table.hasChecks { insert(.checks) }
+        if !table.indexes.isEmpty { insert(.indexes) }
+        if table.keepsWrittenKeys { insert(.writtenKeys) }
+        if table.isComputed { insert(.computed) }
+        if !TableFeatures.storageExtensions.isSuperset(of: extensions.keys) { insert(.otherExtensions) }
+    }
+}

@@ -1,0 +1,34 @@
+import CQL
+import Cluster
+package import Coordination
+import DataModel
+import Environment
+
+/// Requests on a node whose cluster metadata is out of date.
+extension ShardExecutor {
+    /// Waits for metadata that this node has heard of; returns why it did not come.
+    package func catchUp() async -> StaleMetadata? {
+        replica.isMetadataStale ? await group.coordination.lag.catchUp(on: loop) : nil
+    }
+
+    /// Refuses a write, which might be encoded for columns that no longer exist.
+    func refuseWriteIfStale(_ context: RequestContext) throws(CQLError) {
+        if let staleness = context.staleness { throw ShardExecutor.refusal(staleness) }
+    }
+
+    /// Refuses what might be authorized by a permission that has been revoked. Drivers can still read the system tables
+    /// that describe the cluster, and so find another node.
+    func refuseAccessIfStale(_ statement: PreparedStatement, _ context: RequestContext) throws(CQLError) {
+        guard let staleness = context.staleness, staleness.affectsAccess, context.login != nil else { return }
+        switch statement.plan {
+        case .use: return
+        case .select(let plan) where plan.table.isComputed && plan.table.keyspace == "system": return
+        default: throw ShardExecutor.refusal(staleness)
+        }
+    }
+
+    /// Drivers answer OVERLOADED by trying the next node.
+    private static func refusal(_ staleness: StaleMetadata) -> CQLError {
+        .overloaded(message: "The request was refused, because this node \(staleness.reason). Use another node.")
+    }
+}

@@ -1,0 +1,16 @@
+import CQL
+import Logging
+
+extension SchemaChange {
+    /// What has changed, for the log.
+    var metadata: Logger.Metadata {
+        var values: Logger.Metadata = ["change": "\(change.rawValue)", "keyspace.name": "\(keyspace)"]
+        switch target {
+        case .keyspace: break
+        case .table(let name): values["table.name"] = "\(name)"
+        case .type(let name): values["type.name"] = "\(name)"
+        case .function(let name, _), .aggregate(let name, _): values["function.name"] = "\(name)"
+        }
+        return values
+    }
+}

@@ -1,0 +1,109 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import Server
+import SimulatedHost
+import Simulation
+import Testing
+
+/// Hints and Paxos decisions that reach a replica long after they were made.
+@Suite struct LateWriteTests {
+    private static let insert = "INSERT INTO k.t (id, c, v) VALUES (1, 1, 'old')"
+    private static let select = "SELECT c FROM k.t"
+
+    /// Leaves a hint for node 2 on node 1, which is stopped with it; node 2 is up again afterwards.
+    private static func holdHint(_ cluster: SimulatedCluster) async throws {
+        await cluster.nodes[2].stop()
+        try await cluster.clients.sleep(for: .seconds(3))
+        try await cluster.execute(insert, at: 1)
+        await cluster.nodes[1].stop()
+        try await cluster.nodes[2].restart()
+        try await cluster.clients.sleep(for: .seconds(10))
+    }
+
+    private static func releaseHint(_ cluster: SimulatedCluster) async throws {
+        try await cluster.nodes[1].restart()
+        try await cluster.clients.sleep(for: .seconds(90))
+    }
+
+    @Test(arguments: [[], [1], [1, 864_000]]) func aHintDoesNotOutliveAnyGracePeriodOfItsTable(graces: [Int]) throws {
+        try WriteFixture.started().run { cluster in
+            try await Self.holdHint(cluster)
+            for grace in graces { try await cluster.execute("ALTER TABLE k.t WITH gc_grace_seconds = \(grace)") }
+            await cluster.nodes[2].stop()
+            try await cluster.nodes[2].restart()
+            try await Self.releaseHint(cluster)
+            #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == (graces.isEmpty ? ["1"] : []))
+        }
+    }
+
+    @Test func aHintDoesNotReachATableThatWasCreatedAgainWithItsID() throws {
+        try WriteFixture.started().run { cluster in
+            let ids: [String] = try await cluster.execute(
+                "SELECT id FROM system_schema.tables WHERE keyspace_name = 'k' AND table_name = 't'", .one)
+            try await Self.holdHint(cluster)
+            try await cluster.execute("DROP TABLE k.t")
+            try await cluster.execute("\(WriteFixture.table) WITH ID = \(ids[0])")
+            try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 2)")
+            try await Self.releaseHint(cluster)
+            #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == ["2"])
+            #expect(try await cluster.execute(Self.select, at: 1, .nodeLocal) == ["2"])
+        }
+    }
+
+    @Test func aPaxosDecisionDoesNotReachATableThatWasCreatedAgainWithItsID() throws {
+        try WriteFixture.started(settings: ["hinted_handoff_enabled": "false"]).run { cluster in
+            let ids: [String] = try await cluster.execute(
+                "SELECT id FROM system_schema.tables WHERE keyspace_name = 'k' AND table_name = 't'", .one)
+            try await Self.decideWithoutLastNode(cluster)
+            try await cluster.execute("DROP TABLE k.t")
+            try await cluster.execute("\(WriteFixture.table) WITH ID = \(ids[0])")
+            try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 2) IF NOT EXISTS", .all)
+            #expect(try await cluster.execute(Self.select, .all) == ["2"])
+        }
+    }
+
+    private static func decideWithoutLastNode(_ cluster: SimulatedCluster) async throws {
+        await cluster.nodes[2].stop()
+        try await cluster.clients.sleep(for: .seconds(3))
+        try await cluster.execute(insert + " IF NOT EXISTS")
+        try await cluster.nodes[2].restart()
+        try await cluster.clients.sleep(for: .seconds(10))
+    }
+
+    @Test(arguments: [(2, ["2"]), (3_600, ["1", "2"])])
+    func aMissedPaxosDecisionIsAppliedOnlyWithinTheGracePeriod(grace: Int, rows: [String]) throws {
+        let cluster = try WriteFixture.started(
+            options: " WITH gc_grace_seconds = \(grace) AND tombstone_gc = {'mode': 'timeout'}",
+            settings: ["hinted_handoff_enabled": "false"])
+        try cluster.run { cluster in
+            try await Self.decideWithoutLastNode(cluster)
+            try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 2) IF NOT EXISTS", .all)
+            #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == rows)
+            #expect(try await cluster.execute(Self.select + " WHERE id = 1", .serial) == ["1", "2"])
+        }
+    }
+
+    @Test(arguments: [false, true]) func aLostHintFileIsNoticedAndItsRowsAreRepaired(isRemoved: Bool) throws {
+        try WriteFixture.started(settings: ["continuous_repair": "true"]).run { cluster in
+            try await cluster.clients.sleep(for: .seconds(600))
+            await cluster.nodes[2].stop()
+            try await cluster.clients.sleep(for: .seconds(3))
+            try await cluster.execute(Self.insert, at: 1)
+            await cluster.nodes[1].stop()
+            let disk: SimulatedDisk = cluster.nodes[1].machine.disk
+            let path: String = try #require(disk.files().first { $0.hasSuffix(".hints") })
+            if isRemoved {
+                disk.vanish(path)
+            } else {
+                disk.plant(Array(disk.contents(of: path)?.dropLast(9) ?? []), at: path)
+            }
+            try await cluster.nodes[1].restart()
+            try await cluster.nodes[2].restart()
+            try await cluster.clients.sleep(for: .seconds(120))
+            #expect(cluster.nodes[1].logLines.contains { $0.contains("The hint file") })
+            #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == ["1"])
+        }
+    }
+}

@@ -1,0 +1,108 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import Server
+import SimulatedHost
+import Simulation
+import Testing
+
+/// Nodes that are behind the cluster's metadata.
+@Suite struct StaleMetadataTests {
+    private static let insert = "INSERT INTO k.t (id, c, v) VALUES (1, 1, 'new')"
+
+    private static func failMetadata(of node: SimulatedNode, _ isFailing: Bool = true) {
+        node.machine.disk.faults.failingPathPart = "metadata/"
+        node.machine.disk.faults.failureProbability = isFailing ? 1 : 0
+    }
+
+    @Test(arguments: ["", " IF NOT EXISTS"]) func aWriteThroughAPausedNodeIsRefusedOrReadable(suffix: String) throws {
+        try WriteFixture.started().run { cluster in
+            let connection = try await cluster.clients.connect(to: cluster.nodes[1])
+            // The metadata reaches the node later than the client's request.
+            var slow = LinkBehavior()
+            slow.latency = SimulatedLatency(minimum: .milliseconds(900), maximum: .milliseconds(900))
+            for other in [0, 2] {
+                cluster.world.network.setLink(from: cluster.nodes[other].machine, to: cluster.nodes[1].machine, slow)
+            }
+            try await cluster.execute("ALTER TABLE k.t DROP v")
+            try await cluster.execute("ALTER TABLE k.t ADD v text")
+            for other in [0, 2] {
+                cluster.world.network.setLink(
+                    from: cluster.nodes[other].machine, to: cluster.nodes[1].machine, LinkBehavior())
+            }
+            let refusal: CQLError? = try await AccessFixture.refusal {
+                try await connection.query(Self.insert + suffix, options: QueryOptions(consistency: .quorum))
+            }
+            try await cluster.clients.sleep(for: .seconds(10))
+            if refusal != nil { try await cluster.execute(Self.insert, at: 1) }
+            #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'new'"])
+        }
+    }
+
+    @Test func aNodeThatCannotStoreMetadataRefusesWritesUntilItCan() throws {
+        try WriteFixture.started().run { cluster in
+            Self.failMetadata(of: cluster.nodes[1])
+            try await cluster.execute("ALTER TABLE k.t DROP v")
+            try await cluster.execute("ALTER TABLE k.t ADD v text")
+            try await cluster.clients.sleep(for: .seconds(30))
+            // From the second time on a statement may take the hot path.
+            for _ in 0..<3 {
+                let refusal = try await AccessFixture.refusal { try await cluster.execute(Self.insert, at: 1, .one) }
+                #expect(refusal?.code == 0x1001)
+            }
+            #expect(cluster.nodes[1].logLines.contains { $0.contains("cannot fetch or store epoch") })
+            #expect(try await cluster.execute("SELECT c FROM k.t", at: 1) == [])
+            try await cluster.execute("INSERT INTO k.t (id, c, v) VALUES (1, 0, 'other')")
+            Self.failMetadata(of: cluster.nodes[1], false)
+            try await cluster.clients.sleep(for: .seconds(5))
+            try await cluster.execute(Self.insert, at: 1)
+            #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'other'", "'new'"])
+        }
+    }
+
+    @Test func aNodeThatCannotStoreARevokeAuthorizesNothing() throws {
+        let cluster = try AccessFixture.started(nodeCount: 3, AccessFixture.person("ann"), "GRANT SELECT ON k.t TO ann")
+        try cluster.run { cluster in
+            let (root, ann) = (try await cluster.logIn("cassandra"), try await cluster.logIn("ann", at: 1))
+            let select = "SELECT v FROM k.t WHERE id = 1"
+            for _ in 0..<3 { _ = try await ann.query(select) }
+            Self.failMetadata(of: cluster.nodes[1])
+            _ = try await root.query("REVOKE SELECT ON k.t FROM ann")
+            #expect(try await AccessFixture.refusal { try await ann.query(select) }?.code == 0x1001)
+            #expect(try await ann.query("SELECT * FROM system.peers").rows.count == 2)
+            Self.failMetadata(of: cluster.nodes[1], false)
+            try await cluster.clients.sleep(for: .seconds(5))
+            #expect(try await AccessFixture.refusal { try await ann.query(select) }?.code == 0x2100)
+        }
+    }
+
+    @Test func anEpochThatOnlyDeadNodesHadDoesNotStopTheSurvivor() throws {
+        try WriteFixture.started().run { cluster in
+            Self.failMetadata(of: cluster.nodes[1])
+            try await cluster.execute("CREATE TABLE k.other (id int PRIMARY KEY)")
+            for node in [0, 2] { cluster.nodes[node].kill() }
+            Self.failMetadata(of: cluster.nodes[1], false)
+            try await cluster.clients.sleep(for: .seconds(15))
+            try await cluster.execute(Self.insert, at: 1, .one)
+            #expect(try await cluster.execute("SELECT v FROM k.t", at: 1, .one) == ["'new'"])
+        }
+    }
+
+    @Test func writesAtAllSucceedThroughOrdinarySchemaChangesAndTruncations() throws {
+        try WriteFixture.started().run { cluster in
+            async let changes: Void = {
+                for round in 0..<10 {
+                    try await cluster.execute("ALTER TABLE k.t ADD extra\(round) int")
+                    try await cluster.execute("CREATE TABLE k.t\(round) (id int PRIMARY KEY)")
+                    try await cluster.execute("ALTER TABLE k.t DROP extra\(round)")
+                    try await cluster.execute("TRUNCATE k.t")
+                    try await cluster.execute("DROP TABLE k.t\(round)")
+                }
+            }()
+            let connection = try await cluster.clients.connect(to: cluster.nodes[1])
+            for _ in 0..<300 { _ = try await connection.query(Self.insert, options: QueryOptions(consistency: .all)) }
+            try await changes
+        }
+    }
+}
