@@ -75,27 +75,56 @@ public final class CommitLogShard: @unchecked Sendable {
     /// - Throws: `.tooLarge`; `.overloaded` when the log is behind; what the log failed with, when it has, or why it can
     ///   not go on for now. Nothing was appended then.
     public func append(_ mutation: RawSpan) throws(StorageError) -> LogPosition {
+        try checkAccepts(mutation.byteCount)
+        let table: UUID = try CommitLogShard.table(of: mutation)
+        let position: LogPosition = try appendRecord(mutation, checksumMask: 0)
+        noteTable(table, position)
+        return position
+    }
+
+    /// Adds mutations as one record, at one position. Releases before formats 5 cannot read it.
+    ///
+    /// - Throws: as `append`; the limit of size is for all of them together.
+    func append(group mutations: [[UInt8]]) throws(StorageError) -> LogPosition {
+        let group: [UInt8] = MutationGroup.encode(mutations)
+        try checkAccepts(group.count)
+        var tables: [UUID] = []
+        for mutation in mutations { tables.append(try CommitLogShard.table(of: mutation.span.bytes)) }
+        let position: LogPosition = try appendRecord(group.span.bytes, checksumMask: MutationGroup.checksumMask)
+        for table in tables { noteTable(table, position) }
+        return position
+    }
+
+    @inline(__always)
+    private func checkAccepts(_ byteCount: Int) throws(StorageError) {
         if let failure { throw failure }
         if let obstacle { throw obstacle }
-        let byteCount: Int = mutation.byteCount
         guard byteCount <= mutationLimit else { throw .tooLarge(byteCount: byteCount, limit: mutationLimit) }
+    }
+
+    @inline(__always)
+    private static func table(of mutation: RawSpan) throws(StorageError) -> UUID {
         guard let table = UUID(mutation) else {
-            throw .decoding(.truncated(offset: byteCount, missing: 16 - byteCount))
+            throw .decoding(.truncated(offset: mutation.byteCount, missing: 16 - mutation.byteCount))
         }
+        return table
+    }
+
+    @inline(__always)
+    private func appendRecord(_ mutation: RawSpan, checksumMask: UInt32) throws(StorageError) -> LogPosition {
         let next = LogPosition(position.value &+ 1)
-        let recordByteCount: Int = LogFormat.recordHeadByteCount &+ byteCount
+        let recordByteCount: Int = LogFormat.recordHeadByteCount &+ mutation.byteCount
         if isPeriodic {
             // Behind every record there is room for the mark that ends the chunk.
             if chunkEnd &- chunkOffset < recordByteCount &+ LogFormat.recordHeadByteCount {
                 try startChunk(recordByteCount)
             }
-            store(mutation, next)
+            store(mutation, next, checksumMask)
         } else {
-            try gather(mutation, next)
+            try gather(mutation, next, checksumMask)
         }
         position = next
         if isPeriodic { acknowledgeable = next }
-        noteTable(table, next)
         return next
     }
 
@@ -120,11 +149,11 @@ public final class CommitLogShard: @unchecked Sendable {
 
     /// In periodic mode with zeros behind it.
     @inline(__always)
-    private func writeRecord(_ mutation: RawSpan, _ position: LogPosition) {
+    private func writeRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
         let checksum: UInt32 = mutation.withUnsafeBytes { LogFormat.checksum($0, position, shard: index) }
         var room: ReservedRoom = gathered.room(for: mutation.byteCount &+ 2 &* LogFormat.recordHeadByteCount)
         room.put(UInt32(truncatingIfNeeded: mutation.byteCount))
-        room.put(checksum)
+        room.put(checksum ^ checksumMask)
         room.put(mutation.unsafeBytes)
         if isPeriodic { room.put(UInt64(0)) }
         gathered.take(room)
@@ -134,9 +163,9 @@ public final class CommitLogShard: @unchecked Sendable {
 
     /// Puts a record into the chunk, and zeros behind it that end the chunk until the next record.
     @inline(__always)
-    private func store(_ mutation: RawSpan, _ position: LogPosition) {
+    private func store(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
         gathered.removeAll(keepingAtMost: 256 << 10)
-        writeRecord(mutation, position)
+        writeRecord(mutation, position, checksumMask)
         if let memory = chunkSegment.memory, let start = gathered.unsafeBytes.baseAddress {
             unsafe (memory + chunkOffset).copyMemory(from: start, byteCount: gathered.count)
         } else {
@@ -217,10 +246,10 @@ public final class CommitLogShard: @unchecked Sendable {
 
     // MARK: Batch and group
 
-    private func gather(_ mutation: RawSpan, _ position: LogPosition) throws(StorageError) {
+    private func gather(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) throws(StorageError) {
         let recordByteCount: Int = LogFormat.recordHeadByteCount &+ mutation.byteCount
         guard gatheredCount == 0 || gathered.count &+ recordByteCount <= outbox.limit else { throw .overloaded }
-        writeRecord(mutation, position)
+        writeRecord(mutation, position, checksumMask)
         gatheredCount &+= 1
         guard !isPublishing else { return }
         isPublishing = true

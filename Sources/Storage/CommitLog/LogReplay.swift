@@ -17,7 +17,7 @@ package struct LogReplay: ~Copyable {
         /// The shard that wrote them, of the process that did.
         package let shard: Int
         package let bytes: [UInt8]
-        /// Where the mutations are in `bytes`, in ascending order of position.
+        /// Where the mutations are in `bytes`, in ascending order of position; those of a group share one.
         package internal(set) var records: [Record]
 
         /// Hands over each mutation.
@@ -211,6 +211,13 @@ package struct LogReplay: ~Copyable {
                 batch.records.append(Batch.Record(position: position, offset: place, byteCount: byteCount))
                 offset = place + byteCount
                 position = LogPosition(position.value &+ 1)
+            case .group(let byteCount, let members):
+                let place: Int = offset + LogFormat.recordHeadByteCount
+                batch.records += members.map {
+                    Batch.Record(position: position, offset: place + $0.lowerBound, byteCount: $0.count)
+                }
+                offset = place + byteCount
+                position = LogPosition(position.value &+ 1)
             case let other:
                 ending = other
                 break reading
@@ -219,7 +226,7 @@ package struct LogReplay: ~Copyable {
         let place = LogPlace(segment: head.segment, offset: start + offset - base)
         switch head.kind {
         case .exact:
-            if batch.records.count == head.recordCount { return (batch, true) }
+            if position.value &- head.firstPosition.value == UInt64(head.recordCount) { return (batch, true) }
             suspect(place, "a record does not match its checksum")
             return (batch, false)
         case .open:
@@ -234,6 +241,7 @@ package struct LogReplay: ~Copyable {
 
     private enum RecordEnding {
         case record(byteCount: Int)
+        case group(byteCount: Int, members: [Range<Int>])
         /// Zeros: nothing has been written here yet.
         case empty
         case endOfChunk
@@ -255,7 +263,11 @@ package struct LogReplay: ~Copyable {
         let computed: UInt32 = bytes.extracting(start..<(start + Int(length))).withUnsafeBytes {
             LogFormat.checksum($0, position, shard: shard)
         }
-        return stored == computed ? .record(byteCount: Int(length)) : .broken
+        if stored == computed { return .record(byteCount: Int(length)) }
+        guard stored == computed ^ MutationGroup.checksumMask,
+            let members = try? MutationGroup.members(of: bytes.extracting(start..<(start + Int(length))))
+        else { return .broken }
+        return .group(byteCount: Int(length), members: members)
     }
 
     private mutating func suspect(_ place: LogPlace, _ reason: String) {

@@ -245,6 +245,32 @@ public final class ShardStore: @unchecked Sendable {
         return try put(mutation, into: table)
     }
 
+    /// Logs mutations of this shard's tokens as one record and applies them in one step. Reads and the replay after a
+    /// crash find all of them or none, except in tables that are not logged. The cluster must write formats 5.
+    ///
+    /// - Throws: as `apply`; none of them was applied then.
+    package func apply(together writes: [(mutation: [UInt8], table: TableStore)]) throws(StorageError) -> LogPosition {
+        mustBeOnLoop()
+        require(writesRecords, "a record has several mutations only from formats 5 on")
+        try admit(writes.reduce(0) { $0 + $1.mutation.count })
+        if isClosed || writes.contains(where: { $0.table.isDropped }) { throw .closed }
+        do throws(DecodingError) {
+            for write in writes { try MutationReader.validate(write.mutation.span.bytes) }
+        } catch { throw .decoding(error) }
+        let logged: [[UInt8]] = writes.filter { $0.table.isLogged }.map(\.mutation)
+        let position: LogPosition = logged.isEmpty ? .start : try log.append(group: logged)
+        // No flush begins in between: it would mark the record as flushed before all of it is in memtables.
+        var grown = 0
+        defer { memoryGrew(by: grown) }
+        for (mutation, table) in writes {
+            let memtable: Memtable = table.memtable ?? table.makeMemtable()
+            let before: Int = memtable.byteCount
+            try store(mutation.span.bytes, at: position, in: memtable, of: table)
+            grown += memtable.byteCount - before
+        }
+        return position
+    }
+
     /// A write that stands for others in the statistics.
     @inline(never)
     private func measure(
@@ -264,13 +290,20 @@ public final class ShardStore: @unchecked Sendable {
         let before: Int = memtable.byteCount
         memtable.expect(mutation: mutation)
         let position: LogPosition = table.isLogged ? try log.append(mutation) : .start
+        try store(mutation, at: position, in: memtable, of: table)
+        let grown: Int = memtable.byteCount &- before
+        if grown != 0 { memoryGrew(by: grown) }
+        return position
+    }
+
+    @inline(__always)
+    private func store(
+        _ mutation: RawSpan, at position: LogPosition, in memtable: Memtable, of table: TableStore
+    ) throws(StorageError) {
         try memtable.apply(mutation, at: position)
         table.writeCount &+= 1
         mutationByteCount &+= mutation.byteCount
         if table.dead.isWatching, table.dead.wrote(mutation) { table.searchDeadRows() }
-        let grown: Int = memtable.byteCount &- before
-        if grown != 0 { memoryGrew(by: grown) }
-        return position
     }
 
     /// Takes note of how an attempt to write a memtable has ended.
