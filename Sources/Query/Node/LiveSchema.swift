@@ -43,6 +43,7 @@ package actor LiveSchema {
     package func follow(_ shared: Schema) async throws {
         let schema: Schema = LiveSchema.whole(shared)
         let difference = SchemaDifference(from: catalog.schema, to: schema)
+        if !difference.createdTables.isEmpty { try await group.engine.recordSchemaEpoch(shared.epoch) }
         for table in difference.createdTables {
             if gone.contains(table.id) || difference.droppedTables.contains(where: { $0.id == table.id }) {
                 // The id of a dropped table. Storage can tell their rows apart only by an incarnation.

@@ -40,15 +40,15 @@ extension NodeStart {
         for note in engine.openingNotes {
             logs.logger("storage").warning("The commit log was not as expected", metadata: ["note": "\(note)"])
         }
-        if let cluster = metadata?.clusterID { await dropOrphans(engine, cluster) }
+        if let metadata { await dropOrphans(engine, metadata.clusterID, metadata.schema.epoch) }
         return engine
     }
 
     /// Removes the tables that were dropped while this node was down. What fails is tried again at the next start.
-    private func dropOrphans(_ engine: StorageEngine, _ cluster: UUID) async {
+    private func dropOrphans(_ engine: StorageEngine, _ cluster: UUID, _ epoch: UInt64) async {
         let log: Logger = logs.logger("storage")
         do throws(StorageError) {
-            let (tables, isProven): ([UUID], Bool) = try await engine.dropOrphans(cluster: cluster)
+            let (tables, isProven): ([UUID], Bool) = try await engine.dropOrphans(cluster: cluster, schemaEpoch: epoch)
             for table in tables where isProven {
                 log.notice(
                     "Removed a table that was dropped while the node was down", metadata: ["table.id": "\(table)"])
@@ -58,7 +58,7 @@ extension NodeStart {
                     "A table had data and is not in the schema; its SSTables are now in a snapshot named orphan-…",
                     metadata: ["table.id": "\(table)", "data.directory": "\(configuration.dataDirectory)"])
             }
-            try await engine.recordOrigin(cluster: cluster)
+            try await engine.recordOrigin(cluster: cluster, schemaEpoch: epoch)
         } catch {
             log.warning(
                 "Data of dropped tables could not be checked or removed; the next start tries again",

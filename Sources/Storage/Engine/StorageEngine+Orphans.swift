@@ -1,32 +1,57 @@
 import DataModel
 import Environment
 package import Primitives
+import Synchronization
 
 /// Data of tables that were dropped while the node was down.
 extension StorageEngine {
     /// Drops the tables that have data here and are not in the schema that the engine was opened with.
     ///
     /// If the data directory is recorded as this cluster's, they were dropped, and get the usual automatic snapshot.
-    /// Otherwise the schema may have been lost instead, so they always get a snapshot, which does not expire.
+    /// Otherwise the schema may have been lost instead, so they always get a snapshot, which does not expire. Nothing is
+    /// dropped by a schema that is older than the data.
     ///
     /// - Returns: the tables, and whether they are known to have been dropped.
-    package func dropOrphans(cluster: UUID) async throws(StorageError) -> (tables: [UUID], isProven: Bool) {
+    package func dropOrphans(
+        cluster: UUID, schemaEpoch: UInt64
+    ) async throws(StorageError) -> (tables: [UUID], isProven: Bool) {
+        let own: DataOrigin? = ownOrigin(of: cluster)
+        guard schemaEpoch >= own?.schemaEpoch ?? 0 else { return ([], false) }
         let orphans: [UUID] = try await orphanTables()
-        let isProven: Bool = origin?.cluster == cluster
+        let name: String = "orphan-\(host.time.wallMicroseconds / 1_000)"
         for id in orphans {
-            if !isProven { try await snapshot(named: "orphan-\(host.time.wallMicroseconds / 1_000)", tables: [id]) }
-            try await drop(id, snapshots: isProven)
+            if own == nil { try await snapshot(named: name, tables: [id]) }
+            try await drop(id, snapshots: own != nil)
         }
-        return (orphans, isProven)
+        return (orphans, own != nil)
     }
 
     /// Records that the data directory is this cluster's, and that every shard has a manifest.
-    package func recordOrigin(cluster: UUID) async throws(StorageError) {
+    package func recordOrigin(cluster: UUID, schemaEpoch: UInt64) async throws(StorageError) {
         let isReplayed: [Bool] = try await fromEachShardAsync("write manifests") { (shard) throws(StorageError) in
             try await shard.ensureManifest()
             return !shard.keepsReplayed
         }
-        let seconds: Int64 = isReplayed.contains(false) ? origin?.openedSeconds ?? .min : openedSeconds
-        try await DataOrigin(cluster: cluster, openedSeconds: seconds).write(in: options.dataDirectory, host.disk)
+        let own: DataOrigin? = ownOrigin(of: cluster)
+        try await record(
+            DataOrigin(
+                cluster: cluster, openedSeconds: isReplayed.contains(false) ? own?.openedSeconds ?? .min : openedSeconds,
+                schemaEpoch: max(schemaEpoch, own?.schemaEpoch ?? 0)))
+    }
+
+    /// Records that tables of a schema epoch are about to be created.
+    package func recordSchemaEpoch(_ epoch: UInt64) async throws(StorageError) {
+        guard var next = origin.withLock({ $0 }), next.schemaEpoch < epoch else { return }
+        next.schemaEpoch = epoch
+        try await record(next)
+    }
+
+    private func ownOrigin(of cluster: UUID) -> DataOrigin? {
+        origin.withLock { $0?.cluster == cluster ? $0 : nil }
+    }
+
+    private func record(_ next: DataOrigin) async throws(StorageError) {
+        try await next.write(in: options.dataDirectory, host.disk)
+        origin.withLock { $0 = next }
     }
 }

@@ -23,8 +23,8 @@ public final class StorageEngine: Sendable {
     private let halfDropped = Mutex<Set<UUID>>([])
     /// How many files of snapshots are linked each second; 0 for no limit.
     private let linksPerSecond = Atomic<Int>(0)
-    /// What the data directory said of itself when it was opened.
-    let origin: DataOrigin?
+    /// What the data directory says of itself.
+    let origin: Mutex<DataOrigin?>
     let openedSeconds: Int64
     /// Whether the last process ended without flushing, so that writes outside the commit log are lost.
     package let wasInterrupted: Bool
@@ -33,7 +33,7 @@ public final class StorageEngine: Sendable {
         _ anchors: [ShardAnchor], options: StorageOptions, host: Host, commitLog: CommitLog, openingNotes: [String],
         health: StorageHealth, origin: DataOrigin? = nil, wasInterrupted: Bool = false
     ) {
-        self.origin = origin
+        self.origin = Mutex(origin)
         self.openedSeconds = host.time.wallSeconds
         self.wasInterrupted = wasInterrupted
         self.anchors = anchors

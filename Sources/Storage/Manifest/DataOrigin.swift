@@ -8,6 +8,8 @@ struct DataOrigin: Equatable, Sendable {
     var cluster: UUID
     /// The commit log has no write from before this time.
     var openedSeconds: Int64
+    /// No table here was created in a later schema epoch.
+    var schemaEpoch: UInt64
 
     private static let magic: UInt32 = 0x4D52_4F52  // MROR
 
@@ -28,10 +30,11 @@ struct DataOrigin: Equatable, Sendable {
     }
 
     func write(in directory: String, _ disk: any Disk) async throws(StorageError) {
-        var writer = ByteWriter(capacity: 24)
+        var writer = ByteWriter(capacity: 32)
         writer.write(cluster.high)
         writer.write(cluster.low)
         writer.write(openedSeconds)
+        writer.write(schemaEpoch)
         try await DataOrigin.file(in: directory, disk).write(writer.array())
     }
 }
@@ -42,5 +45,6 @@ extension DataOrigin {
         let high: UInt64 = try reader.readUInt64()
         self.cluster = UUID(high: high, low: try reader.readUInt64())
         self.openedSeconds = try reader.readInt64()
+        self.schemaEpoch = try reader.readUInt64()
     }
 }

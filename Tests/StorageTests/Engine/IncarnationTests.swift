@@ -45,6 +45,21 @@ import Testing
         }
     }
 
+    @Test func aSchemaThatIsOlderThanTheDataDropsNothing() throws {
+        var node = RestartedEngine()
+        try node.run { test in
+            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
+            try await test.engine.recordSchemaEpoch(5)
+            try await test.write(0..<10)
+        }
+        node.tables = []
+        try node.run { test in
+            _ = try await test.engine.dropOrphans(cluster: RestartedEngine.cluster, schemaEpoch: 4)
+            try await test.engine.createTable(EngineChange.definition)
+            #expect(try await test.liveKeys() == Array(0..<10))
+        }
+    }
+
     @Test func aTableThatIsBeingDroppedTakesNoWrite() throws {
         try RestartedEngine().run { test in
             let shard: ShardStore = test.engine.shards[0]
@@ -66,13 +81,13 @@ import Testing
         var node = RestartedEngine()
         node.options.isAutoSnapshotEnabled = false
         try node.run { test in
-            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster)
+            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
             try await test.write(0..<10)
         }
         node.tables = []
         try node.run { test in
             let found = try await test.engine.dropOrphans(
-                cluster: isOwn ? RestartedEngine.cluster : UUID(high: 1, low: 1))
+                cluster: isOwn ? RestartedEngine.cluster : UUID(high: 1, low: 1), schemaEpoch: 4)
             #expect(found.tables == [EngineChange.table] && found.isProven == isOwn)
             #expect(try await test.engine.snapshots().map(\.tableID) == (isOwn ? [] : [EngineChange.table]))
             try await test.host.time.sleep(for: .seconds(1))

@@ -111,7 +111,7 @@ import Testing
     @Test(arguments: [true, false]) func aLostShardFolderLeavesItsTablesIncomplete(isFolderLeft: Bool) throws {
         let node = RestartedEngine()
         try node.run { test in
-            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster)
+            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
             try await test.write(0..<10)
         }
         for path in node.machine.disk.files(under: "/var/data/shards-1") { node.machine.disk.vanish(path) }
