@@ -135,11 +135,15 @@ enum FileCommands {
             0...1_000,
             options: [
                 .init(["-ns", "--no-snapshot"], "Make no snapshot."),
+                .init(["--accept-loss"], "Give up lost data that the reachable replicas cannot supply."),
                 .init(["-j", "--jobs"], value: "N", "Taken and not used: every shard does one at a time."),
             ] + NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
             let query: [HTTPRequest.Parameter] =
-                .tables(call.operands) + .given(["no_snapshot": call.has("-ns") ? "true" : nil])
+                .tables(call.operands) + .given([
+                    "no_snapshot": call.has("-ns") ? "true" : nil,
+                    "accept_loss": call.has("--accept-loss") ? "true" : nil,
+                ])
             let json: JSONValue = try await call.operate("/scrub", query)
             return NodetoolOutput(json, DamageText.scrubbed(json["result"]["damaged"].elements))
         },

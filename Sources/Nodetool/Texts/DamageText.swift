@@ -24,7 +24,7 @@ enum DamageText {
                 switch file["state"].plainText {
                 case "being_read": "what is lost is being found out"
                 case "whole": "nothing is lost, and it is written anew"
-                default: lost(file)
+                default: lost(file) + (file["waits_for"] == .null ? "" : "; \(file["waits_for"].plainText)")
                 }
             text += "\(file["table"].plainText): \(file["reason"].plainText); \(state)\n"
         }
@@ -41,6 +41,7 @@ enum DamageText {
                 case "nothing_lost": "nothing is lost"
                 case "mended": "other replicas had what was lost"
                 case "waits": "\(lost(file)) until other replicas can be asked: \(file["waits_for"].plainText)"
+                case "accepted": "the loss was accepted; writes may be missing, and deleted rows may be back"
                 case "lost_with_deletions": "\(lost(file)), where deleted rows may be back; \(saved)"
                 default: "\(lost(file)); \(saved)"
                 }

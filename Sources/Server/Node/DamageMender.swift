@@ -9,8 +9,10 @@ import Query
 import Storage
 import Synchronization
 
-/// Brings back from the other replicas what damaged files have lost, while all of them are up: together they have every
-/// write that was acknowledged at a level of more than one replica.
+/// Self-healing: fetches from the other replicas what corrupt or missing SSTables and commit log segments have lost.
+///
+///     lost tokens ─▶ HealingPlan ─▶ a stream from each replica that is up ─▶ enough? ─▶ storage: complete again
+///                                                                              └─▶ waits, and says for what
 final class DamageMender: Sendable {
     struct Parts: Sendable {
         let host: Host
@@ -18,32 +20,53 @@ final class DamageMender: Sendable {
         let engine: StorageEngine
         let receiver: StreamReceiver
         let repair: NodeRepair
-        let liveness: Liveness
+        let gossip: GossipLoop
+        let name: @Sendable (NodeID) -> String
         let log: Logger
     }
 
-    /// Why nothing can be fetched now.
-    private enum Obstacle: Error, CustomStringConvertible {
-        /// There is no other replica.
-        case onlyCopy
-        case down([NodeID])
+    /// The damaged files of a table in one shard are healed together.
+    private struct Site: Hashable {
+        let table: UUID
+        let shard: Int
 
-        var description: String {
-            switch self {
-            case .onlyCopy: "there is no other replica"
-            case .down(let nodes): "replicas are down: \(nodes.map(\.description).joined(separator: ", "))"
-            }
+        init(_ file: SetAsideFile) {
+            self.table = file.table
+            self.shard = file.shard
         }
     }
 
-    private static let pause: Duration = .seconds(10)
+    /// Who asks for an attempt.
+    private enum Mode {
+        /// Fetches nothing unless it can be enough.
+        case background
+        /// Fetches what it can before the only replica's loss is given up.
+        case scrub
+        /// Declares the tokens complete with whatever can be fetched.
+        case acceptingLoss
+    }
+
+    /// What the fetches of one attempt have come to.
+    private struct Attempt {
+        var answers: [NodeID: SalvagedRanges] = [:]
+        var lost = TokenRanges.none
+        var obstacle: (any Error)?
+    }
 
     private struct State {
         /// By the path of the file.
         var works: [String: any BackgroundWork] = [:]
-        /// The files that an attempt is under way for.
-        var present: Set<String> = []
+        /// Where an attempt is under way.
+        var busy: Set<Site> = []
+        /// Why the last attempt failed.
+        var waits: [Site: String] = [:]
+        /// Where an incomplete replica has streamed, in this attempt or in an earlier one.
+        var tainted: Set<Site> = []
     }
+
+    private static let pause: Duration = .seconds(5)
+    /// An attempt may stream much, so while nothing changes in the cluster the pauses grow up to this many.
+    private static let pauseCountLimit = 120
 
     private let parts: Parts
     private let state = Mutex(State())
@@ -52,7 +75,7 @@ final class DamageMender: Sendable {
         self.parts = parts
     }
 
-    /// Begins to mend a file, unless that is under way; returns at once.
+    /// Begins to heal a file, unless that is under way; returns at once.
     func begin(_ file: SetAsideFile) {
         state.withLock { state in
             guard state.works[file.path] == nil else { return }
@@ -69,41 +92,83 @@ final class DamageMender: Sendable {
         for work in running { await work.wait() }
     }
 
-    /// Tries once to mend a file, for an operator who waits.
-    func mendNow(_ file: SetAsideFile) async -> LossFate {
+    /// What the healing of a file waits for; nil while it is streaming or has not begun.
+    func wait(of file: SetAsideFile) -> String? {
+        state.withLock { $0.busy.contains(Site(file)) ? nil : $0.waits[Site(file)] }
+    }
+
+    /// Tries once to heal a file, for an operator who waits.
+    func mendNow(_ file: SetAsideFile, acceptsLoss: Bool) async -> LossFate {
         do {
-            return try await attempt(file) ?? .waits("it is being mended")
-        } catch Obstacle.onlyCopy {
+            return try await attempt(file, acceptsLoss ? .acceptingLoss : .scrub)
+        } catch HealingPlan.Obstacle.onlyReplica {
             return .lost
         } catch {
-            return .waits(StorageFailure.words(error))
+            return .waits(words(error))
         }
     }
 
     private func mend(_ file: SetAsideFile) async {
-        let metadata: Logger.Metadata = ["sstable.path": "\(file.path)", "table.name": "\(file.name)"]
+        var pauseCount = 1
+        var told: String?
         while !Task.isCancelled {
+            let before: [NodeID: String] = await others()
             do {
-                if try await attempt(file) != nil { return }
-            } catch Obstacle.onlyCopy {
-                parts.log.error(
-                    "A damaged file held the only copy of some rows; nodetool scrub saves what can be read of it",
-                    metadata: metadata)
+                _ = try await attempt(file, .background)
                 return
             } catch {
-                parts.log.info(
-                    "What a damaged file has lost cannot be fetched yet",
-                    metadata: metadata.merging(["reason": "\(StorageFailure.words(error))"]) { $1 })
+                let reason: String = words(error)
+                if reason != told, !Task.isCancelled {
+                    let isFinal: Bool = error as? HealingPlan.Obstacle == .onlyReplica
+                    parts.log.log(
+                        level: isFinal ? .error : .warning, "Lost data cannot be restored from other replicas yet",
+                        metadata: DamageMender.metadata(file).merging(["reason": "\(reason)"]) { $1 })
+                }
+                told = reason
             }
-            do { try await parts.host.time.sleep(for: DamageMender.pause) } catch { return }
+            for _ in 0..<pauseCount {
+                do { try await parts.host.time.sleep(for: DamageMender.pause) } catch { return }
+                guard isSetAside(file), await others() == before else { break }
+            }
+            pauseCount = min(pauseCount * 2, DamageMender.pauseCountLimit)
         }
     }
 
-    /// Puts what others have in the place of what a file has lost; nil when somebody else is about it.
-    private func attempt(_ file: SetAsideFile) async throws -> LossFate? {
-        guard state.withLock({ $0.present.insert(file.path).inserted }) else { return nil }
-        defer { state.withLock { _ = $0.present.remove(file.path) } }
-        let metadata: Logger.Metadata = ["sstable.path": "\(file.path)", "table.name": "\(file.name)"]
+    /// The nodes that are up, each with what it says of its own incomplete data.
+    private func others() async -> [NodeID: String] {
+        var found: [NodeID: String] = [:]
+        for endpoint in await parts.gossip.endpoints() where parts.gossip.liveness.isAlive(endpoint.id) {
+            found[endpoint.id] = endpoint[.condition].flatMap { NodeCondition($0)[.data] } ?? ""
+        }
+        return found
+    }
+
+    private func isSetAside(_ file: SetAsideFile) -> Bool {
+        parts.engine.health.setAside.contains { $0.path == file.path }
+    }
+
+    // MARK: One attempt
+
+    private func attempt(_ file: SetAsideFile, _ mode: Mode) async throws -> LossFate {
+        let site = Site(file)
+        while !state.withLock({ $0.busy.insert(site).inserted }) { try await parts.host.time.sleep(for: .seconds(1)) }
+        defer { state.withLock { _ = $0.busy.remove(site) } }
+        do {
+            let fate: LossFate = isSetAside(file) ? try await heal(file, mode) : .mended
+            state.withLock { state in
+                state.waits[site] = nil
+                state.tainted.remove(site)
+            }
+            return fate
+        } catch {
+            let reason: String = words(error)
+            state.withLock { $0.waits[site] = reason }
+            throw error
+        }
+    }
+
+    private func heal(_ file: SetAsideFile, _ mode: Mode) async throws -> LossFate {
+        let metadata: Logger.Metadata = DamageMender.metadata(file)
         if SystemTables.isOwn(file.table) {
             // The node works without it, and would wait for ever for what nobody has.
             try await parts.engine.giveUp(file)
@@ -112,84 +177,118 @@ final class DamageMender: Sendable {
                 metadata: metadata)
             return .lost
         }
-        // What stands in the way now need not be prepared for.
-        if let lost = file.lost { _ = try plan(file.table, lost) }
-        let fetched = Mutex<(lost: TokenRanges, obstacle: (any Error)?)>((TokenRanges.none, nil))
+        if mode != .acceptingLoss {
+            // What stands in the way now need not be prepared for.
+            let plan: HealingPlan = try plan(file.table, file.incompleteRanges)
+            let alive: [NodeID] = plan.sources.map(\.node).filter { parts.gossip.liveness.isAlive($0) }
+            let expected: [NodeID: TokenRanges] = Dictionary(uniqueKeysWithValues: alive.map { ($0, TokenRanges.none) })
+            if let found = obstacle(plan, expected, file.table), mode == .background || found != .onlyReplica {
+                throw found
+            }
+        }
+        let attempt = Mutex(Attempt())
         do {
-            try await parts.engine.mend(file) { [self] (lost, _) throws(StorageError) in
-                fetched.withLock { $0.lost = lost }
-                do {
-                    try await fetch(try plan(file.table, lost), includesPaxos: file.table == SystemTables.paxos.id)
-                } catch {
-                    fetched.withLock { $0.obstacle = error }
-                    throw .cancelled
-                }
-                return HealingProof()
+            try await parts.engine.mend(file) { [self] (lost, sources) throws(StorageError) in
+                var progress: Attempt = attempt.withLock { $0 }
+                let proof: HealingProof? = await fetch(lost, of: file, from: sources, &progress)
+                attempt.withLock { [progress] in $0 = progress }
+                guard let proof, progress.obstacle == nil || mode == .acceptingLoss else { throw .cancelled }
+                return proof
             }
         } catch {
-            throw fetched.withLock { $0.obstacle } ?? error
+            throw attempt.withLock { $0.obstacle } ?? error
         }
+        let outcome: Attempt = attempt.withLock { $0 }
         // Whatever else differs there is found soon.
-        let lost: TokenRanges = fetched.withLock { $0.lost }
-        for tokens in lost.runs { parts.repair.missed.note(file.table, tokens.lowerBound) }
+        for tokens in outcome.lost.runs { parts.repair.missed.note(file.table, tokens.lowerBound) }
+        guard outcome.obstacle == nil else {
+            parts.log.warning("An operator has accepted the loss of data that no replica could supply", metadata: metadata)
+            return .accepted
+        }
         parts.log.notice("What a damaged file had lost is here again, from other replicas", metadata: metadata)
         return .mended
     }
 
+    /// Streams lost tokens from the replicas that are up, and notes in `attempt` whether that was enough.
+    ///
+    /// - Returns: nil if nothing could be planned, or the node is stopping.
+    private func fetch(
+        _ lost: TokenRanges, of file: SetAsideFile, from sources: HealingProof.Sources, _ attempt: inout Attempt
+    ) async -> HealingProof? {
+        attempt.lost = lost
+        let plan: HealingPlan
+        do { plan = try self.plan(file.table, lost) } catch {
+            attempt.obstacle = error
+            return nil
+        }
+        var fetched: [NodeID: SalvagedRanges] = [:]
+        var failure: (any Error)?
+        for (node, all) in plan.sources where parts.gossip.liveness.isAlive(node) {
+            let earlier: TokenRanges? = attempt.answers[node]?.lacking
+            let tokens: TokenRanges = sources == .allReplicas ? all : TokenRanges(HealingPlan.complete(all, earlier))
+            if tokens.isEmpty { continue }
+            do {
+                var answer: SalvagedRanges = try await parts.receiver.salvage(
+                    file.table, tokens, from: node, title: "Self-healing")
+                if !answer.lacking.isEmpty { state.withLock { _ = $0.tainted.insert(Site(file)) } }
+                answer.lacking = answer.lacking.union(earlier ?? TokenRanges.none)
+                fetched[node] = answer
+            } catch {
+                if Task.isCancelled || error as? StreamFailure == .cancelled { return nil }
+                failure = failure ?? error
+            }
+        }
+        if sources == .allReplicas {
+            attempt.answers = fetched
+            attempt.obstacle = obstacle(plan, fetched.mapValues(\.lacking), file.table).map { failure ?? $0 }
+        } else if let failure {
+            attempt.obstacle = failure
+        }
+        let runs: [HealingProof.Run]? = table(file.table).map {
+            plan.proof(fetched, $0.purge, nowSeconds: parts.host.time.wallSeconds)
+        }
+        return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(Site(file)) })
+    }
+
     // MARK: Sources
 
-    /// From whom what is fetched.
-    private func plan(_ table: UUID, _ lost: TokenRanges) throws -> [StreamReceiver.Part] {
-        if lost.isEmpty { return [] }
-        guard let topology = parts.repair.topology() else { throw Obstacle.onlyCopy }
-        let tables: [RepairTable] = parts.repair.tables()
-        if table == SystemTables.paxos.id {
-            // What was promised and accepted for keys of any keyspace, by whoever else may have been asked.
-            var result: [StreamReceiver.Part] = []
-            var known: Set<[String: String]> = []
-            for replication in tables.map(\.replication) where known.insert(replication).inserted {
-                do {
-                    result += try sources(of: [], lost, topology.placement(for: replication))
-                } catch Obstacle.onlyCopy {
-                    // Nobody else was asked for keys of these keyspaces.
-                }
-            }
-            return result
+    private func table(_ id: UUID) -> RepairTable? { parts.repair.tables().first { $0.id == id } }
+
+    private func plan(_ id: UUID, _ lost: TokenRanges) throws -> HealingPlan {
+        guard let topology = parts.repair.topology() else { throw HealingPlan.Obstacle.onlyReplica }
+        // Paxos state is of keys of any keyspace.
+        let tables: [RepairTable] = parts.repair.tables().filter { id == SystemTables.paxos.id || $0.id == id }
+        guard !tables.isEmpty || id == SystemTables.paxos.id else { throw HealingPlan.Obstacle.onlyReplica }
+        var keyspaces: Set<String> = []
+        let placements: [Placement] = try tables.filter { keyspaces.insert($0.keyspace).inserted }.map {
+            try topology.placement(forKeyspace: $0.keyspace, replication: $0.replication)
         }
-        guard let definition = tables.first(where: { $0.id == table }) else { throw Obstacle.onlyCopy }
-        return try sources(of: [table], lost, topology.placement(for: definition.replication))
+        return HealingPlan(lost, placements, local: parts.local, in: topology)
     }
 
-    private func sources(
-        of tables: [UUID], _ lost: TokenRanges, _ placement: Placement
-    ) throws -> [StreamReceiver.Part] {
-        var result: [StreamReceiver.Part] = []
-        for placed in placement.ranges {
-            let ranges: [RingRange] = DamageMender.common(placed.range, lost)
-            let replicas: [NodeID] = placed.replicas.natural
-            guard !ranges.isEmpty, replicas.contains(parts.local) else { continue }
-            let others: [NodeID] = replicas.filter { $0 != parts.local }
-            if others.isEmpty { throw Obstacle.onlyCopy }
-            let down: [NodeID] = others.filter { !parts.liveness.isAlive($0) }
-            if !down.isEmpty { throw Obstacle.down(down) }
-            result.append(StreamReceiver.Part(tables: tables, ranges: ranges, sources: others))
-        }
-        return result
+    /// Paxos state, traces and the repair history wait for replicas that are down, but never for an operator.
+    private func obstacle(_ plan: HealingPlan, _ lacking: [NodeID: TokenRanges], _ id: UUID) -> HealingPlan.Obstacle? {
+        guard let found = plan.obstacle(lacking: lacking) else { return nil }
+        if case .unavailable = found { return found }
+        let isSystem: Bool = table(id).map { SystemKeyspaceNames.isSystem($0.keyspace) } ?? (id == SystemTables.paxos.id)
+        return isSystem ? nil : found
     }
 
-    private static func common(_ range: RingRange, _ lost: TokenRanges) -> [RingRange] {
-        TokenRanges([range]).runs.flatMap { lost.clamped(to: $0).runs }.map { run in
-            // No key has the smallest token.
-            let first: UInt64 = max(run.lowerBound.ordinal, 1)
-            return RingRange(after: Token(ordinal: first - 1), through: run.upperBound)
-        }
+    // MARK: Words
+
+    private static func metadata(_ file: SetAsideFile) -> Logger.Metadata {
+        ["sstable.path": "\(file.path)", "table.name": "\(file.name)"]
     }
 
-    private func fetch(_ sources: [StreamReceiver.Part], includesPaxos: Bool) async throws {
-        if sources.isEmpty { return }
-        let id: UUID = .version4(high: parts.host.entropy.next(), low: parts.host.entropy.next())
-        try await parts.receiver.pull(
-            StreamReceiver.Pull(id: id, title: "Mending", parts: sources, includesPaxos: includesPaxos)
-        ) { _, _ in }
+    private func words(_ error: any Error) -> String {
+        switch error as? HealingPlan.Obstacle {
+        case .unavailable(let nodes)?:
+            "replicas are down: \(nodes.map(parts.name).joined(separator: ", ")); start or replace them, or go on "
+                + "without their data with nodetool scrub --accept-loss"
+        case .noCompleteReplica?:
+            "all replicas have lost data of the same tokens; go on with what is left with nodetool scrub --accept-loss"
+        case .onlyReplica?: "there is no other replica; nodetool scrub saves what can be read and gives up the rest"
+        case nil: StorageFailure.words(error)
+        }
     }
 }

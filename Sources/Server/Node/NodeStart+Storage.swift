@@ -83,7 +83,8 @@ extension NodeStart {
         return DamageMender(
             DamageMender.Parts(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
-                liveness: data.gossip.liveness, log: logs.logger("storage")))
+                gossip: data.gossip, name: { [metadata = streams.metadata] in NodeRepair.name(of: $0, in: metadata.current) },
+                log: logs.logger("storage")))
     }
 
     /// Has damaged files mended, and does what `commit_failure_policy` wants once the commit log has failed for good.

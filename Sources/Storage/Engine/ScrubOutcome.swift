@@ -6,6 +6,8 @@ package enum LossFate: Sendable, Equatable {
     case mended
     /// Other replicas have it and cannot be asked now: the file stays as it is. With the reason.
     case waits(String)
+    /// An operator has chosen to go on with what the reachable replicas had.
+    case accepted
     /// Nobody has it.
     case lost
     /// Nobody has it, and there may have been deletions among it: older rows of the same tokens in other files, which

@@ -224,7 +224,7 @@ extension ShardStore {
         }
         var found = ScrubOutcome.Finding(file: damaged, fate: lost.isEmpty ? .nothingLost : try await mend(damaged))
         switch found.fate {
-        case .mended, .waits: return found
+        case .mended, .waits, .accepted: return found
         case .nothingLost, .lost, .lostWithDeletions: break
         }
         if found.fate == .lost, mayUncover(lost, hiddenBy: generation, of: table) { found.fate = .lostWithDeletions }

@@ -13,6 +13,7 @@ extension LiveAdministration {
         let tables: [TableDefinition] = try chosenTables(request)
         let snapshotName: String? =
             request.flag("no_snapshot") ? nil : "pre-scrub-\(time.wallMicroseconds / 1_000)"
+        let acceptsLoss: Bool = request.flag("accept_loss")
         return operations.begin("scrub") { operation in
             if let snapshotName {
                 operation.note("snapshot \(snapshotName)")
@@ -21,13 +22,22 @@ extension LiveAdministration {
             LiveAdministration.follow(tables, of: engine, operation)
             var count = 0
             var damaged: [JSONValue] = []
+            var waits: [String] = []
             for table in tables {
                 if operation.isStopWanted { throw CancellationError() }
                 operation.note("\(table.keyspace).\(table.name)")
-                let outcome: ScrubOutcome = try await engine.scrub(table: table.id) { await mender.mendNow($0) }
+                let outcome: ScrubOutcome = try await engine.scrub(table: table.id) {
+                    await mender.mendNow($0, acceptsLoss: acceptsLoss)
+                }
                 count += outcome.fileCount
                 damaged += outcome.damaged.map { LiveAdministration.record($0) }
+                for found in outcome.damaged {
+                    guard case .waits(let reason) = found.fate else { continue }
+                    let sentence: String = "\(found.file.name) is still incomplete: \(reason)."
+                    if !waits.contains(sentence) { waits.append(sentence) }
+                }
             }
+            guard waits.isEmpty else { throw AdminFailure.unavailable(waits.joined(separator: " ")) }
             return .record([
                 "files": .integer(count), "snapshot": .optional(snapshotName), "damaged": .array(damaged),
             ])
@@ -41,6 +51,7 @@ extension LiveAdministration {
             case .nothingLost: ("nothing_lost", nil)
             case .mended: ("mended", nil)
             case .waits(let reason): ("waits", reason)
+            case .accepted: ("accepted", nil)
             case .lost: ("lost", nil)
             case .lostWithDeletions: ("lost_with_deletions", nil)
             }
@@ -69,11 +80,16 @@ extension LiveAdministration {
 
     /// How far the reader of all files is, and what is damaged now.
     func damage() async throws(AdminFailure) -> JSONValue {
-        let engine: StorageEngine = try current().parts.engine
+        let parts: Node.Parts = try current().parts
+        let engine: StorageEngine = parts.engine
         let patrol: PatrolReport = try await carryOut { try await engine.patrol() }
         let damaged: [JSONValue] = engine.health.setAside.map { file in
             let state: String = file.lost == nil ? "being_read" : (file.lost?.isEmpty == true ? "whole" : "incomplete")
-            return .object(LiveAdministration.members(of: file) + [.init(name: "state", value: .string(state))])
+            return .object(
+                LiveAdministration.members(of: file) + [
+                    .init(name: "state", value: .string(state)),
+                    .init(name: "waits_for", value: .optional(parts.mender.wait(of: file))),
+                ])
         }
         return .record([
             "window_seconds": .integer(Int(patrol.windowSeconds)), "read_bytes": .integer(patrol.doneByteCount),

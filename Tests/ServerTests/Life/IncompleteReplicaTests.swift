@@ -1,0 +1,177 @@
+import Administration
+import CQL
+import DataModel
+import Driver
+import Environment
+import Server
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+/// Replicas that have lost data: how they heal, and what they say and refuse until then.
+@Suite struct IncompleteReplicaTests {
+    private struct Answer: Report {
+        let json: JSONValue
+    }
+
+    private func started(nodeCount: Int = 3) throws -> SimulatedCluster {
+        let cluster = try SimulatedCluster(
+            seed: 6, nodeCount: nodeCount, shardCount: 1,
+            settings: ["hinted_handoff_enabled": "false", "continuous_repair": "false"])
+        try cluster.start()
+        try cluster.run { cluster in
+            try await cluster.execute(
+                "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(nodeCount)}")
+            try await cluster.execute("CREATE TABLE k.t (id int PRIMARY KEY)")
+        }
+        return cluster
+    }
+
+    /// Writes rows to all replicas and flushes them; returns each node's new SSTable.
+    private static func flushed(_ ids: Range<Int>, in cluster: SimulatedCluster) async throws -> [String] {
+        for node in cluster.nodes { try await node.carryOut { try await $0.engine.flush() } }
+        for id in ids { try await cluster.execute("INSERT INTO k.t (id) VALUES (\(id))") }
+        var paths: [String] = []
+        for node in cluster.nodes {
+            let before: [String] = node.machine.disk.files()
+            _ = try await admin(node).operate("/flush", [HTTPRequest.Parameter("keyspace", "k")]) { _ in }
+            paths.append(try #require(node.machine.disk.files().first { $0.hasSuffix(".sst") && !before.contains($0) }))
+        }
+        return paths
+    }
+
+    private static func lose(_ path: String, of node: SimulatedNode) async {
+        await node.stop()
+        node.machine.disk.vanish(path)
+    }
+
+    private static func admin(_ node: SimulatedNode) -> AdminClient {
+        AdminClient("127.0.0.1", port: 7_199, host: node.machine.host).patient(for: .seconds(120))
+    }
+
+    private static func incomplete(_ node: SimulatedNode) async throws -> [String] {
+        try await node.carryOut { $0.engine.health.incompleteTables }
+    }
+
+    /// Runs an operation and returns why it has failed; nil if it has not.
+    private static func failure(_ path: String, _ flag: String? = nil, on node: SimulatedNode) async -> String? {
+        let query = [HTTPRequest.Parameter("keyspace", "k")] + (flag.map { [HTTPRequest.Parameter($0, "true")] } ?? [])
+        do {
+            let report: OperationReport = try await admin(node).operate(path, query) { _ in }
+            return report.state == .done ? nil : report.reason
+        } catch { return "\(error)" }
+    }
+
+    @Test func twoIncompleteReplicasHealFromEachOtherAndTheThird() throws {
+        try started().run { cluster in
+            let first: [String] = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
+            let second: [String] = try await IncompleteReplicaTests.flushed(20..<40, in: cluster)
+            await IncompleteReplicaTests.lose(first[0], of: cluster.nodes[0])
+            await IncompleteReplicaTests.lose(second[1], of: cluster.nodes[1])
+            for node in cluster.nodes[0...1] { try await node.restart() }
+            try await cluster.clients.sleep(for: .seconds(40))
+            for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty) }
+            for number in 0...1 {
+                #expect(try await cluster.execute("SELECT id FROM k.t", on: number, at: .one).count == 40)
+            }
+        }
+    }
+
+    @Test func rowsThatOnlyTheHealingReplicaHasStay() throws {
+        try started().run { cluster in
+            let old: [String] = try await IncompleteReplicaTests.flushed(0..<1, in: cluster)
+            for node in cluster.nodes[1...] { await node.stop() }
+            for id in 1..<20 { try await cluster.execute("INSERT INTO k.t (id) VALUES (\(id))", at: .one) }
+            await IncompleteReplicaTests.lose(old[0], of: cluster.nodes[0])
+            for node in cluster.nodes.reversed() { try await node.restart() }
+            try await cluster.clients.sleep(for: .seconds(40))
+            #expect(try await cluster.execute("SELECT id FROM k.t").count == 20)
+        }
+    }
+
+    @Test func noCommandSucceedsWhileHealingWaitsUntilTheLossIsAccepted() throws {
+        try started().run { cluster in
+            let paths: [String] = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
+            let node: SimulatedNode = cluster.nodes[0]
+            await cluster.nodes[2].stop()
+            await IncompleteReplicaTests.lose(paths[0], of: node)
+            try await node.restart()
+            try await cluster.clients.sleep(for: .seconds(30))
+            let down: String = cluster.nodes[2].address.hostText
+            #expect(await IncompleteReplicaTests.failure("/scrub", on: node)?.contains("down: \(down)") == true)
+            #expect(await IncompleteReplicaTests.failure("/snapshot", on: node)?.contains("k.t") == true)
+            let status = try await IncompleteReplicaTests.admin(node).get("/verify/status", [], as: Answer.self)
+            #expect(status.json["damaged"].elements.first?["waits_for"].plainText.contains("--accept-loss") == true)
+            #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: node) == nil)
+            #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty)
+            #expect(try await cluster.execute("SELECT id FROM k.t", at: .one).count == 20)
+        }
+    }
+
+    @Test func replicasThatHaveAllLostTheSameTokensWaitAndNoOtherMayStop() throws {
+        try started().run { cluster in
+            let paths: [String] = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
+            for (path, node) in zip(paths, cluster.nodes) { await IncompleteReplicaTests.lose(path, of: node) }
+            for node in cluster.nodes { try await node.restart() }
+            try await cluster.clients.sleep(for: .seconds(40))
+            for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node) == ["k.t"]) }
+            let refusal: AdminClientError? = await #expect(throws: AdminClientError.self) {
+                try await IncompleteReplicaTests.admin(cluster.nodes[0]).get("/stop", [], as: Answer.self)
+            }
+            #expect("\(String(describing: refusal))".contains("has incomplete data"))
+            #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: cluster.nodes[0]) == nil)
+            try await cluster.clients.sleep(for: .seconds(30))
+            for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty) }
+        }
+    }
+
+    @Test func aLeaderThatHasLostItsCommitLogTakesNoCountAway() throws {
+        try started().run { cluster in
+            let add = "UPDATE k.c SET n = n + 1 WHERE id = 1"
+            try await cluster.execute("CREATE TABLE k.c (id int PRIMARY KEY, n counter)")
+            for _ in 0..<20 { try await cluster.execute(add) }
+            let node: SimulatedNode = cluster.nodes[0]
+            await cluster.nodes[2].stop()
+            node.kill()
+            for path in node.machine.disk.files() where path.contains("commitlog-0") { node.machine.disk.vanish(path) }
+            try node.configuration.set("commit_failure_policy", "ignore")
+            try await node.restart()
+            try await cluster.clients.sleep(for: .seconds(20))
+            // Another replica leads while this one is incomplete.
+            #expect(try await IncompleteReplicaTests.incomplete(node).contains("k.c"))
+            try await cluster.execute(add, at: .quorum)
+            try await cluster.nodes[2].restart()
+            try await cluster.clients.sleep(for: .seconds(40))
+            try await cluster.execute(add)
+            #expect(try await cluster.execute("SELECT id FROM k.c WHERE id = 1 AND n = 22 ALLOW FILTERING").count == 1)
+        }
+    }
+
+    @Test func aTableRecreatedWithItsIDIsEmptyOnANodeThatWasDown() throws {
+        try started().run { cluster in
+            let create = "CREATE TABLE k.r (id int PRIMARY KEY) WITH ID = 5a1c395e-b41f-11e5-9f22-ba0be0483c18"
+            try await cluster.execute(create)
+            try await cluster.execute("INSERT INTO k.r (id) VALUES (1)")
+            await cluster.nodes[2].stop()
+            try await cluster.execute("DROP TABLE k.r")
+            try await cluster.execute(create)
+            try await cluster.nodes[2].restart()
+            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.execute("INSERT INTO k.r (id) VALUES (2)")
+            // Users can neither remove nor raise the incarnation.
+            try await cluster.execute("ALTER TABLE k.r WITH extensions = {'martlet_incarnation': 0x7f\(String(repeating: "00", count: 15))}")
+            #expect(try await cluster.execute("SELECT id FROM k.r").count == 1)
+        }
+    }
+}
+
+extension SimulatedCluster {
+    /// Runs a statement on a node and returns one element for each row.
+    @discardableResult
+    fileprivate func execute(_ text: String, on node: Int = 0, at level: Consistency = .all) async throws -> Range<Int> {
+        let connection = try await clients.connect(to: nodes[node])
+        defer { connection.close() }
+        return 0..<(try await connection.query(text, options: QueryOptions(consistency: level)).rows.count)
+    }
+}
