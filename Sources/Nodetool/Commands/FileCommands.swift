@@ -140,7 +140,8 @@ enum FileCommands {
             ] + NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
             let query: [HTTPRequest.Parameter] =
-                .tables(call.operands) + .given([
+                .tables(call.operands)
+                + .given([
                     "no_snapshot": call.has("-ns") ? "true" : nil,
                     "accept_loss": call.has("--accept-loss") ? "true" : nil,
                 ])

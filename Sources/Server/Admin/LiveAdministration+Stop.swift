@@ -74,7 +74,9 @@ extension LiveAdministration {
         return StopQuestion(
             node: local,
             holdings: keyspaces.compactMap { keyspace in
-                guard let placement = try? topology.placement(forKeyspace: keyspace.name, replication: keyspace.replication), placement.strategy != .local
+                guard
+                    let placement = try? topology.placement(
+                        forKeyspace: keyspace.name, replication: keyspace.replication), placement.strategy != .local
                 else { return nil }
                 let counts = ReplicaCounts(
                     replication: keyspace.replication, localDatacenter: parts.local.dataCenter)

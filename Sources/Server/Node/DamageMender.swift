@@ -202,7 +202,8 @@ final class DamageMender: Sendable {
         // Whatever else differs there is found soon.
         for tokens in outcome.lost.runs { parts.repair.missed.note(file.table, tokens.lowerBound) }
         guard outcome.obstacle == nil else {
-            parts.log.warning("An operator has accepted the loss of data that no replica could supply", metadata: metadata)
+            parts.log.warning(
+                "An operator has accepted the loss of data that no replica could supply", metadata: metadata)
             return .accepted
         }
         parts.log.notice("What a damaged file had lost is here again, from other replicas", metadata: metadata)
@@ -270,7 +271,8 @@ final class DamageMender: Sendable {
     private func obstacle(_ plan: HealingPlan, _ lacking: [NodeID: TokenRanges], _ id: UUID) -> HealingPlan.Obstacle? {
         guard let found = plan.obstacle(lacking: lacking) else { return nil }
         if case .unavailable = found { return found }
-        let isSystem: Bool = table(id).map { SystemKeyspaceNames.isSystem($0.keyspace) } ?? (id == SystemTables.paxos.id)
+        let isSystem: Bool =
+            table(id).map { SystemKeyspaceNames.isSystem($0.keyspace) } ?? (id == SystemTables.paxos.id)
         return isSystem ? nil : found
     }
 

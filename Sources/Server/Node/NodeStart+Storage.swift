@@ -83,7 +83,8 @@ extension NodeStart {
         return DamageMender(
             DamageMender.Parts(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
-                gossip: data.gossip, name: { [metadata = streams.metadata] in NodeRepair.name(of: $0, in: metadata.current) },
+                gossip: data.gossip,
+                name: { [metadata = streams.metadata] in NodeRepair.name(of: $0, in: metadata.current) },
                 log: logs.logger("storage")))
     }
 

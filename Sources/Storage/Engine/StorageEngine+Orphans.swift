@@ -35,7 +35,8 @@ extension StorageEngine {
         let own: DataOrigin? = ownOrigin(of: cluster)
         try await record(
             DataOrigin(
-                cluster: cluster, openedSeconds: isReplayed.contains(false) ? own?.openedSeconds ?? .min : openedSeconds,
+                cluster: cluster,
+                openedSeconds: isReplayed.contains(false) ? own?.openedSeconds ?? .min : openedSeconds,
                 schemaEpoch: max(schemaEpoch, own?.schemaEpoch ?? 0)))
     }
 

@@ -160,7 +160,8 @@ import Testing
             try await cluster.clients.sleep(for: .seconds(20))
             try await cluster.execute("INSERT INTO k.r (id) VALUES (2)")
             // Users can neither remove nor raise the incarnation.
-            try await cluster.execute("ALTER TABLE k.r WITH extensions = {'martlet_incarnation': 0x7f\(String(repeating: "00", count: 15))}")
+            try await cluster.execute(
+                "ALTER TABLE k.r WITH extensions = {'martlet_incarnation': 0x7f\(String(repeating: "00", count: 15))}")
             #expect(try await cluster.execute("SELECT id FROM k.r").count == 1)
         }
     }
@@ -169,7 +170,8 @@ import Testing
 extension SimulatedCluster {
     /// Runs a statement on a node and returns one element for each row.
     @discardableResult
-    fileprivate func execute(_ text: String, on node: Int = 0, at level: Consistency = .all) async throws -> Range<Int> {
+    fileprivate func execute(_ text: String, on node: Int = 0, at level: Consistency = .all) async throws -> Range<Int>
+    {
         let connection = try await clients.connect(to: nodes[node])
         defer { connection.close() }
         return 0..<(try await connection.query(text, options: QueryOptions(consistency: level)).rows.count)

@@ -44,7 +44,8 @@ import Testing
     func aGroupIsReplayedAlsoAfterOneOfItsTablesWasFlushed(sync: StorageOptions.Sync) throws {
         let node: RestartedEngine = MutationGroupTests.node(sync)
         try node.run(closes: false) { test in
-            try await MutationGroupTests.apply(MutationGroupTests.mutation(MutationGroupTests.other, value: 77), to: test)
+            try await MutationGroupTests.apply(
+                MutationGroupTests.mutation(MutationGroupTests.other, value: 77), to: test)
             // Enough to fill several segments, none of which may be recycled before the group's.
             for _ in 0..<8 {
                 try await test.write(0..<200, .insert(row: 1, value: 200, ttl: 0))
@@ -61,10 +62,13 @@ import Testing
     @Test(arguments: [true, false]) func aGroupIsReplayedWholeOrNotAtAll(isTorn: Bool) throws {
         let node: RestartedEngine = MutationGroupTests.node(.batch)
         try node.run(closes: false) { test in
-            try await MutationGroupTests.apply(MutationGroupTests.mutation(MutationGroupTests.other, value: 77), to: test)
+            try await MutationGroupTests.apply(
+                MutationGroupTests.mutation(MutationGroupTests.other, value: 77), to: test)
         }
         for path in node.machine.disk.files(under: "/var/log") where isTorn {
-            guard let place = node.machine.disk.contents(of: path)?.firstRange(of: EngineChange.value(77)) else { continue }
+            guard let place = node.machine.disk.contents(of: path)?.firstRange(of: EngineChange.value(77)) else {
+                continue
+            }
             node.machine.disk.flipBit(0, ofByte: place.lowerBound, in: path)
         }
         try node.run { test in
