@@ -21,7 +21,13 @@ extension RunTests {
     }
 
     static let operatorCases: [OperatorCase] = [
-        OperatorCase(layout: .plain, actions: [.types, .restore, .decommission])
+        OperatorCase(layout: .plain, actions: [.types, .restore, .decommission]),
+        OperatorCase(layout: .single, actions: [.replication, .addDatacenter], seed: 2),
+        OperatorCase(layout: .uneven, actions: [.remove, .removeDatacenter]),
+        OperatorCase(layout: .spread, actions: [.replace, .loseVoters], seed: 2),
+        OperatorCase(layout: .plain, actions: [.recreate, .grace, .nonDurable], seed: 3),
+        OperatorCase(layout: .plain, actions: [.loseFiles], seed: 3),
+        OperatorCase(layout: .pair, actions: [.expiry], seed: 2),
     ]
 
     @Test(arguments: operatorCases) func noOperationLosesARowOrBringsOneBack(run: OperatorCase) throws {

@@ -1,0 +1,55 @@
+#if PLANTS
+import Environment
+import Simulation
+import Testing
+
+extension RunTests {
+    /// A planted bug, the operator run that shows it, and the rule that it breaks.
+    struct OperatorPlant: Sendable, CustomTestStringConvertible {
+        let plant: Plant
+        let run: OperatorCase
+        let rule: Rule
+
+        init(_ plant: Plant, _ layout: OperatorLayout, _ action: OperatorAction, seed: UInt64, _ rule: Rule) {
+            self.plant = plant
+            self.run = OperatorCase(layout: layout, actions: [action], seed: seed)
+            self.rule = rule
+        }
+
+        var testDescription: String { plant.rawValue }
+    }
+
+    static let operatorPlants: [OperatorPlant] = [
+        OperatorPlant(.skipWriteAdmission, .plain, .truncate, seed: 3, .nothingDeletedReturns),
+        OperatorPlant(.cleanUpWithoutProof, .single, .emptyJoin, seed: 1, .acknowledgedWriteIsReadable),
+        OperatorPlant(.healDropsHealthyRows, .plain, .loseFiles, seed: 4, .acknowledgedWriteIsReadable),
+        OperatorPlant(.countIncompleteReplica, .plain, .loseLog, seed: 2, .acknowledgedWriteIsReadable),
+        OperatorPlant(.ignoreRemoteSources, .spread, .replace, seed: 2, .acknowledgedWriteIsReadable),
+        OperatorPlant(.alterWithoutStreaming, .plain, .addDatacenter, seed: 1, .acknowledgedWriteIsReadable),
+        OperatorPlant(.hintOutlivesTruncation, .plain, .truncate, seed: 3, .nothingDeletedReturns),
+        OperatorPlant(.acknowledgeWhenStale, .plain, .columns, seed: 4, .acknowledgedWriteIsReadable),
+    ]
+
+    /// The first seed usually finds the bug. The following ones are for when a change has shifted its timing.
+    @Test(.enabled(if: isAlone), arguments: operatorPlants)
+    func everyPlantedBugOfOperationsIsFound(planted: OperatorPlant) throws {
+        guard RunTests.isChosen(planted.plant) else { return }
+        defer { Plant.active = nil }
+        var run: OperatorCase = planted.run
+        var summaries: [String] = []
+        for _ in 0..<8 {
+            Plant.active = planted.plant
+            let report: RunReport = try run.report()
+            if report.violations.contains(where: { $0.rule == planted.rule }) {
+                Plant.active = nil
+                let control: RunReport = try run.report()
+                #expect(control.isGood, "the seed also fails without the planted bug: \(control.text)")
+                return
+            }
+            summaries.append(report.text)
+            run.seed += 1
+        }
+        Issue.record("\(planted.plant.rawValue) was not found: \(summaries)")
+    }
+}
+#endif
