@@ -21,9 +21,9 @@ import Testing
             settings: ["hinted_handoff_enabled": "false", "continuous_repair": "false"])
         try cluster.start()
         try cluster.run { cluster in
-            try await cluster.execute(
+            try await cluster.rowIndices(
                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(nodeCount)}")
-            try await cluster.execute("CREATE TABLE k.t (id int PRIMARY KEY)")
+            try await cluster.rowIndices("CREATE TABLE k.t (id int PRIMARY KEY)")
         }
         return cluster
     }
@@ -31,7 +31,7 @@ import Testing
     /// Writes rows to all replicas and flushes them; returns each node's new SSTable.
     private static func flushed(_ ids: Range<Int>, in cluster: SimulatedCluster) async throws -> [String] {
         for node in cluster.nodes { try await node.carryOut { try await $0.engine.flush() } }
-        for id in ids { try await cluster.execute("INSERT INTO k.t (id) VALUES (\(id))") }
+        for id in ids { try await cluster.rowIndices("INSERT INTO k.t (id) VALUES (\(id))") }
         var paths: [String] = []
         for node in cluster.nodes {
             let before: [String] = node.machine.disk.files()
@@ -73,7 +73,7 @@ import Testing
             try await cluster.clients.sleep(for: .seconds(40))
             for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty) }
             for number in 0...1 {
-                #expect(try await cluster.execute("SELECT id FROM k.t", on: number, at: .one).count == 40)
+                #expect(try await cluster.rowIndices("SELECT id FROM k.t", on: number, at: .one).count == 40)
             }
         }
     }
@@ -82,11 +82,11 @@ import Testing
         try started().run { cluster in
             let old: [String] = try await IncompleteReplicaTests.flushed(0..<1, in: cluster)
             for node in cluster.nodes[1...] { await node.stop() }
-            for id in 1..<20 { try await cluster.execute("INSERT INTO k.t (id) VALUES (\(id))", at: .one) }
+            for id in 1..<20 { try await cluster.rowIndices("INSERT INTO k.t (id) VALUES (\(id))", at: .one) }
             await IncompleteReplicaTests.lose(old[0], of: cluster.nodes[0])
             for node in cluster.nodes.reversed() { try await node.restart() }
             try await cluster.clients.sleep(for: .seconds(40))
-            #expect(try await cluster.execute("SELECT id FROM k.t").count == 20)
+            #expect(try await cluster.rowIndices("SELECT id FROM k.t").count == 20)
         }
     }
 
@@ -105,7 +105,7 @@ import Testing
             #expect(status.json["damaged"].elements.first?["waits_for"].plainText.contains("--accept-loss") == true)
             #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: node) == nil)
             #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty)
-            #expect(try await cluster.execute("SELECT id FROM k.t", at: .one).count == 20)
+            #expect(try await cluster.rowIndices("SELECT id FROM k.t", at: .one).count == 20)
         }
     }
 
@@ -129,8 +129,8 @@ import Testing
     @Test func aLeaderThatHasLostItsCommitLogTakesNoCountAway() throws {
         try started().run { cluster in
             let add = "UPDATE k.c SET n = n + 1 WHERE id = 1"
-            try await cluster.execute("CREATE TABLE k.c (id int PRIMARY KEY, n counter)")
-            for _ in 0..<20 { try await cluster.execute(add) }
+            try await cluster.rowIndices("CREATE TABLE k.c (id int PRIMARY KEY, n counter)")
+            for _ in 0..<20 { try await cluster.rowIndices(add) }
             let node: SimulatedNode = cluster.nodes[0]
             await cluster.nodes[2].stop()
             node.kill()
@@ -140,29 +140,30 @@ import Testing
             try await cluster.clients.sleep(for: .seconds(20))
             // Another replica leads while this one is incomplete.
             #expect(try await IncompleteReplicaTests.incomplete(node).contains("k.c"))
-            try await cluster.execute(add, at: .quorum)
+            try await cluster.rowIndices(add, at: .quorum)
             try await cluster.nodes[2].restart()
             try await cluster.clients.sleep(for: .seconds(40))
-            try await cluster.execute(add)
-            #expect(try await cluster.execute("SELECT id FROM k.c WHERE id = 1 AND n = 22 ALLOW FILTERING").count == 1)
+            try await cluster.rowIndices(add)
+            #expect(
+                try await cluster.rowIndices("SELECT id FROM k.c WHERE id = 1 AND n = 22 ALLOW FILTERING").count == 1)
         }
     }
 
     @Test func aTableRecreatedWithItsIDIsEmptyOnANodeThatWasDown() throws {
         try started().run { cluster in
             let create = "CREATE TABLE k.r (id int PRIMARY KEY) WITH ID = 5a1c395e-b41f-11e5-9f22-ba0be0483c18"
-            try await cluster.execute(create)
-            try await cluster.execute("INSERT INTO k.r (id) VALUES (1)")
+            try await cluster.rowIndices(create)
+            try await cluster.rowIndices("INSERT INTO k.r (id) VALUES (1)")
             await cluster.nodes[2].stop()
-            try await cluster.execute("DROP TABLE k.r")
-            try await cluster.execute(create)
+            try await cluster.rowIndices("DROP TABLE k.r")
+            try await cluster.rowIndices(create)
             try await cluster.nodes[2].restart()
             try await cluster.clients.sleep(for: .seconds(20))
-            try await cluster.execute("INSERT INTO k.r (id) VALUES (2)")
+            try await cluster.rowIndices("INSERT INTO k.r (id) VALUES (2)")
             // Users can neither remove nor raise the incarnation.
-            try await cluster.execute(
+            try await cluster.rowIndices(
                 "ALTER TABLE k.r WITH extensions = {'martlet_incarnation': 0x7f\(String(repeating: "00", count: 15))}")
-            #expect(try await cluster.execute("SELECT id FROM k.r").count == 1)
+            #expect(try await cluster.rowIndices("SELECT id FROM k.r").count == 1)
         }
     }
 }
@@ -170,8 +171,9 @@ import Testing
 extension SimulatedCluster {
     /// Runs a statement on a node and returns one element for each row.
     @discardableResult
-    fileprivate func execute(_ text: String, on node: Int = 0, at level: Consistency = .all) async throws -> Range<Int>
-    {
+    fileprivate func rowIndices(_ text: String, on node: Int = 0, at level: Consistency = .all) async throws -> Range<
+        Int
+    > {
         let connection = try await clients.connect(to: nodes[node])
         defer { connection.close() }
         return 0..<(try await connection.query(text, options: QueryOptions(consistency: level)).rows.count)
