@@ -80,8 +80,8 @@ def test_a_loss_on_all_replicas_waits_until_it_is_accepted_and_a_backup_restores
     cluster.run("start", 1, 2)
     wait_for(cluster, "--accept-loss", "verify", "--status")
     assert "has incomplete data of both.t" in nodetool(cluster, "status")
-    nodetool(cluster, "snapshot", "-t", "bad", "both", status=1)
-    nodetool(cluster, "scrub", "both", "t", status=1)
+    nodetool(cluster, "snapshot", "-t", "bad", "both", status=2)
+    nodetool(cluster, "scrub", "both", "t", status=2)
     assert "the loss was accepted" in nodetool(cluster, "scrub", "--accept-loss", "both", "t")
     wait_for(cluster, "Damaged files: 0", "verify", "--status", number=2)
     assert count(cluster, "both") == 0
