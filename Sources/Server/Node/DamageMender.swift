@@ -102,6 +102,9 @@ final class DamageMender: Sendable {
         do {
             return try await attempt(file, acceptsLoss ? .acceptingLoss : .scrub)
         } catch HealingPlan.Obstacle.onlyReplica {
+            do { try await voidWatermarks(of: file.table, in: file.incompleteRanges) } catch {
+                return .waits(words(error))
+            }
             return .lost
         } catch {
             return .waits(words(error))
@@ -192,7 +195,14 @@ final class DamageMender: Sendable {
                 var progress: Attempt = attempt.withLock { $0 }
                 let proof: HealingProof? = await fetch(lost, of: file, from: sources, &progress)
                 attempt.withLock { [progress] in $0 = progress }
-                guard let proof, progress.obstacle == nil || mode == .acceptingLoss else { throw .cancelled }
+                guard let proof else { throw .cancelled }
+                guard let obstacle = progress.obstacle else { return proof }
+                // A stream that has failed may succeed next time: that is no loss to accept.
+                guard mode == .acceptingLoss, obstacle is HealingPlan.Obstacle else { throw .cancelled }
+                do { try await voidWatermarks(of: file.table, in: lost) } catch {
+                    attempt.withLock { $0.obstacle = error }
+                    throw .cancelled
+                }
                 return proof
             }
         } catch {
@@ -208,6 +218,15 @@ final class DamageMender: Sendable {
         }
         parts.log.notice("What a damaged file had lost is here again, from other replicas", metadata: metadata)
         return .mended
+    }
+
+    /// Withdraws this node's claim to have every old write of some tokens: other replicas would drop their own rows on it.
+    private func voidWatermarks(of table: UUID, in tokens: TokenRanges) async throws {
+        let watermarks: RepairWatermarks = parts.repair.watermarks
+        watermarks.forget(table, tokens)
+        try await LoopWork("save watermarks", on: parts.host.loops[0], of: parts.host) {
+            try await watermarks.save()
+        }.value()
     }
 
     /// Streams lost tokens from the replicas that are up, and notes in `attempt` whether that was enough.

@@ -27,6 +27,10 @@ extension NodeStart {
         options.fileForm = SSTableForm(formats)
         options.writesRecords = formats >= .storageRecords
         options.hasIncrementalBackups = configuration.boolean("incremental_backups")
+        let folder: String = configuration.dataDirectory + "/metadata"
+        options.truncationTimes = try await LoopWork("read truncation times", on: host.loops[0], of: host) {
+            [disk = host.disk] in try await TruncationTimes.open(directory: folder, disk: disk).all
+        }.value()
         // Nobody misses the writes of a table that was dropped, or traces and the repair history.
         let needed: Set<UUID> = Set(tables.map(\.id))
         let expendable: Set<UUID> = Set(tables.filter { SystemKeyspaceNames.isReplicated($0.keyspace) }.map(\.id))
@@ -36,7 +40,12 @@ extension NodeStart {
             isLocked: true, events: storage.hear)
         open.add(.storage) { await engine.close() }
         for id in unlogged { try await engine.setLogged(false, table: id) }
-        if engine.wasInterrupted { try await engine.renewCounterIDs(of: unlogged) }
+        if !options.writesRecords {
+            // These formats do not record the counter id, and the host id may have a stale count.
+            try await engine.renewCounterIDs(of: tables.map(\.id))
+        } else if engine.wasInterrupted {
+            try await engine.renewCounterIDs(of: unlogged)
+        }
         for note in engine.openingNotes {
             logs.logger("storage").warning("The commit log was not as expected", metadata: ["note": "\(note)"])
         }

@@ -19,8 +19,8 @@ final class Recovery: @unchecked Sendable {
     private(set) var refusedCount = 0
     /// No record of the log was written before this second.
     var logStartSeconds: Int64 = .min
-    /// Records that are not replayed because their shard has lost its manifest, and with it the knowledge of what was
-    /// truncated. Other replicas have them.
+    /// Records that are not replayed: their table was truncated during the life of the log, and their shard has lost the
+    /// manifest that said where.
     var skipped: Set<DirtyTable> = []
 
     init(shards: [ShardStore], layout: ShardLayout, host: Host) {

@@ -15,10 +15,10 @@ struct ShardFolders {
     let health: StorageHealth
     /// Whether manifests may have what formats 5 add.
     var writesRecords = false
-    /// Whether every shard is known to have had a manifest (`DataOrigin`).
-    var hadManifests = false
-    /// Makes the manifest of a shard that has lost its own, from its index and its tokens.
-    var replacement: (Int, ClosedRange<Token>) -> ShardManifest = { shard, _ in ShardManifest(shard: shard) }
+    /// If there is one, every shard has had a manifest.
+    var origin: DataOrigin?
+    /// Marks the tables of a shard as incomplete in its tokens. The flag says that the manifest is a new one.
+    var markLoss: (inout ShardManifest, ClosedRange<Token>, _ isNew: Bool) -> Void = { _, _, _ in }
 
     private var layoutFile: ManifestFile {
         ManifestFile(
@@ -111,10 +111,8 @@ struct ShardFolders {
                 throw .damaged(
                     file: folder + "/manifest", offset: 0, reason: "it is missing, and there are SSTables beside it")
             }
-            guard isMissing || hadManifests else { return ShardManifest(shard: shard) }
-            let made: ShardManifest = replacement(shard, ShardSlices(count: layout.shardCount).tokens(of: shard))
-            try await manifestFile(folder).write(made.encoded(withRecords: writesRecords))
-            return made
+            guard isMissing || origin != nil else { return ShardManifest(shard: shard) }
+            return try await recordLoss(ShardManifest(shard: shard), in: layout, isNew: true)
         }
         var listed: Set<UInt64> = []
         for table in manifest.tables { listed.formUnion(table.files.map(\.generation)) }
@@ -129,7 +127,19 @@ struct ShardFolders {
         } catch {
             throw StorageError(error)
         }
-        return manifest
+        guard origin?.supersedes(manifest, in: layout) == true else { return manifest }
+        return try await recordLoss(manifest, in: layout, isNew: false)
+    }
+
+    private func recordLoss(
+        _ manifest: ShardManifest, in layout: ShardLayout, isNew: Bool
+    ) async throws(StorageError) -> ShardManifest {
+        var marked: ShardManifest = manifest
+        // Far beyond any generation of the folder that was here, so that it is recognized if it comes back.
+        marked.nextGeneration = max(marked.nextGeneration, origin?.nextGenerations.max() ?? 0) + 1 << 32
+        markLoss(&marked, ShardSlices(count: layout.shardCount).tokens(of: manifest.shard), isNew)
+        try await manifestFile(folder(of: manifest.shard, in: layout)).write(marked.encoded(withRecords: writesRecords))
+        return marked
     }
 
     /// Nil when the shard has never had a file: its manifest is made before the first one.

@@ -45,6 +45,8 @@ extension ShardStore {
                     proof = try await fetch(lost, .completeReplicas)
                 }
             }
+            // A scrub may have rewritten a held SSTable, whose rows would then escape the cutoff.
+            guard proof.runs.isEmpty || held.isSubset(of: table.sstables.map(\.generation)) else { throw .cancelled }
             #if PLANTS
             if Plant.isOn(.healDropsHealthyRows) {
                 for other in table.sstables.map(\.generation) where held.contains(other) && losses[other] == nil {

@@ -419,6 +419,14 @@ public final class ShardStore: @unchecked Sendable {
         hasManifest = true
     }
 
+    /// Says whether the manifest may have what formats 5 add, and writes what was only in memory so far.
+    func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
+        await manifestGate.enter()
+        defer { manifestGate.leave() }
+        if isAllowed, !writesRecords { try await manifestFile.write(manifest.encoded(withRecords: true)) }
+        writesRecords = isAllowed
+    }
+
     /// The generation of the next file.
     func takeGeneration() -> UInt64 {
         nextGeneration += 1

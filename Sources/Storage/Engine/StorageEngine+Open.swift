@@ -53,11 +53,13 @@ extension StorageEngine {
         var skipped: Set<DirtyTable> = []
         var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
         folders.writesRecords = options.writesRecords
-        folders.hadManifests = origin != nil
-        folders.replacement = { shard, tokens in
-            skipped.formUnion(
-                tables.filter { logLoss($0.id) == .mended }.map { DirtyTable(shard: shard, table: $0.id) })
-            return ShardManifest(lostShard: shard, tokens, tables.filter { logLoss($0.id) != .bearable })
+        folders.origin = origin
+        folders.markLoss = { manifest, tokens, isNew in
+            manifest.addPlaceholders(for: tables.filter { logLoss($0.id) != .bearable }, in: tokens)
+            guard isNew else { return }
+            for table in tables { manifest.change(table.id) { $0.incarnation = table.incarnation } }
+            let emptied: [TableDefinition] = tables.filter { options.wasEmptied($0, since: origin?.openedSeconds) }
+            skipped.formUnion(emptied.map { DirtyTable(shard: manifest.shard, table: $0.id) })
         }
         let (layout, manifests) = try await folders.open(shardCount: host.loops.count)
         let throttles = ShardStore.Throttles(options, host.time)
@@ -83,7 +85,7 @@ extension StorageEngine {
         }
         let engine = StorageEngine(
             anchors, options: options, host: host, commitLog: log, openingNotes: notes, health: health, origin: origin,
-            wasInterrupted: wasInterrupted)
+            layoutNumber: layout.number, wasInterrupted: wasInterrupted)
         do throws(StorageError) {
             try await engine.begin(tables, isHeldUp: recovery.isHeldUp)
         } catch {
@@ -240,22 +242,23 @@ extension ShardStore {
 }
 
 extension ShardManifest {
-    /// The manifest of a shard whose folder is lost: each table has an entry without a file, which keeps it incomplete
-    /// until it is healed (`ShardStore.setAsideLog`).
-    fileprivate init(lostShard shard: Int, _ tokens: ClosedRange<Token>, _ tables: [TableDefinition]) {
-        self.init(shard: shard)
+    /// Gives each table an entry without a file, which keeps it incomplete until it is healed (`ShardStore.setAsideLog`).
+    fileprivate mutating func addPlaceholders(for tables: [TableDefinition], in tokens: ClosedRange<Token>) {
         for table in tables {
             let placeholder = File(generation: nextGeneration, byteCount: 0, tokens: tokens)
             nextGeneration += 1
-            change(table.id) { entry in
-                entry.files = [placeholder]
-                entry.incarnation = table.incarnation
-            }
+            change(table.id) { $0.files.append(placeholder) }
         }
     }
 }
 
 extension StorageOptions {
+    /// Whether a table was truncated or recreated since a second; ever, if that is nil.
+    fileprivate func wasEmptied(_ table: TableDefinition, since seconds: Int64?) -> Bool {
+        let microseconds: Int64 = max(truncationTimes[table.id] ?? .min, table.recreatedAtMicroseconds)
+        return microseconds > .min && microseconds / 1_000_000 >= seconds ?? .min
+    }
+
     /// What the commit log is told of this.
     var commitLog: CommitLogOptions {
         CommitLogOptions(

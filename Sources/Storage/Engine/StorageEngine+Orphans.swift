@@ -28,16 +28,15 @@ extension StorageEngine {
 
     /// Records that the data directory is this cluster's, and that every shard has a manifest.
     package func recordOrigin(cluster: UUID, schemaEpoch: UInt64) async throws(StorageError) {
-        let isReplayed: [Bool] = try await fromEachShardAsync("write manifests") { (shard) throws(StorageError) in
-            try await shard.ensureManifest()
-            return !shard.keepsReplayed
-        }
+        try await onEachShard("write manifests") { (shard) throws(StorageError) in try await shard.ensureManifest() }
+        let isHeldUp: Bool = try await fromEachShard("look at the replay") { $0.keepsReplayed }.contains(true)
+        let generations: [UInt64] = try await fromEachShard("list generations") { $0.manifest.nextGeneration }
         let own: DataOrigin? = ownOrigin(of: cluster)
         try await record(
             DataOrigin(
-                cluster: cluster,
-                openedSeconds: isReplayed.contains(false) ? own?.openedSeconds ?? .min : openedSeconds,
-                schemaEpoch: max(schemaEpoch, own?.schemaEpoch ?? 0)))
+                cluster: cluster, openedSeconds: isHeldUp ? own?.openedSeconds ?? .min : openedSeconds,
+                schemaEpoch: max(schemaEpoch, own?.schemaEpoch ?? 0), layout: layoutNumber, nextGenerations: generations
+            ))
     }
 
     /// Records that tables of a schema epoch are about to be created.

@@ -26,15 +26,17 @@ public final class StorageEngine: Sendable {
     /// What the data directory says of itself.
     let origin: Mutex<DataOrigin?>
     let openedSeconds: Int64
+    let layoutNumber: UInt32
     /// Whether the last process ended without flushing, so that writes outside the commit log are lost.
     package let wasInterrupted: Bool
 
     init(
         _ anchors: [ShardAnchor], options: StorageOptions, host: Host, commitLog: CommitLog, openingNotes: [String],
-        health: StorageHealth, origin: DataOrigin? = nil, wasInterrupted: Bool = false
+        health: StorageHealth, origin: DataOrigin? = nil, layoutNumber: UInt32 = 1, wasInterrupted: Bool = false
     ) {
         self.origin = Mutex(origin)
         self.openedSeconds = host.time.wallSeconds
+        self.layoutNumber = layoutNumber
         self.wasInterrupted = wasInterrupted
         self.anchors = anchors
         self.shards = anchors.map(\.shard)
@@ -96,7 +98,7 @@ public final class StorageEngine: Sendable {
     /// Says whether manifests may have what formats 5 add.
     package func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
         try await onEachShard("change the form of manifests") { (shard) throws(StorageError) in
-            shard.writesRecords = isAllowed
+            try await shard.setWritesRecords(isAllowed)
         }
     }
 

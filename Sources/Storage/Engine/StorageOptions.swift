@@ -1,3 +1,5 @@
+package import Primitives
+
 /// What a storage engine is told at its start. Keys of the configuration are named in parentheses.
 public struct StorageOptions: Sendable, Hashable {
     /// When a write may be acknowledged (`commitlog_sync`).
@@ -48,6 +50,8 @@ public struct StorageOptions: Sendable, Hashable {
     public var writesRecords: Bool = false
     /// Whether new SSTables are linked into the folder `backups` (`incremental_backups`).
     public var hasIncrementalBackups: Bool = false
+    /// When tables were last truncated, in microseconds. A shard that has lost its manifest replays nothing from before.
+    package var truncationTimes: [UUID: Int64] = [:]
 
     public init(dataDirectory: String, commitLogDirectory: String) {
         self.dataDirectory = dataDirectory

@@ -10,6 +10,16 @@ struct DataOrigin: Equatable, Sendable {
     var openedSeconds: Int64
     /// No table here was created in a later schema epoch.
     var schemaEpoch: UInt64
+    /// The number of the layout, and the next generation of each of its shards, at that start. A manifest with a smaller
+    /// one is of an older copy of the shard's folder.
+    var layout: UInt32
+    var nextGenerations: [UInt64]
+
+    /// Whether a manifest is older than the one that its shard had at the last start.
+    func supersedes(_ manifest: ShardManifest, in layout: ShardLayout) -> Bool {
+        layout.number == self.layout && nextGenerations.indices.contains(manifest.shard)
+            && manifest.nextGeneration < nextGenerations[manifest.shard]
+    }
 
     private static let magic: UInt32 = 0x4D52_4F52  // MROR
 
@@ -35,6 +45,8 @@ struct DataOrigin: Equatable, Sendable {
         writer.write(cluster.low)
         writer.write(openedSeconds)
         writer.write(schemaEpoch)
+        writer.write(layout)
+        for generation in nextGenerations { writer.write(generation) }
         try await DataOrigin.file(in: directory, disk).write(writer.array())
     }
 }
@@ -46,5 +58,8 @@ extension DataOrigin {
         self.cluster = UUID(high: high, low: try reader.readUInt64())
         self.openedSeconds = try reader.readInt64()
         self.schemaEpoch = try reader.readUInt64()
+        self.layout = try reader.readUInt32()
+        self.nextGenerations = []
+        while !reader.isAtEnd { nextGenerations.append(try reader.readUInt64()) }
     }
 }

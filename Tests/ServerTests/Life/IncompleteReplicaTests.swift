@@ -30,7 +30,6 @@ import Testing
 
     /// Writes rows to all replicas and flushes them; returns each node's new SSTable.
     private static func flushed(_ ids: Range<Int>, in cluster: SimulatedCluster) async throws -> [String] {
-        for node in cluster.nodes { try await node.carryOut { try await $0.engine.flush() } }
         for id in ids { try await cluster.rowIndices("INSERT INTO k.t (id) VALUES (\(id))") }
         var paths: [String] = []
         for node in cluster.nodes {
@@ -123,6 +122,27 @@ import Testing
             #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: cluster.nodes[0]) == nil)
             try await cluster.clients.sleep(for: .seconds(30))
             for node in cluster.nodes { #expect(try await IncompleteReplicaTests.incomplete(node).isEmpty) }
+        }
+    }
+
+    @Test func aReplicaThatHasAcceptedALossCostsTheOtherNoRow() throws {
+        try started(nodeCount: 2).run { cluster in
+            try await cluster.rowIndices(
+                "ALTER TABLE k.t WITH gc_grace_seconds = 1 "
+                    + "AND tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '1'}")
+            let rows: [String] = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
+            try await cluster.rowIndices("DELETE FROM k.t WHERE id = 99")
+            let tombstones: [String] = try await IncompleteReplicaTests.flushed(0..<0, in: cluster)
+            try await cluster.clients.sleep(for: .seconds(5))
+            #expect(await IncompleteReplicaTests.failure("/repair", on: cluster.nodes[0]) == nil)
+            await IncompleteReplicaTests.lose(tombstones[0], of: cluster.nodes[0])
+            await IncompleteReplicaTests.lose(rows[1], of: cluster.nodes[1])
+            try await cluster.nodes[1].restart()
+            try await cluster.clients.sleep(for: .seconds(20))
+            #expect(await IncompleteReplicaTests.failure("/scrub", "accept_loss", on: cluster.nodes[1]) == nil)
+            try await cluster.nodes[0].restart()
+            try await cluster.clients.sleep(for: .seconds(40))
+            #expect(try await cluster.rowIndices("SELECT id FROM k.t").count == 20)
         }
     }
 

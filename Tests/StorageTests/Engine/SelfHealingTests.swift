@@ -108,6 +108,40 @@ import Testing
         }
     }
 
+    @Test func aShardFolderThatComesBackIsIncomplete() throws {
+        let node = RestartedEngine()
+        let disk: SimulatedDisk = node.machine.disk
+        try node.run { test in
+            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
+            try await test.write(0..<10)
+        }
+        let old: [(String, [UInt8])] = disk.files(under: "/var/data/shards-1").map { ($0, disk.contents(of: $0) ?? []) }
+        for (path, _) in old { disk.vanish(path) }
+        try node.run { test in
+            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
+            try await SelfHealingTests.heal(test, repairedAt: nil)
+            try await test.write(10..<20)
+        }
+        for path in disk.files(under: "/var/data/shards-1") { disk.vanish(path) }
+        for (path, bytes) in old { disk.plant(bytes, at: path) }
+        try node.run { test in #expect(test.engine.health.incompleteTables == ["ks.t"]) }
+    }
+
+    @Test(arguments: [true, false]) func aLostShardReplaysItsLogUnlessTheTableWasTruncated(isTruncated: Bool) throws {
+        var node = RestartedEngine()
+        try node.run(closes: false) { test in
+            try await test.engine.recordOrigin(cluster: RestartedEngine.cluster, schemaEpoch: 3)
+            try await test.write(0..<10)
+            if isTruncated { try await test.engine.truncate(id: EngineChange.table) }
+        }
+        if isTruncated { node.options.truncationTimes = [EngineChange.table: node.machine.host.time.wallMicroseconds] }
+        for path in node.machine.disk.files(under: "/var/data/shards-1") { node.machine.disk.vanish(path) }
+        try node.run { test in
+            try await SelfHealingTests.heal(test, repairedAt: nil)
+            #expect(try await test.liveKeys().count == (isTruncated ? 0 : 10))
+        }
+    }
+
     @Test(arguments: [true, false]) func aLostShardFolderLeavesItsTablesIncomplete(isFolderLeft: Bool) throws {
         let node = RestartedEngine()
         try node.run { test in
