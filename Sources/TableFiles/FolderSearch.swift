@@ -51,6 +51,7 @@ package struct FolderSearch {
     }
 
     /// - Parameter withEmptyTables: whether the snapshot of a table without rows counts, as a folder without files.
+    ///   Snapshots are then checked against their manifests.
     /// - Throws: when there are none below one of the paths, with what is there instead.
     package static func folders(_ paths: [String], on disk: any Disk, withEmptyTables: Bool = false)
         async throws(FileProblem) -> [FileFolder]
@@ -131,9 +132,11 @@ package struct FolderSearch {
             }
         }
         if others.contains("manifest") { folder.own = try await live(in: path) }
+        let isSnapshot: Bool = withEmptyTables && names.contains("manifest.json")
+        if isSnapshot { try await requireListedFiles(in: path, names) }
         if !folder.isEmpty {
             folders.append(folder)
-        } else if withEmptyTables, try await isEmptySnapshot(path, names) {
+        } else if isSnapshot, names.contains(FolderSearch.schemaName) {
             emptyTables.append(folder)
         }
         for name in others {
@@ -152,18 +155,17 @@ package struct FolderSearch {
         }
     }
 
-    /// Whether a folder without SSTables is the snapshot of a table that had none.
-    ///
-    /// - Throws: when its manifest lists SSTables: the copy is incomplete, and the table was not empty.
-    private func isEmptySnapshot(_ path: String, _ names: [String]) async throws(FileProblem) -> Bool {
-        guard names.contains(FolderSearch.schemaName), names.contains("manifest.json") else { return false }
+    /// Refuses a partial copy of a snapshot: a missing SSTable may have held the tombstones of rows in the others.
+    private func requireListedFiles(in path: String, _ names: [String]) async throws(FileProblem) {
         let manifest: String = try await disk.text(of: "\(path)/manifest.json")
-        let texts: [Substring] = manifest.split(separator: "\"")
-        guard let missing = texts.first(where: { $0.hasSuffix(".sst") || $0.hasSuffix("-Data.db") }) else {
-            return true
+        let present: Set<String> = Set(names)
+        for text in manifest.split(separator: "\"") where text.hasSuffix(".sst") || text.hasSuffix("-Data.db") {
+            // Cassandra also lists the files of indexes, which are in folders of their own and are not needed.
+            if text.contains("/") || present.contains(String(text)) { continue }
+            throw FileProblem(
+                "The snapshot in \(path) is incomplete: its manifest.json lists \(text), which is missing. Copy it again, "
+                    + "or remove manifest.json to import what is there; deleted rows may come back then.")
         }
-        throw FileProblem(
-            "The snapshot in \(path) is incomplete: its manifest.json lists \(missing), which is missing.")
     }
 
     /// The files of a shard that are live, by its manifest.

@@ -63,6 +63,7 @@ package final class ImportHold: Sendable {
         let work: (any BackgroundWork)? = renewal.withLock { $0 }
         work?.cancel()
         await work?.wait()
+        watermarks.holds.noteImportEnd(of: table, atSeconds: host.time.wallSeconds)
         watermarks.holds.end(table)
         _ = await send(isHeld: false, to: peers())
     }

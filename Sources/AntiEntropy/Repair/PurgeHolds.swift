@@ -20,6 +20,8 @@ package final class PurgeHolds: Sendable {
         var leases: [UUID: Int64] = [:]
         /// How often the table has been held since the node started.
         var generation = 0
+        /// When the last import ended.
+        var importEndSeconds: Int64 = .min
     }
 
     private static let magic: UInt32 = 0x4D4C_5248
@@ -70,6 +72,16 @@ package final class PurgeHolds: Sendable {
     /// A number that is the same at two times only if the table was not held in between; nil while it is held.
     func generation(of table: UUID, nowSeconds: Int64) -> Int? {
         isHeld(table, nowSeconds: nowSeconds) ? nil : tables.withLock { $0[table]?.generation ?? 0 }
+    }
+
+    func noteImportEnd(of table: UUID, atSeconds seconds: Int64) {
+        tables.withLock { $0[table, default: Holds()].importEndSeconds = seconds }
+    }
+
+    /// Whether an import of a table has ended after a second. One that seems to end in the future was noted with a wrong clock.
+    func hasImportEnded(of table: UUID, afterSeconds seconds: Int64, nowSeconds: Int64) -> Bool {
+        let end: Int64 = tables.withLock { $0[table]?.importEndSeconds ?? .min }
+        return seconds < end && end <= nowSeconds
     }
 
     /// Forgets the leases of tables that are not among these.

@@ -24,6 +24,8 @@ package struct RepairReport: Sendable, Hashable {
     package var rangeCount: Int
     package var doneRangeCount = 0
     package var failedRangeCount = 0
+    /// Ranges among the done ones whose watermark did not rise, so that their tombstones stay.
+    package var unverifiedRangeCount = 0
     /// Of all ranges, from 0 to 1.
     package var doneShare: Double = 0
     package var counts = RepairCounts()
@@ -138,6 +140,8 @@ package final class RepairJob: Sendable {
             do throws(RepairFailure) {
                 if let cut = try await session.run(), let tokens = target.range.tokens {
                     parts.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
+                } else if !manner.isPreview {
+                    state.withLock { $0.report.unverifiedRangeCount += 1 }
                 }
             } catch { failure = error }
         }

@@ -292,6 +292,13 @@ package final class RepairReplica: Sendable {
         guard let generation = repair.holdGeneration,
             generation == watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds)
         else { return .cannotVouch }
+        // The generation is that of the coordinator's last request for a cut, which may have reused an earlier flush or belong to
+        // a later repair of the same range.
+        if watermarks.holds.hasImportEnded(
+            of: place.table, afterSeconds: mark.cutSeconds, nowSeconds: host.time.wallSeconds)
+        {
+            return .cannotVouch
+        }
         guard owners(place.table, place.tokens) == Set(mark.owners) else { return .otherOwners }
         guard mark.isFinal else { return .agreed }
         open.end(place, of: coordinator)
@@ -304,6 +311,7 @@ package final class RepairReplica: Sendable {
     private func hold(_ body: [UInt8]) async throws -> [UInt8] {
         let request = try HoldRequest(decoding: body.span.bytes)
         let expiry: Int64? = request.isHeld ? host.time.wallSeconds + PurgeHolds.leaseSeconds : nil
+        if !request.isHeld { watermarks.holds.noteImportEnd(of: request.table, atSeconds: host.time.wallSeconds) }
         try await watermarks.holds.setLease(request.table, holder: request.holder, untilSeconds: expiry)
         watermarks.forget(request.table)
         try await watermarks.save()

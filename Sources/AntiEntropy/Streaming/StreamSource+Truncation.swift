@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 import Coordination
 import Environment
 package import Primitives
@@ -7,6 +7,12 @@ import Storage
 /// Tables that are emptied while they are streamed. What a node has fetched before must not survive at that node: it may
 /// have emptied the table already when the rows came, or may not have been asked to because it was no member yet.
 extension StreamSource {
+    /// Says how to tell that a node has left the ring: what it fetched no longer matters, and it may not answer. Called once, at
+    /// start.
+    package func ignoreFetchers(where hasLeft: @escaping @Sendable (NodeID) -> Bool) {
+        self.hasLeft.set(hasLeft)
+    }
+
     /// To be called when a table was emptied here, before that is acknowledged: ends what is being streamed of it, and
     /// empties it at those that fetched of it while the truncation may have been under way.
     ///
@@ -16,7 +22,7 @@ extension StreamSource {
             truncationCounts[table, default: 0] += 1
             endSessions(of: table)
             forgetFetchers()
-            return fetchers[table]?.keys.sorted() ?? []
+            return fetchers[table]?.keys.filter { hasLeft.function?($0) != true }.sorted() ?? []
         }
         guard !peers.isEmpty else { return }
         let body: [UInt8] = table.bytes

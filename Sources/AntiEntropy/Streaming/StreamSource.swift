@@ -36,6 +36,7 @@ package final class StreamSource: @unchecked Sendable {
     var truncationCounts: [UUID: Int] = [:]
     /// Who has fetched of which table, and when.
     var fetchers: [UUID: [NodeID: UInt64]] = [:]
+    let hasLeft = Hook<@Sendable (NodeID) -> Bool>()
 
     private static let sweepPause: Duration = .seconds(30)
 

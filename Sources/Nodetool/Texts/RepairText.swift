@@ -57,7 +57,11 @@ enum RepairText {
         table.add("Bytes read", json["bytes_read"].plainText)
         table.add("Wrong hashes", json["wrong_hashes"].plainText)
         table.add("Duration", "\(json["duration_ms"].plainText) ms")
-        return table.text()
+        let unverified: Int = json["ranges_unverified"].integerValue
+        let note: String =
+            "\(unverified) \(unverified == 1 ? "range was" : "ranges were") repaired but not verified, so tombstones stay: a replica "
+            + "was left out, restarted or received a stream or an import, or the ring is changing. Repair again later.\n"
+        return table.text() + (unverified > 0 ? note : "")
             + json["obstacles"].elements.map { obstacle in
                 let count: Int = obstacle["ranges"].integerValue
                 return "\(obstacle["reason"].plainText): \(count) \(count == 1 ? "range" : "ranges") not repaired\n"

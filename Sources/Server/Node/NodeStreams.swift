@@ -14,6 +14,15 @@ struct NodeStreams: RangeReceiver, RangeKeeper {
     let metadata: MetadataLog
     let local: NodeID
 
+    init(source: StreamSource, receiver: StreamReceiver, engine: StorageEngine, metadata: MetadataLog, local: NodeID) {
+        self.source = source
+        self.receiver = receiver
+        self.engine = engine
+        self.metadata = metadata
+        self.local = local
+        source.ignoreFetchers { node in metadata.current?.member(node).map { $0.state == .left } ?? true }
+    }
+
     func pull(
         _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
     ) async throws {

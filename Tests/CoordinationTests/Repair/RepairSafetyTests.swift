@@ -1,4 +1,3 @@
-import AntiEntropy
 import Cluster
 import Coordination
 import DataModel
@@ -7,6 +6,8 @@ import Primitives
 import SimulatedHost
 import Storage
 import Testing
+
+@testable import AntiEntropy
 
 /// What a repair must not spread or vouch for, and rows that are larger than any write.
 @Suite struct RepairSafetyTests {
@@ -135,11 +136,40 @@ import Testing
             #expect(held() == [true, true, true])
             await test.pause(.seconds(4 * PurgeHolds.leaseSeconds))
             #expect(held() == [true, true, true])
-            _ = try await node.repair()
+            let report: RepairReport = try await node.repair()
+            #expect(report.unverifiedRangeCount == report.rangeCount)
             #expect(test.nodes.allSatisfy { $0.map(RepairSafetyTests.watermark) == TokenSeconds.never })
             try await LoopWork<Void, any Error>("end", on: node.host.loops[0], of: node.host) { await hold.end() }
                 .value()
             #expect(held() == [false, false, false])
+        }
+    }
+
+    /// The import ends between two ranges of one repair, which share a cut that is older than its rows.
+    @Test func aCutFromBeforeTheEndOfAnImportVerifiesNothing() throws {
+        try CoordinatedWorld(seed: 9).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            let table: RepairTable = CoordinatedNode.repairTable(ReplicaWorld.table)
+            let target: RepairTarget = try #require(try node.plan(RepairOptions(keyspace: "ks"), [table]).targets.first)
+            let cuts = RepairCuts()
+            let results: [Int64?] = try await LoopWork<[Int64?], any Error>(
+                "repair", on: node.host.loops[0], of: node.host
+            ) {
+                func repair() async throws -> Int64? {
+                    try await RepairSession(
+                        target, RepairManner(), local: node.id, messenger: node.messages, host: node.host,
+                        loop: node.host.loops[0], cuts: cuts
+                    ).run()
+                }
+                let first: Int64? = try await repair()
+                try await node.host.time.sleep(for: .seconds(3))
+                let hold = ImportHold(table.id, watermarks: node.watermarks, messenger: node.messages, host: node.host)
+                { [] }
+                try await hold.begin()
+                await hold.end()
+                return [first, try await repair()]
+            }.value()
+            #expect(results.map { $0 != nil } == [true, false])
         }
     }
 

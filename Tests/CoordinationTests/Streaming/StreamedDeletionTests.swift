@@ -97,6 +97,18 @@ import Testing
         }
     }
 
+    @Test func aTruncationDoesNotWaitForAFetcherThatHasLeftTheRing() throws {
+        try StreamWorld(seed: 25).run(shards: [1, 1]) { test in
+            let (source, target) = (test.nodes[0], test.nodes[1])
+            try await source.write(1)
+            try await target.receiver.pull(test.pull([.wholeRing]), held: StreamedDeletionTests.silent)
+            target.isDead = true
+            await #expect(throws: MessageFailure.self) { try await source.truncate() }
+            source.source.ignoreFetchers { $0 == StreamWorld.id(1) }
+            try await source.truncate()
+        }
+    }
+
     @Test func aCorruptSourceRefusesAPullAndGivesWhatItHasToASalvage() throws {
         try StreamWorld(seed: 22).run(shards: [1, 2]) { test in
             let (source, target) = (test.nodes[0], test.nodes[1])

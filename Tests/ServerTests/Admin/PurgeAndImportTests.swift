@@ -134,7 +134,7 @@ import Testing
         }
     }
 
-    @Test func aSnapshotThatLacksItsSSTablesIsNotTakenForAnEmptyTable() throws {
+    @Test(arguments: [1, 2]) func aSnapshotThatLacksSomeOrAllOfItsSSTablesIsRefused(_ missingCount: Int) throws {
         try PurgeAndImportTests.start(nodes: 1).run { cluster in
             try await PurgeAndImportTests.run(
                 cluster,
@@ -142,9 +142,11 @@ import Testing
                     PurgeAndImportTests.keyspace(1), "CREATE TABLE k.t (k int PRIMARY KEY)",
                     "INSERT INTO k.t (k) VALUES (1)",
                 ])
+            try await PurgeAndImportTests.operate(cluster, 0, "/flush")
+            try await PurgeAndImportTests.run(cluster, ["INSERT INTO k.t (k) VALUES (2)"])
             let folder: String = try await PurgeAndImportTests.snapshot(cluster)
             let machine: SimulatedMachine = cluster.nodes[0].machine
-            for path in machine.disk.files(under: folder) where path.hasSuffix(".sst") {
+            for path in machine.disk.files(under: folder).filter({ $0.hasSuffix(".sst") }).prefix(missingCount) {
                 try await machine.host.disk.remove(path)
             }
             let report = try await PurgeAndImportTests.operate(cluster, 0, "/import", [("directory", folder)])

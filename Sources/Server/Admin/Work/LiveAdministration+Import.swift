@@ -210,7 +210,8 @@ private final class LiveImportTarget: ImportTarget {
         for attempt in 1...LiveImportTarget.attemptCount {
             try await check(table)
             let failures: [CoordinationFailure?] = await writes.write(
-                waiting, .quorum, .simple, timeoutMilliseconds: LiveImportTarget.timeoutMilliseconds)
+                waiting, .quorum, .simple, ticket: WriteTicket(.import),
+                timeoutMilliseconds: LiveImportTarget.timeoutMilliseconds)
             guard let failure = failures.compactMap({ $0 }).first else { return }
             guard attempt < LiveImportTarget.attemptCount else {
                 throw AdminFailure.unavailable(try await parts.group.run(on: 0) { $0.clientError(failure).message })

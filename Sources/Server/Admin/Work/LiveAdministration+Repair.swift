@@ -217,6 +217,7 @@ extension LiveAdministration {
             "started_ms": .integer(Int(clamping: report.startedAtMicroseconds / 1_000)),
             "ranges": .integer(report.rangeCount), "ranges_done": .integer(report.doneRangeCount),
             "ranges_failed": .integer(report.failedRangeCount),
+            "ranges_unverified": .integer(report.unverifiedRangeCount),
             "rows_compared": .integer(report.counts.rowsCompared),
             "rows_streamed": .integer(report.counts.rowsStreamed),
             "bytes_streamed": .integer(report.counts.bytesStreamed),
