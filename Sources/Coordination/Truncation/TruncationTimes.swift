@@ -194,6 +194,8 @@ package final class TruncationTimes: Sendable {
     package func adopt(_ stamp: Int64, of table: UUID) async throws(MetadataError) {
         _ = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
+            // A new node notes a recreated table when it joins, which is later than what the stamp stands for.
+            if stamp > entry.begun { entry.microseconds = min(entry.microseconds, stamp) }
             entry.begun = max(entry.begun, stamp)
             entries[table] = entry
             return nil

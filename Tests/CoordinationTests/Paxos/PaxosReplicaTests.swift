@@ -100,6 +100,9 @@ import Testing
             let times = try await LoopWork("note a truncation", on: host.loops[0], of: host) {
                 let times = try await TruncationTimes.open(directory: "/data", disk: host.disk)
                 if hasJoinedLater {
+                    // It has seen the table, created WITH ID, only after values were decided for it.
+                    let joined: Int64 = PaxosReplicaTests.ballot(100).microseconds
+                    _ = try await times.begin(ReplicaWorld.table, stamp: 1, at: joined)
                     try await times.adopt(truncated, of: ReplicaWorld.table)
                 } else {
                     try await times.note(ReplicaWorld.table, at: truncated)
