@@ -39,7 +39,9 @@ package final class BatchCoordinator: @unchecked Sendable {
             return
         }
         try check(batch, level)
-        let stored = StoredBatch(id: identifier(), mutations: batch.map(\.mutation))
+        let stored = StoredBatch(
+            id: identifier(), mutations: batch.map(\.mutation),
+            schemaEpoch: view.messages.checksWrites ? ticket.schemaEpoch : nil)
         let keepers: [NodeID] = try await store(stored, level, timeoutMilliseconds, trace)
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)

@@ -119,6 +119,13 @@ package final class BatchLog: Sendable {
     /// Keeps a batch; it is durable when this returns.
     func store(_ batch: StoredBatch) async throws {
         let now: Int64 = clock.next()
+        // A table that is created again after `now` is recognized at the replay, by its time.
+        for mutation in batch.mutations {
+            guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let known = tables(id) else {
+                continue
+            }
+            guard known.incarnation <= epoch else { throw ReplicaError.staleSchema }
+        }
         try await node.apply(table.storing(batch, at: now), WriteTicket(.batchLog))
         shared.withLock { shared in
             shared.storedAt[batch.id] = now
@@ -256,7 +263,7 @@ package final class BatchLog: Sendable {
         let age: Int64 = max(0, clock.current &- storedAt) / 1_000_000
         let wanted: [PartitionWrite] = mutations.compactMap { mutation in
             guard let id = UUID(mutation.span.bytes), let table = tables(id), age < Int64(table.graceSeconds),
-                storedAt > truncatedAt(id) ?? .min, storedAt >= node.truncations?.graces.floor(of: id) ?? .min
+                storedAt > truncatedAt(id) ?? .min, storedAt >= table.graceFloor
             else { return nil }
             return PartitionWrite(mutation: mutation, replication: table)
         }

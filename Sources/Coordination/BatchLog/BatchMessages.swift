@@ -3,7 +3,7 @@ import Primitives
 
 /// A batch on its way to the nodes that keep it.
 ///
-///     store  := format u8 (1) · batch (16) · count u32 · (length u32 · mutation)*       answered by nothing
+///     store  := format u8 (1) · batch (16) · count u32 · (length u32 · mutation)* · [schema epoch u64]   answered by nothing
 ///     remove := format u8 (1) · batch (16)                                              not answered
 enum BatchMessage {
     private static let format: UInt8 = 1
@@ -17,6 +17,7 @@ enum BatchMessage {
             writer.write(UInt32(truncatingIfNeeded: mutation.count))
             writer.write(mutation)
         }
+        if let epoch = batch.schemaEpoch { writer.write(epoch) }
     }
 
     static func write(removing batch: UUID, to writer: inout ByteWriter) {
@@ -38,8 +39,9 @@ enum BatchMessage {
             try MutationReader.validate(mutation.span.bytes)
             mutations.append(mutation)
         }
+        let epoch: UInt64? = reader.isAtEnd ? nil : try reader.readUInt64()
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
-        return StoredBatch(id: id, mutations: mutations)
+        return StoredBatch(id: id, mutations: mutations, schemaEpoch: epoch)
     }
 
     static func readID(_ body: RawSpan) throws(DecodingError) -> UUID {

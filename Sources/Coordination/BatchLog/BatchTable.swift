@@ -6,6 +6,8 @@ struct StoredBatch: Sendable, Equatable {
     /// A version 1 UUID: who wrote the batch, and when.
     let id: UUID
     let mutations: [[UInt8]]
+    /// The epoch of the schema that the mutations were encoded for; nil before `Formats.checkedWrites`. Not stored.
+    var schemaEpoch: UInt64?
 }
 
 /// How batches are kept: in `system.batches`, a table like any other, whose ids the node's catalog knows.

@@ -141,11 +141,11 @@ package final class CounterCoordinator: @unchecked Sendable {
         guard let table = replica.store.table(deltas.table) else { throw outcome.failure(.incompatibleSchema) }
         if table.isIncomplete(deltas.token) { throw .unavailable(level, required: rule.needed, alive: 0) }
         trace?.add("Reading counter values and adding to them")
-        let (mutation, position) = try await count(deltas, table, deadline, outcome)
+        let (mutation, position, ticket) = try await count(deltas, table, deadline, outcome)
         trace?.addWrite(to: table)
         if !replica.wait(for: position, outcome, tag: 0, isCounter: true) { outcome.writeEnded(0, .durable) }
         writes.replicate(
-            mutation.span.bytes, appliedAt: position, plan, level, .counter,
+            mutation.span.bytes, appliedAt: position, ticket, plan, level, .counter,
             timeoutMilliseconds: UInt32(clamping: milliseconds(until: deadline)), observer: outcome, tag: 0,
             trace: trace)
         if let failure = await outcome.wait() { throw failure }
@@ -159,10 +159,14 @@ package final class CounterCoordinator: @unchecked Sendable {
     /// Reads, adds and applies, while nobody else counts in the partition.
     private func count(
         _ deltas: CounterDeltas, _ table: TableStore, _ deadline: UInt64, _ outcome: CounterOutcome
-    ) async throws(CoordinationFailure) -> (mutation: [UInt8], position: LogPosition) {
+    ) async throws(CoordinationFailure) -> (mutation: [UInt8], position: LogPosition, ticket: WriteTicket) {
         let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
         guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.late }
         defer { locks.leave(deltas.token) }
+        // The mutation holds the total that is read now, so it cannot be ordered after a truncation that ends later.
+        let stamp: Int64? = replica.admission.truncations?.stampOfTotals(
+            in: table.id, at: host.time.monotonicNanoseconds)
+        let ticket = WriteTicket(.counter, truncation: stamp, madeAt: view.clock.current)
         do throws(StorageError) {
             var shards: CounterShards = try await stored(deltas, table)
             guard host.time.monotonicNanoseconds < deadline else { throw .closed }
@@ -171,7 +175,7 @@ package final class CounterCoordinator: @unchecked Sendable {
                 mutation = try deltas.counted(by: &shards, number: numbers.next())
             } catch { throw .decoding(error) }
             do throws(ReplicaError) {
-                return (mutation, try await replica.applyWithPatience(mutation, to: table, WriteTicket(.counter)))
+                return (mutation, try await replica.applyWithPatience(mutation, to: table, ticket), ticket)
             } catch {
                 guard case .storage(let failure) = error else { throw .closed }
                 throw failure

@@ -168,7 +168,11 @@ package final class PaxosReplica: @unchecked Sendable {
         let margin: Int64 = isAcceptor ? PaxosReplica.requestMicroseconds : PaxosReplica.commitMicroseconds
         let madeAt: Int64 = decision.origin.microseconds
         guard madeAt < shard.host.time.wallMicroseconds &- margin else { return false }
-        return madeAt < shard.admission.purgeStart(of: target, token)
+        // No participant has the rows of a value that is being finished, unless a repair has spread or deleted them.
+        let isRepaired: Bool =
+            target.purgeStartWithoutGrace(token, nowSeconds: shard.host.time.wallSeconds) != nil
+            && target.definition.options.tombstoneGC["mode"] != "immediate"
+        return (isCatchUp || isRepaired) && madeAt < shard.admission.purgeStart(of: target, token)
     }
 
     // MARK: Where the partition is

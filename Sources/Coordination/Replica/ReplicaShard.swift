@@ -90,7 +90,12 @@ public final class ReplicaShard: @unchecked Sendable {
     }
 
     /// Whether requests have to ask `MetadataLag` before they write or are authorized. Hot: once per request.
-    public var isMetadataStale: Bool { admission.fence.isStale.load(ordering: .relaxed) }
+    ///
+    /// - Parameter nanoseconds: when the request was read, on the monotonic clock.
+    public func mayBeStale(at nanoseconds: UInt64) -> Bool {
+        nanoseconds > admission.fence.awakeUntilNanoseconds.load(ordering: .acquiring)
+            || admission.fence.isStale.load(ordering: .relaxed)
+    }
 
     private static func ticks(_ duration: Duration) -> UInt64 {
         UInt64(max(1, min(1e15, duration / tick)))

@@ -8,6 +8,10 @@ final class ShardFence: Sendable {
     let schemaEpoch = Atomic<UInt64>(0)
     /// The newest truncation stamp that the node knows, of any table.
     let truncation = Atomic<Int64>(0)
+    /// Counts the changes of any table's truncation stamp.
+    let truncationVersion = Atomic<Int>(0)
+    /// After this moment of the monotonic clock the node may have been paused, and may have unread metadata changes.
+    let awakeUntilNanoseconds = Atomic<UInt64>(.max)
     /// Whether the node knows of newer cluster metadata than it acts on (`MetadataLag`).
     let isStale = Atomic<Bool>(false)
 }

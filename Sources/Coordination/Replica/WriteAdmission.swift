@@ -25,6 +25,9 @@ final class WriteAdmission {
     var truncations: TruncationTimes?
     private let time: any TimeSource
     let byteLimit: Int
+    /// The truncation stamps of tables, as far as they were needed since the fence had this version.
+    private var stamps: [UUID: Int64] = [:]
+    private var stampsVersion = 0
 
     /// How long the nodes of one truncation may take to reach it: the default `truncate_request_timeout`.
     private static let truncationMicroseconds: Int64 = 60_000_000
@@ -79,7 +82,8 @@ final class WriteAdmission {
         guard epoch >= definition.incarnation else { throw .staleSchema }
         // A stored mutation has been acknowledged or given up already; its other columns still matter.
         guard ticket.madeAt == nil, !definition.droppedColumns.isEmpty else { return }
-        let columns: Set<UInt16> = Set((definition.statics + definition.regulars).map(\.id))
+        var columns: Set<UInt16> = Set((definition.statics + definition.regulars).map(\.id))
+        columns.insert(HiddenColumn.writtenValues)
         let isCurrent: Bool
         do throws(DecodingError) {
             isCurrent = try WriteAdmission.writesOnly(columns, mutation)
@@ -108,8 +112,12 @@ final class WriteAdmission {
 
     @inline(never)
     private func checkTruncation(_ table: TableStore, _ known: Int64) throws(ReplicaError) {
-        guard let stamp = truncations?.begun(table.id), stamp > known else { return }
-        throw .truncated(stamp)
+        // A node that has restarted may stay behind the newest stamp for long, so this must not take the shared lock.
+        let version: Int = fence.truncationVersion.load(ordering: .relaxed)
+        if version != stampsVersion { (stamps, stampsVersion) = ([:], version) }
+        let stamp: Int64 = stamps[table.id] ?? truncations?.begun(table.id) ?? 0
+        stamps[table.id] = stamp
+        if stamp > known { throw .truncated(stamp) }
     }
 
     /// Checks a mutation that was stored for a while.
@@ -140,8 +148,10 @@ final class WriteAdmission {
     /// Tombstones from before this time may have outlived their grace period, the present one or a former one. In
     /// microseconds since 1970.
     func graceStart(of table: TableStore) -> Int64 {
-        let start: Int64 = time.wallMicroseconds &- Int64(table.definition.options.gcGraceSeconds) &* 1_000_000
-        return max(start, truncations?.graces.floor(of: table.id) ?? .min)
+        let (options, now): (TableOptions, Int64) = (table.definition.options, time.wallMicroseconds)
+        let floor: Int64 = options.graceFloorMicroseconds
+        // A floor in the future comes from a wrong clock.
+        return max(now &- Int64(options.gcGraceSeconds) &* 1_000_000, floor > now ? .min : floor)
     }
 
     /// As `graceStart`, but no later than the table's `tombstone_gc` has let tombstones of a partition be purged.

@@ -31,8 +31,6 @@ package final class TruncationTimes: Sendable {
         var fences: [ShardFence] = []
     }
 
-    /// The other record of what old mutations must not undo.
-    let graces: GraceHistory
     private let record: DurableRecord
     private let state: Mutex<State>
     private let gate = SerialGate()
@@ -42,19 +40,17 @@ package final class TruncationTimes: Sendable {
     /// After that a truncation is over on all nodes or has failed: far more than any `truncate_request_timeout`.
     private static let longestTruncation: Duration = .seconds(600)
 
-    private init(_ record: DurableRecord, _ entries: [UUID: Entry], _ graces: GraceHistory) {
+    private init(_ record: DurableRecord, _ entries: [UUID: Entry]) {
         self.record = record
-        self.graces = graces
         self.state = Mutex(State(entries: entries, newest: entries.values.map(\.begun).max() ?? 0))
     }
 
     /// Reads what former processes have noted. On loop 0.
     package static func open(directory: String, disk: any Disk) async throws(MetadataError) -> TruncationTimes {
         let record = DurableRecord(disk: disk, directory: directory, name: "truncations", magic: magic)
-        let graces = try await GraceHistory(directory: directory, disk: disk)
-        guard let payload = try await record.load() else { return TruncationTimes(record, [:], graces) }
+        guard let payload = try await record.load() else { return TruncationTimes(record, [:]) }
         do throws(DecodingError) {
-            return TruncationTimes(record, try entries(payload), graces)
+            return TruncationTimes(record, try entries(payload))
         } catch { throw .damaged(path: record.path, reason: "\(error)") }
     }
 
@@ -113,6 +109,23 @@ package final class TruncationTimes: Sendable {
     /// Notes that a truncation has begun somewhere.
     func hear(_ stamp: Int64) {
         state.withLock { TruncationTimes.raise(&$0, to: stamp) }
+    }
+
+    /// The truncation that a counter total is from, if it is read from now on.
+    ///
+    /// A truncation that this node has known of for a minute without finishing it has failed or passed the node by, and
+    /// must not stop its counters for good.
+    func stampOfTotals(in table: UUID, at nanoseconds: UInt64) -> Int64 {
+        state.withLock { state in
+            let entry: Entry = state.entries[table] ?? Entry()
+            let pending: Int64 = max(entry.begun, state.heard[table]?.stamp ?? 0)
+            guard pending > entry.finished else { return entry.finished }
+            guard let known = state.heard[table], known.stamp == pending else {
+                state.heard[table] = (pending, nanoseconds)
+                return entry.finished
+            }
+            return nanoseconds > known.sinceNanoseconds &+ 60_000_000_000 ? pending : entry.finished
+        }
     }
 
     /// Keeps a shard's copy of `newest` up to date.
@@ -242,6 +255,7 @@ package final class TruncationTimes: Sendable {
                 if let known = next[table]?.finished { next[table]?.finished = max(known, entry.finished) }
             }
             state.entries = next
+            for fence in state.fences { fence.truncationVersion.add(1, ordering: .relaxed) }
             TruncationTimes.raise(&state, to: next.values.map(\.begun).max() ?? 0)
         }
         return nil

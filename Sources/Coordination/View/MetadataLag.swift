@@ -12,6 +12,8 @@ import Synchronization
 package final class MetadataLag: Sendable {
     private enum Standing: Equatable {
         case current
+        /// The process was paused, and may not have read what other nodes sent meanwhile.
+        case resuming
         case catchingUp
         /// Why the node is behind, and whether it may lack changes of roles and permissions.
         case stale(StaleMetadata)
@@ -23,6 +25,9 @@ package final class MetadataLag: Sendable {
         /// The epoch that the node had learned when it last made progress or fell behind, and when that was.
         var learned: UInt64 = 0
         var sinceNanoseconds: UInt64 = 0
+        /// When the next heartbeat is overdue, and until when messages are being read after one was.
+        var awakeUntilNanoseconds: UInt64 = .max
+        var resumingUntilNanoseconds: UInt64 = 0
     }
 
     private let learned: @Sendable () -> UInt64
@@ -36,6 +41,12 @@ package final class MetadataLag: Sendable {
     private static let applyingNanoseconds: UInt64 = 250_000_000
     /// A member that is ahead repeats its epoch with every message, gossip included.
     private static let evidenceNanoseconds: UInt64 = 10_000_000_000
+    /// A metadata change does not wait for a silent node for longer than 300 ms, and it takes two to replace a column.
+    private static let pauseNanoseconds: UInt64 = 500_000_000
+    /// How long a node that was paused reads what other nodes have sent meanwhile before it serves clients.
+    private static let resumingNanoseconds: UInt64 = 100_000_000
+    /// How often `beat` is to be called.
+    package static let heartbeat: Duration = .milliseconds(200)
     private static let step: Duration = .milliseconds(50)
 
     /// - Parameter learned: the epoch whose roles and permissions are in force.
@@ -57,12 +68,30 @@ package final class MetadataLag: Sendable {
         guard epoch > own else { return }
         state.withLock { state in
             if state.heard <= own || now > state.heardAtNanoseconds &+ MetadataLag.evidenceNanoseconds {
-                state = State(learned: own, sinceNanoseconds: now)
+                (state.heard, state.learned, state.sinceNanoseconds) = (0, own, now)
             }
             state.heard = max(state.heard, epoch)
             state.heardAtNanoseconds = now
             for fence in fences { fence.isStale.store(true, ordering: .relaxed) }
         }
+    }
+
+    /// Notes that the process is running. A heartbeat that is overdue shows a pause.
+    ///
+    /// - Parameter goesOn: false when no further heartbeat follows, or the node has nobody to hear from.
+    package func beat(goesOn: Bool) {
+        state.withLock { state in
+            let now: UInt64 = time.monotonicNanoseconds
+            MetadataLag.notePause(&state, now)
+            state.awakeUntilNanoseconds = goesOn ? now &+ MetadataLag.pauseNanoseconds : .max
+        }
+        _ = standing()
+    }
+
+    private static func notePause(_ state: inout State, _ now: UInt64) {
+        guard now > state.awakeUntilNanoseconds else { return }
+        state.resumingUntilNanoseconds = now &+ resumingNanoseconds
+        state.awakeUntilNanoseconds = now &+ pauseNanoseconds
     }
 
     /// Why the node cannot catch up; nil while it is current or makes progress.
@@ -75,13 +104,19 @@ package final class MetadataLag: Sendable {
     ///
     /// - Returns: why it has not; nil when it has.
     package func catchUp(on loop: any Loop) async -> StaleMetadata? {
-        let target: UInt64 = state.withLock { $0.heard }
+        var target: UInt64?
         while true {
             switch standing() {
             case .current: return nil
             case .stale(let staleness): return staleness
+            case .resuming:
+                do throws(CancellationError) {
+                    try await time.sleep(for: MetadataLag.step)
+                } catch { return nil }
             case .catchingUp:
-                if await applied.wait(for: target, within: MetadataLag.step, on: loop) { return nil }
+                let epoch: UInt64 = target ?? state.withLock { $0.heard }
+                target = epoch
+                if await applied.wait(for: epoch, within: MetadataLag.step, on: loop) { return nil }
             }
         }
     }
@@ -92,7 +127,10 @@ package final class MetadataLag: Sendable {
         return state.withLock { state in
             let standing: Standing = MetadataLag.standing(
                 &state, learned: learned(), applied: acted, failure: failure, now: time.monotonicNanoseconds)
-            for fence in fences { fence.isStale.store(standing != .current, ordering: .relaxed) }
+            for fence in fences {
+                fence.isStale.store(standing != .current, ordering: .relaxed)
+                fence.awakeUntilNanoseconds.store(state.awakeUntilNanoseconds, ordering: .releasing)
+            }
             return standing
         }
     }
@@ -100,6 +138,7 @@ package final class MetadataLag: Sendable {
     private static func standing(
         _ state: inout State, learned: UInt64, applied: UInt64, failure: String?, now: UInt64
     ) -> Standing {
+        notePause(&state, now)
         if learned > state.learned { (state.learned, state.sinceNanoseconds) = (learned, now) }
         let waited: UInt64 = now &- state.sinceNanoseconds
         let isUnlearned: Bool = state.heard > learned && now <= state.heardAtNanoseconds &+ evidenceNanoseconds
@@ -113,6 +152,7 @@ package final class MetadataLag: Sendable {
             let reason = "cannot apply the cluster metadata of epoch \(learned): \(failure)"
             return .stale(StaleMetadata(reason: reason, affectsAccess: false))
         }
+        if now < state.resumingUntilNanoseconds { return .resuming }
         return isUnlearned || state.heard > applied && waited < applyingNanoseconds ? .catchingUp : .current
     }
 }

@@ -184,7 +184,6 @@ package final class NodeCoordination: Sendable {
         let parts: Parts = self.parts
         try await LoopWork("note a schema", on: parts.host.loops[0], of: parts.host) {
             try await parts.truncations.noteRecreations(shared, clock: parts.clock)
-            await parts.truncations.graces.follow(shared, atMicroseconds: parts.host.time.wallMicroseconds)
         }.value()
     }
 

@@ -10,12 +10,20 @@ package struct TableReplication: Sendable {
     package let counts: ReplicaCounts
     /// `gc_grace_seconds` of the table.
     package let graceSeconds: UInt32
+    /// `TableOptions.graceFloorMicroseconds` and `TableDefinition.incarnation`.
+    package let graceFloor: Int64
+    package let incarnation: UInt64
 
-    package init(keyspace: String = "", replication: [String: String], counts: ReplicaCounts, graceSeconds: UInt32) {
+    package init(
+        keyspace: String = "", replication: [String: String], counts: ReplicaCounts, graceSeconds: UInt32,
+        graceFloor: Int64 = .min, incarnation: UInt64 = 0
+    ) {
         self.keyspace = keyspace
         self.replication = replication
         self.counts = counts
         self.graceSeconds = graceSeconds
+        self.graceFloor = graceFloor
+        self.incarnation = incarnation
     }
 }
 

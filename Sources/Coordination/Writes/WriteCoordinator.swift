@@ -98,13 +98,14 @@ public final class WriteCoordinator: @unchecked Sendable {
     ///
     /// Nothing is refused any more, because something was done.
     func replicate(
-        _ mutation: RawSpan, appliedAt position: LogPosition, _ plan: ReplicaPlan, _ level: Consistency,
+        _ mutation: RawSpan, appliedAt position: LogPosition, _ ticket: WriteTicket, _ plan: ReplicaPlan,
+        _ level: Consistency,
         _ kind: WriteKind, timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64,
         trace: RequestTrace? = nil
     ) {
         let plan: ReplicaPlan = plan.placement == view.placementEpoch ? plan : renewed(plan, mutation)
         let operation: WriteOperation = begin(
-            mutation, WriteTicket(.counter), plan, plan.writeRule(level), level, kind, timeoutMilliseconds, observer,
+            mutation, ticket, plan, plan.writeRule(level), level, kind, timeoutMilliseconds, observer,
             tag: tag, trace)
         if plan.localPosition < 0 {
             // This node has lost the partition since.

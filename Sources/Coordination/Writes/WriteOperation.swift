@@ -1,5 +1,6 @@
 import Cluster
 import DataModel
+import Environment
 import Primitives
 import Storage
 
@@ -101,12 +102,16 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// A replica has refused the write, because it began before this node knew of a truncation.
     ///
     /// A write that has not been acknowledged overlaps the TRUNCATE, so it may come after it, and is sent again. Any other
-    /// one becomes a hint, which this node's own part of the truncation discards.
+    /// one, and one that was made of stored data, becomes a hint, which this node's own part of the truncation discards.
     @inline(never)
     func metTruncation(_ stamp: Int64, at position: Int) {
         guard let plan else { return }
         let node: NodeID = plan.set.node(at: position)
-        coordinator.replica.admission.truncations?.hear(stamp)
+        let truncations: TruncationTimes? = coordinator.replica.admission.truncations
+        truncations?.hear(stamp)
+        if ticket.origin == .counter, let table = UUID(mutation.span) {
+            _ = truncations?.hasMissed(stamp, of: table, at: coordinator.replica.host.time.monotonicNanoseconds)
+        }
         guard observer != nil, ticket.madeAt == nil else { return refuse(position, node, .timedOut) }
         ticket.truncation = max(stamp, ticket.truncation ?? 0)
         relayed &= ~(1 << UInt64(position))

@@ -2,6 +2,7 @@ package import CQL
 package import Coordination
 public import DataModel
 import Primitives
+import Storage
 import Synchronization
 
 /// A column, with what the paths that handle its values need to know, worked out once.
@@ -117,7 +118,8 @@ public final class CompiledTable: Sendable {
         self.replication = replication
         self.tableReplication = TableReplication(
             keyspace: definition.keyspace, replication: replication, counts: replicas,
-            graceSeconds: UInt32(clamping: definition.options.gcGraceSeconds))
+            graceSeconds: UInt32(clamping: definition.options.gcGraceSeconds),
+            graceFloor: definition.options.graceFloorMicroseconds, incarnation: definition.incarnation)
         self.readPolicy = ReadPolicy(
             speculation: SpeculativeRetry(definition.options.speculativeRetry),
             repairs: definition.options.readRepair.uppercased() != "NONE")

@@ -1,5 +1,5 @@
+import Coordination
 import DataModel
-import Storage
 
 /// What a table uses beyond plain columns. The hot path lists the features that it implements and takes no table that has
 /// another one, so a new feature goes the general way until it is added to a list.
@@ -23,7 +23,9 @@ struct TableFeatures: OptionSet, Sendable {
     static let hotReads: TableFeatures = [.counters, .staticColumns, .masks, .checks, .indexes, .writtenKeys]
 
     /// Extensions that concern only storage.
-    private static let storageExtensions: Set<String> = [TableOptions.tombstoneGCName, TableOptions.incarnationName]
+    private static let storageExtensions: Set<String> = TableOptions.hiddenExtensionNames.union([
+        TableOptions.tombstoneGCName
+    ])
 }
 
 extension TableFeatures {

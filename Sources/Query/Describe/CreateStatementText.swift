@@ -1,3 +1,4 @@
+import Coordination
 package import DataModel
 import Storage
 
@@ -211,7 +212,7 @@ extension TableOptions {
     /// Each option as `name = value`, in the order in which they are shown.
     fileprivate var statementTexts: [String] {
         let shownExtensions: [String] = extensions.keys.filter {
-            $0 != TableOptions.tombstoneGCName && $0 != TableOptions.incarnationName
+            $0 != TableOptions.tombstoneGCName && !TableOptions.hiddenExtensionNames.contains($0)
         }.sorted()
         let extensionEntries: [String] = shownExtensions.map { key in
             "\(StatementText.quoted(key)): 0x\((extensions[key] ?? []).hexadecimalText)"

@@ -8,7 +8,7 @@ import Environment
 extension ShardExecutor {
     /// Waits for metadata that this node has heard of; returns why it did not come.
     package func catchUp() async -> StaleMetadata? {
-        replica.isMetadataStale ? await group.coordination.lag.catchUp(on: loop) : nil
+        replica.mayBeStale(at: time.monotonicNanoseconds) ? await group.coordination.lag.catchUp(on: loop) : nil
     }
 
     /// Refuses a write, which might be encoded for columns that no longer exist.

@@ -1,5 +1,6 @@
 internal import CQL
 internal import Cluster
+internal import Coordination
 internal import DataModel
 
 /// ALTER TABLE.
@@ -193,6 +194,10 @@ extension SchemaChangeApplier {
         }
         var altered: TableDefinition = table
         altered.options = options
+        if context.formats >= .checkedWrites {
+            altered.options.noteFormerGrace(
+                seconds: table.options.gcGraceSeconds, atMicroseconds: context.nowMicroseconds)
+        }
         return altered
     }
 

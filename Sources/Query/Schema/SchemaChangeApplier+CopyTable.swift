@@ -1,4 +1,5 @@
 internal import CQL
+internal import Coordination
 internal import DataModel
 internal import Storage
 
@@ -26,7 +27,7 @@ extension SchemaChangeApplier {
         }
         let columns: [ColumnDefinition] = copiedColumns(of: source, statement, in: keyspace)
         var options = try source.options.applying(try PropertyMap(statement.properties), isNew: false)
-        options.extensions[TableOptions.incarnationName] = nil
+        for name in TableOptions.hiddenExtensionNames { options.extensions[name] = nil }
         keyspace.tables[name] = TableDefinition(
             keyspace: keyspaceName, name: name, id: context.newTableID, columns: columns, options: options,
             nextColumnID: source.nextColumnID)

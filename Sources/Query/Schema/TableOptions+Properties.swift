@@ -1,4 +1,5 @@
 internal import CQL
+internal import Coordination
 internal import DataModel
 internal import Storage
 
@@ -47,14 +48,16 @@ extension TableOptions {
                 throw .syntaxError(message: "Invalid value for property 'extensions'. It should be a map.")
             }
             extensions = extensions.filter {
-                $0.key == TableOptions.tombstoneGCName || $0.key == TableOptions.incarnationName
+                $0.key == TableOptions.tombstoneGCName || TableOptions.hiddenExtensionNames.contains($0.key)
             }
             for entry in entries {
                 guard let bytes = entry.value.blobBytes else {
                     throw .syntaxError(
                         message: "Invalid value for extension '\(entry.key.rawText)'. It should be a blob")
                 }
-                if entry.key.rawText != TableOptions.incarnationName { extensions[entry.key.rawText] = bytes }
+                if !TableOptions.hiddenExtensionNames.contains(entry.key.rawText) {
+                    extensions[entry.key.rawText] = bytes
+                }
             }
         }
         if let map = try properties.map("tombstone_gc") { tombstoneGC = try TombstoneGCOptions.normalized(map) }

@@ -1,3 +1,4 @@
+internal import Coordination
 internal import DataModel
 internal import Storage
 
@@ -67,7 +68,8 @@ enum SchemaTables {
             "crc_check_chance": NativeValue.double(options.crcCheckChance),
             "dclocal_read_repair_chance": NativeValue.double(0),
             "default_time_to_live": NativeValue.int(options.defaultTimeToLive),
-            "extensions": NativeValue.map(options.extensions.filter { $0.key != TableOptions.incarnationName }),
+            "extensions": NativeValue.map(
+                options.extensions.filter { !TableOptions.hiddenExtensionNames.contains($0.key) }),
             "gc_grace_seconds": NativeValue.int(options.gcGraceSeconds),
             "max_index_interval": NativeValue.int(options.maxIndexInterval),
             "memtable_flush_period_in_ms": NativeValue.int(options.memtableFlushPeriodMilliseconds),

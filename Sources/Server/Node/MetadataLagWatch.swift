@@ -2,19 +2,24 @@ import Cluster
 import Coordination
 import Environment
 
-/// Reports a node as not ready while it cannot catch up with the cluster's metadata.
+/// Gives `MetadataLag` its heartbeat, and reports a node as not ready while it cannot catch up with the cluster's metadata.
 struct MetadataLagWatch: Sendable {
     let lag: MetadataLag
+    let metadata: MetadataLog
     let condition: ConditionKeeper
     let host: Host
 
+    /// On a node without other members.
     private static let pause: Duration = .seconds(1)
 
     func begin() -> any BackgroundWork {
         host.background.run("watch metadata lag", on: host.loops[0]) {
+            defer { lag.beat(goesOn: false) }
             while true {
+                let hasOthers: Bool = (metadata.current?.members.count ?? 0) > 1
+                lag.beat(goesOn: hasOthers)
                 do throws(CancellationError) {
-                    try await host.time.sleep(for: MetadataLagWatch.pause)
+                    try await host.time.sleep(for: hasOthers ? MetadataLag.heartbeat : MetadataLagWatch.pause)
                 } catch { return }
                 condition.note(.metadata, lag.staleness?.reason)
             }

@@ -153,7 +153,9 @@ struct NodeStart {
         let certificates = CertificateWatch(admin.administration.certificates, host, log).begin()
         let chores: [any BackgroundWork] = [
             admin.administration.watchSnapshots(host), seedWatch.begin(), settling, upgrades, certificates,
-            MetadataLagWatch(lag: parts.coordination.lag, condition: parts.condition, host: host).begin(),
+            MetadataLagWatch(
+                lag: parts.coordination.lag, metadata: place.metadata, condition: parts.condition, host: host
+            ).begin(),
         ].compactMap(\.self)
         open.add(.chores) {
             for work in chores { work.cancel() }

@@ -88,7 +88,7 @@ extension Session: DurabilityWaiter, FastObserver {
         // The general way says what is missing, and that there is too much.
         if let login, !login.permits(statement.prepared) { return false }
         if throwsOnOverload, isFull { return false }
-        if replica.isMetadataStale, !statement.isRead || login != nil { return false }
+        if replica.mayBeStale(at: clockNanoseconds), !statement.isRead || login != nil { return false }
         let tag = WriteTag(bits: request.tag)
         // Until it is known to have been answered; a write that others take part in may end within the call.
         inFlightCount &+= 1

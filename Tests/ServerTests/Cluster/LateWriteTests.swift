@@ -38,6 +38,37 @@ import Testing
         }
     }
 
+    @Test func aHintThatIsYoungerThanARaisedGracePeriodReachesANodeThatWasDown() throws {
+        try WriteFixture.started(options: " WITH gc_grace_seconds = 0").run { cluster in
+            await cluster.nodes[2].stop()
+            try await cluster.execute("ALTER TABLE k.t WITH gc_grace_seconds = 864000")
+            try await cluster.execute(Self.insert)
+            try await cluster.clients.sleep(for: .seconds(20))
+            try await cluster.nodes[2].restart()
+            try await cluster.clients.sleep(for: .seconds(60))
+            #expect(try await cluster.execute(Self.select, at: 2, .nodeLocal) == ["1"])
+        }
+    }
+
+    @Test func aCounterTotalFromBeforeATruncationDoesNotSurviveIt() throws {
+        try WriteFixture.started().run { cluster in
+            try await cluster.execute("CREATE TABLE k.c (id int PRIMARY KEY, n counter)")
+            try await cluster.execute("UPDATE k.c SET n = n + 1000 WHERE id = 1", at: 1, .all)
+            // The leader hears of the truncation last, and counts once more before it does.
+            var slow = LinkBehavior()
+            slow.latency = SimulatedLatency(minimum: .milliseconds(400), maximum: .milliseconds(400))
+            cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[1].machine, slow)
+            async let truncated: [String] = cluster.execute("TRUNCATE k.c")
+            try await cluster.clients.sleep(for: .milliseconds(100))
+            _ = try await AccessFixture.refusal {
+                try await cluster.execute("UPDATE k.c SET n = n + 1 WHERE id = 1", at: 1)
+            }
+            _ = try await truncated
+            try await cluster.clients.sleep(for: .seconds(90))
+            #expect(try await cluster.execute("SELECT n FROM k.c", .all).allSatisfy { $0 == "1" })
+        }
+    }
+
     @Test func aHintDoesNotReachATableThatWasCreatedAgainWithItsID() throws {
         try WriteFixture.started().run { cluster in
             let ids: [String] = try await cluster.execute(

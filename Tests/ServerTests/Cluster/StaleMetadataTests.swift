@@ -40,6 +40,36 @@ import Testing
         }
     }
 
+    @Test func aNodeThatResumesReadsItsMetadataBeforeItWritesAtOne() throws {
+        try WriteFixture.started().run { cluster in
+            let connection = try await cluster.clients.connect(to: cluster.nodes[1])
+            // What other nodes have sent is read a moment after the client's request.
+            var slow = LinkBehavior()
+            slow.latency = SimulatedLatency(minimum: .milliseconds(750), maximum: .milliseconds(750))
+            for other in [0, 2] {
+                cluster.world.network.setLink(from: cluster.nodes[other].machine, to: cluster.nodes[1].machine, slow)
+            }
+            cluster.nodes[1].machine.suspend()
+            async let resumed: Void = {
+                try await cluster.clients.sleep(for: .milliseconds(720))
+                for other in [0, 2] {
+                    cluster.world.network.setLink(
+                        from: cluster.nodes[other].machine, to: cluster.nodes[1].machine, LinkBehavior())
+                }
+                cluster.nodes[1].machine.resume()
+            }()
+            try await cluster.execute("ALTER TABLE k.t DROP v")
+            try await cluster.execute("ALTER TABLE k.t ADD v text")
+            let refusal: CQLError? = try await AccessFixture.refusal {
+                try await connection.query(Self.insert, options: QueryOptions(consistency: .one))
+            }
+            try await resumed
+            try await cluster.clients.sleep(for: .seconds(10))
+            if refusal != nil { try await cluster.execute(Self.insert, at: 1) }
+            #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'new'"])
+        }
+    }
+
     @Test func aNodeThatCannotStoreMetadataRefusesWritesUntilItCan() throws {
         try WriteFixture.started().run { cluster in
             Self.failMetadata(of: cluster.nodes[1])
@@ -91,6 +121,9 @@ import Testing
 
     @Test func writesAtAllSucceedThroughOrdinarySchemaChangesAndTruncations() throws {
         try WriteFixture.started().run { cluster in
+            try await cluster.execute("DROP TABLE k.t")
+            // Rows with a decimal key have a hidden column.
+            try await cluster.execute("CREATE TABLE k.t (id int, c decimal, v text, PRIMARY KEY (id, c))")
             async let changes: Void = {
                 for round in 0..<10 {
                     try await cluster.execute("ALTER TABLE k.t ADD extra\(round) int")

@@ -1,0 +1,29 @@
+package import DataModel
+import Primitives
+import Storage
+
+/// Remembers that a table had a shorter `gc_grace_seconds` before. Raising it does not bring purged tombstones back, so
+/// it must not make old hints, batches or Paxos decisions acceptable again.
+///
+///     extension := floor in microseconds since 1970 i64
+extension TableOptions {
+    private static let graceFloorName = "martlet_grace_floor"
+
+    /// The extensions that the database keeps for itself: users neither see nor set them, and copies do not get them.
+    package static let hiddenExtensionNames: Set<String> = [incarnationName, graceFloorName]
+
+    /// Tombstones from before this time outlived a former, shorter grace period; `.min` if there was none.
+    package var graceFloorMicroseconds: Int64 {
+        guard let bytes = extensions[TableOptions.graceFloorName] else { return .min }
+        var reader = ByteReader(bytes.span.bytes)
+        return (try? reader.readInt64()) ?? .min
+    }
+
+    /// Records the grace period that these options replace, if it was shorter.
+    package mutating func noteFormerGrace(seconds: Int32, atMicroseconds now: Int64) {
+        guard seconds < gcGraceSeconds else { return }
+        var writer = ByteWriter(capacity: 8)
+        writer.write(max(graceFloorMicroseconds, now &- Int64(seconds) &* 1_000_000))
+        extensions[TableOptions.graceFloorName] = writer.array()
+    }
+}
