@@ -8,7 +8,7 @@ package struct ChangePlan: Sendable {
     package let topology: Topology
     /// The keyspaces that the change moves, by the strategy that places them before it, with the ranges that move.
     package let groups: [Group]
-    /// Nodes that are dead for good as far as this change goes: nobody waits for them.
+    /// Nodes that are dead for good as far as this change goes: nobody waits for their data.
     package let lost: Set<NodeID>
     let isAlive: @Sendable (NodeID) -> Bool
 
@@ -45,13 +45,17 @@ package struct ChangePlan: Sendable {
         change.kind == .replication && !move.losers.isEmpty ? move.after : move.gainers
     }
 
+    /// Whether the change waits for a receiver. Only the change of a dead node passes over a lost one, whose own removal has
+    /// to wait for it; any other change would take the range from a live replica and give it to nobody.
+    func isAwaited(_ receiver: NodeID) -> Bool { change.dead == nil || !lost.contains(receiver) }
+
     /// The nodes that still have to fetch something, ascending, and what. Nodes that are down and are not waited for are
     /// left out.
     package var gains: [(node: NodeID, ranges: RangeSet)] {
         var gains: [NodeID: [RingRange]] = [:]
         for group in groups {
             for move in group.moves {
-                for node in receivers(of: move) where !lost.contains(node) {
+                for node in receivers(of: move) where isAwaited(node) {
                     guard isAlive(node) || !(group.isExpendable || change.isForced) else { continue }
                     gains[node, default: []].append(move.range)
                 }
@@ -121,7 +125,7 @@ package struct ChangePlan: Sendable {
         var obstacles: Set<NodeID> = Set(unfenced(despite: alive))
         for group in groups where !group.isExpendable && !change.isAborting {
             for move in group.moves where !change.handedOver.contains(RangeSet([move.range])) {
-                for node in receivers(of: move) where !lost.contains(node) {
+                for node in receivers(of: move) where isAwaited(node) {
                     obstacles.formUnion(isAlive(node) ? sources(of: move, in: group, for: node).missing : [node])
                 }
             }

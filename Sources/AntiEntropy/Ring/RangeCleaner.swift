@@ -14,6 +14,8 @@ actor RangeCleaner {
         case streamed
         /// Also the unconfirmed ranges among these.
         case unconfirmed(RangeSet)
+        /// Also these ranges by keyspace, which the node is gaining and is about to fetch.
+        case regained([String: RangeSet])
         case everything
     }
 
@@ -102,6 +104,19 @@ actor RangeCleaner {
         return true
     }
 
+    /// Deletes what the node holds of ranges that it is already gaining. The writes that it has received as a pending replica
+    /// go too; the old replicas met the consistency level without it, and the fetch that follows brings them back.
+    func discard(_ ranges: [String: RangeSet]) async throws {
+        var failure: (any Error)?
+        do {
+            if try await !clean(nil, .regained(ranges)) { failure = RingFailure.interrupted }
+        } catch { failure = error }
+        await enter()
+        await withdraw()
+        leave()
+        if let failure { throw failure }
+    }
+
     /// Has this node clear ranges before a change makes it own them again: rows from its earlier ownership have missed the
     /// deletions since. Called once, before messages come.
     nonisolated func register(on messenger: any Messenger) {
@@ -179,6 +194,9 @@ actor RangeCleaner {
             case .streamed: kept[name] = owned.union(retained.unstreamed).union(retained.unconfirmed)
             case .unconfirmed(let ranges):
                 kept[name] = owned.union(retained.unstreamed).union(retained.unconfirmed.subtracting(ranges))
+            case .regained(let ranges):
+                kept[name] = owned.union(retained.unconfirmed).subtracting(ranges[name] ?? RangeSet())
+                    .union(retained.unstreamed)
             case .everything: break
             }
         }

@@ -86,10 +86,13 @@ extension RingOperations {
             try await self.lookAround(since: present)
         }
         if let replaced = change.replaced { try await waitUntilUnheard(replaced) }
-        try await clearGainers(of: change, in: begun, since: present)
+        let uncleared: [NodeID] = try await clearGainers(of: change, in: begun, since: present)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == present.placementEpoch else { throw RingChangeRefused.superseded }
-            return try propose(before).begun
+            var (change, begun): (RingChange, ClusterMetadata) = try propose(before)
+            change.uncleared = uncleared
+            begun.set(change)
+            return begun
         }
     }
 
@@ -105,10 +108,12 @@ extension RingOperations {
     }
 
     /// Has the members that gain ranges delete what they still hold of them from an earlier ownership.
-    private func clearGainers(of change: RingChange, in begun: ClusterMetadata, since present: ClusterMetadata)
-        async throws
-    {
-        guard present.formats >= .replicationChanges else { return }
+    ///
+    /// - Returns: those that are down, and do it before they fetch.
+    private func clearGainers(
+        of change: RingChange, in begun: ClusterMetadata, since present: ClusterMetadata
+    ) async throws -> [NodeID] {
+        guard present.formats >= .replicationChanges else { return [] }
         var gains: [NodeID: [RingRange]] = [:]
         for group in plan(change, in: begun).groups where !group.isExpendable {
             for move in group.moves {
@@ -128,6 +133,7 @@ extension RingOperations {
             try await host.time.sleep(for: settings.interval)
             try await lookAround(since: present)
         }
+        return open
     }
 
     private func isCleared(_ ranges: RangeSet, at node: NodeID, for change: RingChange) async -> Bool {

@@ -90,6 +90,8 @@ extension RingOperations {
             guard let member = before.member(local) else { throw RingFailure.notMember }
             guard member.state == .normal else { throw RingChangeRefused.wrongState(local, member.state) }
             try before.checkDeparture(of: local, isForced: isForced)
+            let kept: [String] = before.keyspaces(unstreamedAt: local)
+            guard isForced || kept.isEmpty else { throw RingChangeRefused.keepsUnstreamed(keyspaces: kept) }
             return (RingChange(id: id, kind: .leave, node: local, tokens: [], driver: local), member)
         }
         return id
@@ -149,10 +151,9 @@ extension RingOperations {
     package func end(
         of id: UUID, _ tell: @Sendable (Progress) -> Void = { _ in }
     ) async throws -> RingChangeEnd {
-        var isAborting = false
         while !isStopped {
-            guard let change = parts.log.current?.change(id) else { return isAborting ? .aborted : .done }
-            isAborting = change.isAborting
+            guard let change = parts.log.current?.change(id) else { return aborted.contains(id) ? .aborted : .done }
+            if change.isAborting { aborted.insert(id) }
             if let progress = progress[id] { tell(progress) }
             try await host.time.sleep(for: .milliseconds(50))
         }
@@ -189,6 +190,7 @@ extension RingOperations {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             try before.aborting(id, by: isDriven ? nil : local)
         }
+        aborted.insert(id)
     }
 
     /// Takes a node out at once, without its data.
@@ -200,14 +202,20 @@ extension RingOperations {
 }
 
 extension ClusterMetadata {
-    /// The keyspaces of users of which some range has no replica but a node, or none that is not lost.
+    /// The keyspaces of which a node keeps ranges that their owners never got.
+    func keyspaces(unstreamedAt node: NodeID) -> [String] {
+        schema.keyspaces.keys.filter { !retained[$0, node].unstreamed.isEmpty }.sorted()
+    }
+
+    /// The keyspaces of users of which a node has data that no other node has, or none that is not lost.
     package func keyspaces(heldOnlyBy node: NodeID) -> [String] {
         let topology = Topology(self, local: node)
-        return keyspacesByStrategy.filter { strategy, _ in
+        let owned: [String] = keyspacesByStrategy.filter { strategy, _ in
             topology.placement(for: strategy).distinctSets.contains { set in
                 set.natural.contains(node) && set.natural.allSatisfy { $0 == node || lostNodes.contains($0) }
             }
-        }.flatMap(\.keyspaces).filter { !ClusterMetadata.ownKeyspaces.contains($0) }.sorted()
+        }.flatMap(\.keyspaces).filter { !ClusterMetadata.ownKeyspaces.contains($0) }
+        return Set(owned + keyspaces(unstreamedAt: node)).sorted()
     }
     /// Refuses what would leave fewer nodes than copies, unless `isForced`; and always what would leave none.
     fileprivate func checkDeparture(of node: NodeID, isForced: Bool) throws {

@@ -106,6 +106,8 @@ package actor RingOperations {
     var bypassed: [UUID: Set<NodeID>] = [:]
     /// The changes that this node wants to begin, while they wait for their turn.
     var waitingToBegin: [UUID: RingChange] = [:]
+    /// The changes that were seen being taken back, which can be over sooner than anybody looks.
+    var aborted: Set<UUID> = []
     var steward: (any BackgroundWork)?
     private var goneNodes: Set<NodeID> = []
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
@@ -117,8 +119,9 @@ package actor RingOperations {
         let local: NodeID = parts.local
         let isAlive: @Sendable (NodeID) -> Bool = { $0 == local || liveness.isAlive($0) || reachable.contains($0) }
         self.isAlive = isAlive
-        self.cleaner = RangeCleaner(
+        let cleaner = RangeCleaner(
             host: parts.host, local: local, keeper: parts.ranges, delay: settings.cleanupDelay)
+        self.cleaner = cleaner
         self.parts = parts
         self.settings = settings
         self.reachable = reachable
@@ -128,7 +131,8 @@ package actor RingOperations {
         self.arrivals = RingArrivals(
             host: parts.host, local: parts.local, messenger: parts.messenger, keeper: parts.keeper, log: log)
         self.receptions = RingReceptions(
-            host: parts.host, local: parts.local, receiver: parts.receiver, isAlive: isAlive)
+            host: parts.host, local: parts.local, receiver: parts.receiver, isAlive: isAlive,
+            discard: { try await cleaner.discard($0) })
     }
 
     /// Has this node do its part for others. Called once, before messages come.
@@ -175,6 +179,7 @@ package actor RingOperations {
     /// This node places data by a value now.
     package func follow(_ metadata: ClusterMetadata) async {
         guard !isStopped else { return }
+        aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
         await receptions.keepOnly(metadata.changes)
         for id in progress.keys where metadata.change(id) == nil && waitingToBegin[id] == nil { progress[id] = nil }
         for id in bypassed.keys where metadata.change(id) == nil { bypassed[id] = nil }

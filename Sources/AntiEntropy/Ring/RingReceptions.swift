@@ -16,12 +16,15 @@ package actor RingReceptions {
         var retryAtNanoseconds: UInt64 = 0
         /// Since when sources are missing.
         var waitingSinceNanoseconds: UInt64?
+        /// What has been deleted of an earlier ownership, by keyspace.
+        var discarded: [String: RangeSet] = [:]
     }
 
     private let host: Host
     private let local: NodeID
     private let receiver: any RangeReceiver
     private let isAlive: @Sendable (NodeID) -> Bool
+    private let discard: @Sendable ([String: RangeSet]) async throws -> Void
     private var receptions: [UUID: Reception] = [:]
 
     private static let retryNanoseconds: UInt64 = 2_000_000_000
@@ -29,9 +32,12 @@ package actor RingReceptions {
     /// streams from all the others instead.
     private static let localPatienceNanoseconds: UInt64 = 30_000_000_000
 
+    /// - Parameter discard: deletes what this node holds of ranges, by keyspace.
     package init(
-        host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool
+        host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool,
+        discard: @escaping @Sendable ([String: RangeSet]) async throws -> Void = { _ in }
     ) {
+        self.discard = discard
         self.host = host
         self.local = local
         self.receiver = receiver
@@ -74,7 +80,9 @@ package actor RingReceptions {
         if !plan.missing.isEmpty { reception.waitingSinceNanoseconds = reception.waitingSinceNanoseconds ?? now }
         if reception.work == nil, !plan.parts.isEmpty, now >= reception.retryAtNanoseconds {
             reception.words = ""
-            reception.work = begin(RangePull(id: id, title: change.title(at: local), parts: plan.parts))
+            reception.work = begin(
+                RangePull(id: id, title: change.title(at: local), parts: plan.parts),
+                discarding: staleRanges(plan.parts, changePlan, reception))
         }
         receptions[id] = reception
         let held: RangeSet = needed.subtracting(missing)
@@ -86,10 +94,33 @@ package actor RingReceptions {
             state: reception.work == nil ? .waiting : .running, held: held, words: reception.words)
     }
 
-    private func begin(_ pull: RangePull) -> any BackgroundWork {
+    /// The ranges about to be fetched in which this node may still have rows of an earlier ownership, by keyspace.
+    private func staleRanges(_ parts: [RangePull.Part], _ plan: ChangePlan, _ reception: Reception) -> [String:
+        RangeSet]
+    {
+        guard plan.change.uncleared.contains(local) else { return [:] }
+        var stale: [String: RangeSet] = [:]
+        for group in plan.groups {
+            let gained = RangeSet(group.moves.filter { $0.gainers.contains(local) }.map(\.range))
+            let fetched = RangeSet(parts.filter { $0.strategy == group.strategy }.flatMap(\.ranges.ranges))
+            for name in group.keyspaces {
+                stale[name] = gained.intersection(fetched).subtracting(reception.discarded[name] ?? RangeSet())
+            }
+        }
+        return stale.filter { !$0.value.isEmpty }
+    }
+
+    private func discard(_ stale: [String: RangeSet], for id: UUID) async throws {
+        if stale.isEmpty { return }
+        try await discard(stale)
+        receptions[id]?.discarded.merge(stale) { $0.union($1) }
+    }
+
+    private func begin(_ pull: RangePull, discarding stale: [String: RangeSet]) -> any BackgroundWork {
         let receiver: any RangeReceiver = self.receiver
         return host.background.run("fetch ranges", on: host.loops[0]) { [self] in
             do {
+                try await discard(stale, for: pull.id)
                 try await receiver.pull(pull) { part, ranges in
                     guard pull.parts.indices.contains(part) else { return }
                     await self.hold(pull.id, pull.parts[part], ranges)

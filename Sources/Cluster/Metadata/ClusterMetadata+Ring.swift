@@ -9,6 +9,8 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
     case changingReplication(keyspace: String)
     /// The node holds the only replica of data of these keyspaces.
     case onlyReplica(keyspaces: [String])
+    /// The node keeps ranges of these keyspaces that their owners never got.
+    case keepsUnstreamed(keyspaces: [String])
     case unknownNode(NodeID)
     /// The node is not one that this can be done with.
     case wrongState(NodeID, MemberState)
@@ -35,6 +37,9 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
         case .onlyReplica(let keyspaces):
             "This node holds the only replica of data in \(keyspaces.joined(separator: ", ")). Start it again and "
                 + "decommission it, or use 'nodetool removenode --force' to give that data up"
+        case .keepsUnstreamed(let keyspaces):
+            "This node keeps ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new owners. "
+                + "Run 'nodetool rebuild' on those first, or use --force to give the ranges up"
         case .unknownNode(let node): "Host ID \(node) not found"
         case .wrongState(let node, .left): "The node \(node) is out of the ring"
         case .wrongState(let node, let state): "The node \(node) is \(state), and this needs one that is normal"

@@ -56,7 +56,7 @@ extension ClusterMetadata {
         for move in moves {
             for node in move.gainers + move.losers { moved[node, default: []].append(move.range) }
             for node in move.losers {
-                if !isStreamed || move.after.isEmpty {
+                if !isStreamed || move.after.allSatisfy(lostNodes.contains) {
                     unstreamed[node, default: []].append(move.range)
                 } else if bypassed.contains(node) {
                     unconfirmed[node, default: []].append(move.range)
@@ -64,6 +64,7 @@ extension ClusterMetadata {
             }
         }
         for keyspace in keyspaces where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
+            if schema.keyspaces[keyspace]?.tables.isEmpty != false { continue }
             for (node, ranges) in moved where member(node)?.state != .left {
                 var entry: RetainedRanges.Entry = retained[keyspace, node]
                 entry.subtract(RangeSet(ranges))

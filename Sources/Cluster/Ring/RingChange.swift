@@ -52,6 +52,8 @@ package struct RingChange: Hashable, Sendable {
     package var isForced = false
     /// Whether nobody fetches anything: who comes to own tokens has them without data.
     package var isWithoutData = false
+    /// The nodes that gain ranges and were down when it began, so that they may still hold rows of an earlier ownership.
+    package var uncleared: [NodeID] = []
 
     package init(
         id: UUID, kind: Kind, node: NodeID, tokens: [Token], replaced: NodeID? = nil, driver: NodeID,
@@ -91,7 +93,7 @@ package struct RingChange: Hashable, Sendable {
 ///
 ///     id 16 │ kind 1 │ flags 1 │ node 16 │ replaced 16, zeros for none │ driver 16 │ began 8 │ step 8
 ///     │ tokens: count, 8 each │ handed over: count, (after 8, through 8) each
-///     flags: 1 aborting, 2 forced, 4 without data
+///     flags: 1 aborting, 2 forced, 4 without data, 8 ends with the uncleared nodes: count, 16 each
 ///     a change of replication continues: keyspace │ replication options
 enum RingChangeCodec {
     /// Far more than any ring is cut into.
@@ -102,7 +104,7 @@ enum RingChangeCodec {
         writer.write(change.id.bytes)
         writer.write(change.kind.rawValue)
         let flags: UInt8 = (change.isAborting ? 1 : 0) | (change.isForced ? 2 : 0) | (change.isWithoutData ? 4 : 0)
-        writer.write(flags)
+        writer.write(flags | (change.uncleared.isEmpty ? 0 : 8))
         writer.write(change.node.uuid.bytes)
         writer.write((change.replaced ?? .none).uuid.bytes)
         writer.write(change.driver.uuid.bytes)
@@ -115,6 +117,8 @@ enum RingChangeCodec {
             writer.writeText(target.keyspace)
             writer.write(options: target.options)
         }
+        if !change.uncleared.isEmpty { writer.writeLength(change.uncleared.count) }
+        for node in change.uncleared { writer.write(node.uuid.bytes) }
         return writer.array()
     }
 
@@ -126,7 +130,7 @@ enum RingChangeCodec {
             throw .invalid(offset: reader.offset, what: "an unknown kind of change of the ring")
         }
         let flags: UInt8 = try reader.readUInt8()
-        guard flags & ~7 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
+        guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
         let node = NodeID(try reader.readUUID())
         let replaced = NodeID(try reader.readUUID())
         guard (kind == .replace) == (replaced != .none), kind == .replication ? node == .none : node != replaced else {
@@ -155,6 +159,11 @@ enum RingChangeCodec {
         if kind == .replication {
             let keyspace: String = try reader.readText(limit: MetadataEntries.maximumKeyByteCount)
             change.target = KeyspaceReplication(keyspace: keyspace, options: try reader.readOptions())
+        }
+        if flags & 8 != 0 {
+            for _ in 0..<(try reader.readCount(ofAtLeast: 16, limit: ClusterMetadata.maximumMemberCount)) {
+                change.uncleared.append(NodeID(try reader.readUUID()))
+            }
         }
         try reader.end()
         return change

@@ -78,8 +78,7 @@ extension LiveAdministration {
                     let placement = try? topology.placement(
                         forKeyspace: keyspace.name, replication: keyspace.replication), placement.strategy != .local
                 else { return nil }
-                let counts = ReplicaCounts(
-                    replication: keyspace.replication, localDatacenter: parts.local.dataCenter)
+                let counts = ReplicaCounts(placement.strategy, localDatacenter: parts.local.dataCenter)
                 return StopQuestion.Holding(keyspace: keyspace.name, placement: placement, counts: counts)
             },
             voters: metadata.voters, datacenter: { topology.member($0)?.datacenter },

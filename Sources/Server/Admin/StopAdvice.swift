@@ -48,7 +48,7 @@ struct StopQuestion {
     }
 
     private func advice(_ holding: Holding, _ set: ReplicaSet) -> StopAdvice {
-        guard set.pending.isEmpty else {
+        guard set.pending.isEmpty, set.transition == nil else {
             return .notNow(
                 "Data of the keyspace \(holding.keyspace) moves between nodes; nodetool status shows when that has ended."
             )

@@ -69,6 +69,20 @@ import Testing
         }
     }
 
+    @Test func aChangeOfReplicationHandsNothingToLostNodes() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.fill(.all)
+            let lost = [try nodes.id(1), try nodes.id(2)]
+            try await nodes.kill(1, 2)
+            try await nodes.ring { try await $0.recoverVoters(without: Set(lost)) }
+            try await nodes.alter("1")
+            try await nodes.letCleanupRun()
+            for node in lost { #expect(try await nodes[0].carryOut { try await $0.remove(node.uuid) }) }
+            try await nodes.settle()
+            #expect(try await nodes.count(.all) == all)
+        }
+    }
+
     @Test func votersAreNotRecoveredWhileTheyHaveAMajority() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             let dead = try nodes.id(2)

@@ -82,22 +82,40 @@ import Testing
         }
     }
 
+    /// Lowers the replication factor, deletes all rows and purges the tombstones, before any cleanup has run.
+    private static func leaveStaleRows(_ nodes: OperatedCluster, factor: Int) async throws {
+        try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'timeout'}")
+        try await nodes.fill(.all)
+        try await nodes.alter("\(factor)")
+        try await nodes.settle()
+        for id in 0..<OperatedCluster.rowCount {
+            try await nodes.query("DELETE FROM k.t WHERE id = \(id)", at: 0, .all)
+        }
+        try await nodes.wait(2)
+        for node in nodes.cluster.nodes {
+            try await node.carryOut { node in
+                let table = try #require(node.parts.metadata.current?.schema.keyspace("k")?.tables["t"])
+                try await node.parts.engine.flush()
+                try await node.parts.engine.compact(table: table.id)
+            }
+        }
+    }
+
     @Test func rowsOfAnEarlierOwnershipDoNotComeBack() throws {
         try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
-            try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
-            try await nodes.fill(.all)
-            try await nodes.alter("1")
-            try await nodes.settle()
-            for id in 0..<all { try await nodes.query("DELETE FROM k.t WHERE id = \(id)", at: 0, .all) }
-            try await nodes.wait(2)
-            for index in 0..<2 {
-                try await nodes[index].carryOut { node in
-                    let table = try #require(node.parts.metadata.current?.schema.keyspace("k")?.tables["t"])
-                    try await node.parts.engine.flush()
-                    try await node.parts.engine.compact(table: table.id)
-                }
-            }
+            try await Self.leaveStaleRows(nodes, factor: 1)
             try await nodes.alter("2")
+            try await nodes.settle()
+            #expect(try await nodes.count(.all) == 0)
+        }
+    }
+
+    @Test func norDoThoseOfANodeThatWasDownWhenTheChangeBegan() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "4") { nodes in
+            try await Self.leaveStaleRows(nodes, factor: 3)
+            try await nodes.kill(3)
+            _ = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
+            try await nodes.restart(3)
             try await nodes.settle()
             #expect(try await nodes.count(.all) == 0)
         }
@@ -112,6 +130,9 @@ import Testing
             #expect(try await nodes.count(.one) < all)
             await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
                 try await nodes.ring { try await $0.cleanup(nil) }
+            }
+            await #expect(throws: RingChangeRefused.keepsUnstreamed(keyspaces: ["k"])) {
+                try await nodes.ring { try await $0.decommission(isForced: false) }
             }
             try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: nil) }
             try await nodes.ring { try await $0.cleanup(nil) }
