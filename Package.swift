@@ -26,7 +26,7 @@ let clientSecurity: [Target.Dependency] =
     wanted.isEmpty || wanted.contains("TLSHost") ? [.target(name: "TLSHost", condition: .when(traits: ["TLS"]))] : []
 
 /// Deliberate bugs that the simulation has to find: in debug builds and in the simulator, never in what is shipped
-/// (docs/TESTING.md, Simulation).
+/// (docs/simulation.md).
 let plants: SwiftSetting =
     Context.environment["MARTLET_PLANTS"] == nil
     ? .define("PLANTS", .when(configuration: .debug)) : .define("PLANTS")
@@ -56,8 +56,9 @@ let wholeModules: [SwiftSetting] =
         ])
     ]
 
-/// For code that runs per request, row or block.
-let optimised: [SwiftSetting] = isTestGate ? [.unsafeFlags(["-O", "-assert-config", "Debug"])] : []
+/// For code that runs per request, row or block. With assertions on, copy propagation crashes the Swift 6.3 optimiser.
+let optimised: [SwiftSetting] =
+    isTestGate ? [.unsafeFlags(["-O", "-assert-config", "Debug", "-Xllvm", "-sil-disable-pass=copy-propagation"])] : []
 
 /// For code that is never hot: it compiles several times faster without the optimiser, in release builds too.
 let unoptimised: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]

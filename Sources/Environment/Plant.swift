@@ -2,7 +2,7 @@
 /// A deliberate bug that the simulation can switch on, to show that its checkers find what they are there for.
 ///
 /// Compiled into debug builds, and into the release build of the simulator; nothing that is shipped has it
-/// (docs/TESTING.md, Simulation).
+/// (docs/simulation.md).
 package enum Plant: String, CaseIterable, Sendable {
     case acknowledgeEarly = "acknowledge-early"
     case forgetHint = "forget-hint"

@@ -13,15 +13,19 @@ ROWS = 20
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     shared = MartletCluster(tmp_path_factory.mktemp("runbooks") / "cluster").up(
-        "--nodes", 2, "--set", "shards=1", "--set", "commitlog_segment_size=1MiB")
+        "--nodes", 2, "--set", "shards=1", "--set", "commitlog_segment_size=1MiB"
+    )
     yield shared
     shared.destroy()
 
 
 def fill(cluster, keyspace, factor):
     inserts = "".join(f"INSERT INTO {keyspace}.t (id) VALUES ({number});" for number in range(ROWS))
-    cluster.cql(1, f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': {factor}}};"
-                   f"CREATE TABLE {keyspace}.t (id int PRIMARY KEY); CONSISTENCY ALL; {inserts}")
+    cluster.cql(
+        1,
+        f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': {factor}}};"
+        f"CREATE TABLE {keyspace}.t (id int PRIMARY KEY); CONSISTENCY ALL; {inserts}",
+    )
 
 
 def count(cluster, keyspace, number=1):
