@@ -177,8 +177,11 @@ extension RingChange {
     /// Tells an operator that a change waits for nodes that are down, and how to end the wait.
     package func advice(waitingFor nodes: [NodeID]) -> String {
         let names: String = nodes.map(\.description).joined(separator: ", ")
-        let replacement: String = kind == .join || kind == .leave || kind == .move ? "" : "replace or remove it, or "
-        return "Waiting for \(names). Start what is down; if a node is lost for good, \(replacement)run "
-            + "'nodetool forceringchange' to go on with the replicas that are up"
+        let remedy: String =
+            kind == .leave && !isAborting
+            ? "run 'nodetool abortdecommission', then replace or remove it"
+            : (dead == nil && target == nil ? "" : "replace or remove it, or ")
+                + "run 'nodetool forceringchange' to go on with the replicas that are up"
+        return "Waiting for \(names). Start what is down; if a node is lost for good, \(remedy)"
     }
 }

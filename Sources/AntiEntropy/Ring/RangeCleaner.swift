@@ -14,7 +14,7 @@ actor RangeCleaner {
         case streamed
         /// Also the unconfirmed ranges among these.
         case unconfirmed(RangeSet)
-        /// Also these ranges by keyspace, which the node is gaining and is about to fetch.
+        /// Only these ranges by keyspace, which the node is gaining and is about to fetch.
         case regained([String: RangeSet])
         case everything
     }
@@ -195,8 +195,7 @@ actor RangeCleaner {
             case .unconfirmed(let ranges):
                 kept[name] = owned.union(retained.unstreamed).union(retained.unconfirmed.subtracting(ranges))
             case .regained(let ranges):
-                kept[name] = owned.union(retained.unconfirmed).subtracting(ranges[name] ?? RangeSet())
-                    .union(retained.unstreamed)
+                kept[name] = RangeSet.wholeRing.subtracting(ranges[name] ?? RangeSet()).union(retained.unstreamed)
             case .everything: break
             }
         }

@@ -25,6 +25,7 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     case retainsRanges(keyspaces: [String])
     /// The ring changed during a cleanup.
     case interrupted
+    case cannotForceDecommission
 
     package var description: String {
         switch self {
@@ -35,6 +36,8 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
         case .retainsRanges(let keyspaces):
             "This node keeps ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new owners. "
                 + "Run 'nodetool rebuild' on those, or 'nodetool cleanup --force' here to delete the ranges anyway"
+        case .cannotForceDecommission:
+            "Forcing a decommission would lose data. Start the nodes that it waits for, or run 'nodetool abortdecommission'"
         case .interrupted: "The ring changed during the cleanup; run it again when 'nodetool ringchanges' shows none"
         case .isAlive(let node):
             "Node \(node) is alive and owns this ID. Use decommission command to remove it from the ring"

@@ -141,6 +141,8 @@ extension RingOperations {
     /// - Returns: the id of the change.
     package func goOnWithoutMissingReplicas(_ report: Report) async throws -> UUID {
         if report.isQueued, let target = report.change.target { return try await begin(target, isForced: true) }
+        // A node that has left keeps nothing, so ranges that it could not hand over would be gone.
+        if report.change.kind == .leave, !report.change.isAborting { throw RingFailure.cannotForceDecommission }
         try await takeOver(report.change.id, isForced: true)
         return report.change.id
     }

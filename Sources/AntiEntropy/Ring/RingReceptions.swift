@@ -80,9 +80,13 @@ package actor RingReceptions {
         if !plan.missing.isEmpty { reception.waitingSinceNanoseconds = reception.waitingSinceNanoseconds ?? now }
         if reception.work == nil, !plan.parts.isEmpty, now >= reception.retryAtNanoseconds {
             reception.words = ""
+            // Before formats 5 nobody is asked to clear ranges before a change begins.
+            let isUncleared: Bool =
+                change.uncleared.contains(local)
+                || metadata.formats < .replicationChanges && change.memberState != .joining
             reception.work = begin(
                 RangePull(id: id, title: change.title(at: local), parts: plan.parts),
-                discarding: staleRanges(plan.parts, changePlan, reception))
+                discarding: isUncleared ? staleRanges(plan.parts, changePlan, reception) : [:])
         }
         receptions[id] = reception
         let held: RangeSet = needed.subtracting(missing)
@@ -98,7 +102,6 @@ package actor RingReceptions {
     private func staleRanges(_ parts: [RangePull.Part], _ plan: ChangePlan, _ reception: Reception) -> [String:
         RangeSet]
     {
-        guard plan.change.uncleared.contains(local) else { return [:] }
         var stale: [String: RangeSet] = [:]
         for group in plan.groups {
             let gained = RangeSet(group.moves.filter { $0.gainers.contains(local) }.map(\.range))

@@ -24,6 +24,9 @@ struct HealingPlan: Sendable {
         let tokens: TokenRanges
         let replicas: [NodeID]
         let strategy: ReplicationStrategy
+        /// The replicas in datacenters that a change of replication is removing. That change does not wait for them when they
+        /// are down, but it does wait for this node to be complete.
+        let departing: [NodeID]
     }
 
     private let local: NodeID
@@ -40,7 +43,12 @@ struct HealingPlan: Sendable {
                 guard set.natural.contains(local) || set.pending.contains(local) else { continue }
                 let tokens = TokenRanges(TokenRanges([placed.range]).runs.flatMap { lost.clamped(to: $0).runs })
                 if tokens.isEmpty { continue }
-                pieces.append(Piece(tokens: tokens, replicas: set.natural, strategy: placement.strategy))
+                let departing: [NodeID] = set.natural.filter { node in
+                    !set.isHandedOver
+                        && set.transition?.strategy.factor(in: topology.member(node)?.datacenter ?? "") == 0
+                }
+                pieces.append(
+                    Piece(tokens: tokens, replicas: set.natural, strategy: set.strategy, departing: departing))
             }
         }
     }
@@ -63,9 +71,11 @@ struct HealingPlan: Sendable {
             let incomplete: [NodeID] = others.filter { node in
                 piece.tokens.runs.contains { lacking[node]?.intersects($0) ?? false }
             }
+            let gone: [NodeID] = piece.departing.filter { lacking[$0] == nil }
             missing.formUnion(
                 QuorumCover(
-                    replicas: piece.replicas, for: local, lost: Set(incomplete + [local]), strategy: piece.strategy,
+                    replicas: piece.replicas, for: local, lost: Set(incomplete + gone + [local]),
+                    strategy: piece.strategy,
                     in: topology, isAlive: { lacking[$0] != nil }
                 ).missing)
             let whole = TokenRanges(others.flatMap { HealingPlan.complete(piece.tokens, lacking[$0]) })

@@ -62,6 +62,13 @@ import Testing
         #expect(made.map(\.index.part) == table.indexes.map(\.index.part))
     }
 
+    /// A table that is created `WITH ID` records which incarnation of that id it is.
+    private static func withoutIncarnation(_ table: TableDefinition) -> TableDefinition {
+        var table = table
+        #expect(table.options.extensions.removeValue(forKey: "martlet_incarnation") != nil)
+        return table
+    }
+
     /// Files name columns by ids, which depend on the order in which the columns came.
     @Test func aTableThatASnapshotMakesAgainHasTheSameColumnIDs() throws {
         var sandbox = try SchemaSandbox(
@@ -76,7 +83,7 @@ import Testing
         let restored = try #require(sandbox.schema.keyspace("ks")?.tables["t"])
         #expect(restored.columns == table.columns)
         #expect(restored.nextColumnID == table.nextColumnID)
-        #expect(restored.options == table.options)
+        #expect(Self.withoutIncarnation(restored).options == table.options)
         #expect(restored.droppedColumns == table.droppedColumns.filter(\.keepsLaterCells))
         #expect(
             sandbox.refusal("CREATE TABLE u (id int PRIMARY KEY) WITH extensions = {'martlet.column_ids': 0x0001}")
@@ -250,8 +257,9 @@ import Testing
         let rows = try sandbox.describe("DESCRIBE KEYSPACE ks WITH INTERNALS")
         try sandbox.apply("DROP KEYSPACE ks")
         for row in rows { try sandbox.apply(row[3]) }
-        #expect(sandbox.schema.keyspaces == before.keyspaces)
-        #expect(sandbox.schema.version == before.version)
+        var restored = try #require(sandbox.schema.keyspace("ks"))
+        restored.tables = restored.tables.mapValues(Self.withoutIncarnation)
+        #expect(restored == before.keyspace("ks"))
         #expect(try sandbox.describe("DESCRIBE KEYSPACE ks WITH INTERNALS") == rows)
     }
 

@@ -83,6 +83,36 @@ import Testing
         }
     }
 
+    @Test func aDecommissionIsNotForcedPastANodeThatIsDown() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
+            try await nodes.kill(3)
+            _ = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
+            try await nodes.wait(2)
+            let report = try #require(try await nodes.ring { await $0.reports }.first)
+            #expect(report.words.contains("abortdecommission"))
+            await #expect(throws: RingFailure.cannotForceDecommission) {
+                try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
+            }
+        }
+    }
+
+    @Test func aDeadDatacenterIsRemovedWhileASurvivorIsIncomplete() throws {
+        try OperatedCluster.run(["east", "east", "west", "west", "north"], replication: "'east': 2, 'west': 2") {
+            nodes in
+            try await nodes.fill(.all)
+            try await nodes[1].carryOut { try await $0.parts.engine.flush() }
+            try await nodes.kill(2, 3)
+            await nodes[1].stop()
+            let disk = nodes[1].machine.disk
+            for path in disk.files() where path.hasSuffix(".sst") { disk.vanish(path) }
+            try await nodes.restart(1)
+            try await nodes.alter("'east': 2")
+            try await nodes.settle()
+            try await nodes.kill(0)
+            #expect(try await nodes.count(at: 1, .one) == all)
+        }
+    }
+
     @Test func votersAreNotRecoveredWhileTheyHaveAMajority() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             let dead = try nodes.id(2)

@@ -21,12 +21,13 @@ struct OperatedCluster: Sendable {
     /// Starts the first `running` nodes, creates the table and runs `body`.
     static func run(
         _ datacenters: [String], running: Int? = nil, replication: String, settings: [String: String] = [:],
-        _ body: @escaping @Sendable (OperatedCluster) async throws -> Void
+        formats: Formats = .newest, _ body: @escaping @Sendable (OperatedCluster) async throws -> Void
     ) throws {
         let quiet = ["continuous_repair": "false", "hinted_handoff_enabled": "false", "num_tokens": "4"]
         let cluster = try SimulatedCluster(
             seed: 32, nodeCount: datacenters.count, shardCount: 1, settings: quiet.merging(settings) { $1 })
         for (node, name) in zip(cluster.nodes, datacenters) { try node.configuration.set("data_center", name) }
+        for node in cluster.nodes { node.configuration.formats = formats }
         try cluster.run { cluster in
             for node in cluster.nodes.prefix(running ?? datacenters.count) { try await node.start() }
             let operated = OperatedCluster(cluster: cluster)

@@ -84,10 +84,14 @@ import Testing
 
     /// Lowers the replication factor, deletes all rows and purges the tombstones, before any cleanup has run.
     private static func leaveStaleRows(_ nodes: OperatedCluster, factor: Int) async throws {
-        try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'timeout'}")
         try await nodes.fill(.all)
         try await nodes.alter("\(factor)")
         try await nodes.settle()
+        try await deleteAndPurge(nodes)
+    }
+
+    private static func deleteAndPurge(_ nodes: OperatedCluster) async throws {
+        try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'timeout'}")
         for id in 0..<OperatedCluster.rowCount {
             try await nodes.query("DELETE FROM k.t WHERE id = \(id)", at: 0, .all)
         }
@@ -118,6 +122,16 @@ import Testing
             try await nodes.restart(3)
             try await nodes.settle()
             #expect(try await nodes.count(.all) == 0)
+        }
+    }
+
+    @Test func norDoTheyBeforeFormatsFive() throws {
+        try OperatedCluster.run(["a", "a"], running: 1, replication: "1", formats: .indexes) { nodes in
+            try await nodes.fill(.one)
+            try await nodes[1].start()
+            try await Self.deleteAndPurge(nodes)
+            #expect(try await nodes[1].carryOut { try await $0.decommission() })
+            #expect(try await nodes.count(.one) == 0)
         }
     }
 

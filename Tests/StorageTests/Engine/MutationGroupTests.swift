@@ -47,8 +47,8 @@ import Testing
             try await MutationGroupTests.apply(
                 MutationGroupTests.mutation(MutationGroupTests.other, value: 77), to: test)
             // Enough to fill several segments, none of which may be recycled before the group's.
-            for _ in 0..<8 {
-                try await test.write(0..<200, .insert(row: 1, value: 200, ttl: 0))
+            for first: UInt8 in stride(from: 0, to: 200, by: 25) {
+                try await test.write(first..<(first + 25), .insert(row: 1, value: 200, ttl: 0))
                 try await test.engine.flush(tables: [EngineChange.table])
             }
         }
