@@ -23,11 +23,11 @@ extension RunTests {
         OperatorPlant(.skipWriteAdmission, .plain, .truncate, seed: 3, .nothingDeletedReturns),
         OperatorPlant(.cleanUpWithoutProof, .single, .emptyJoin, seed: 1, .acknowledgedWriteIsReadable),
         OperatorPlant(.healDropsHealthyRows, .plain, .loseFiles, seed: 4, .acknowledgedWriteIsReadable),
-        OperatorPlant(.countIncompleteReplica, .plain, .loseLog, seed: 2, .acknowledgedWriteIsReadable),
+        OperatorPlant(.countIncompleteReplica, .plain, .loseFiles, seed: 1, .acknowledgedWriteIsReadable),
         OperatorPlant(.ignoreRemoteSources, .spread, .replace, seed: 2, .acknowledgedWriteIsReadable),
         OperatorPlant(.alterWithoutStreaming, .plain, .addDatacenter, seed: 1, .acknowledgedWriteIsReadable),
         OperatorPlant(.hintOutlivesTruncation, .plain, .truncate, seed: 3, .nothingDeletedReturns),
-        OperatorPlant(.acknowledgeWhenStale, .plain, .columns, seed: 4, .acknowledgedWriteIsReadable),
+        OperatorPlant(.acknowledgeWhenStale, .plain, .columns, seed: 37, .acknowledgedWriteIsReadable),
     ]
 
     /// The first seed usually finds the bug. The following ones are for when a change has shifted its timing.
