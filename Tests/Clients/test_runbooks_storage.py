@@ -100,7 +100,7 @@ def test_what_cleanup_removed_can_be_imported(cluster):
     assert "cleanup-" in nodetool(cluster, "listsnapshots")
     cluster.cql(1, "TRUNCATE fewer.t")
     (folder,) = data(cluster, 1).glob("snapshots/cleanup-*/fewer.t-*")
-    nodetool(cluster, "import", "fewer", "t", folder)
+    nodetool(cluster, "import", folder)
     assert count(cluster, "fewer") == ROWS
     nodetool(cluster, "clearsnapshot", "-t", folder.parent.name)
     assert "cleanup-" not in nodetool(cluster, "listsnapshots")

@@ -7,7 +7,7 @@ package import Storage
 package struct ReplicaRanges: Hashable, Sendable {
     /// The node is a replica, and there are others, natural or pending.
     package var shared: TokenRanges
-    /// The node is a pending replica: it receives deletions, but may not have the rows that they cover yet.
+    /// Rows that the node's tombstones cover may still arrive: it is a pending replica, or a former replica has kept them.
     package var pending: TokenRanges
 
     /// Of a table that exists on this node alone.
@@ -25,5 +25,12 @@ package struct ReplicaRanges: Hashable, Sendable {
         let shared: [PlacedRange] = ranges.filter { $0.replicas.count > 1 && $0.replicas.containsNatural(node) }
         self.shared = TokenRanges(shared.map(\.range))
         self.pending = TokenRanges(ranges.filter { $0.replicas.pending.contains(node) }.map(\.range))
+    }
+
+    /// Adds the ranges that former replicas never streamed. A rebuild, or undoing the change, brings their rows back.
+    package mutating func expectOlderRows(in retained: RetainedRanges, of keyspace: String) {
+        let kept: [RingRange] = retained.entries.filter { $0.key.keyspace == keyspace }.flatMap(
+            \.value.unstreamed.ranges)
+        if !kept.isEmpty { pending = TokenRanges(pending.runs + TokenRanges(kept).runs) }
     }
 }

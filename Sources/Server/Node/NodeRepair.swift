@@ -81,6 +81,7 @@ final class NodeRepair: Sendable {
                     forKeyspace: keyspace.name, replication: keyspace.replication)
                 let isReplicated: Bool = placement?.distinctSets.contains { $0.count > 1 } ?? false
                 ranges[keyspace.name] = placement.map { ReplicaRanges(of: local, in: $0) }
+                ranges[keyspace.name]?.expectOlderRows(in: current.retained, of: keyspace.name)
                 scopes[keyspace.name] = placement.map { WatermarkScope($0, local: local, isStreaming: isStreaming) }
                 let voided: TokenRanges = scopes[keyspace.name]?.voided(since: known?.scopes[keyspace.name]) ?? .all
                 for table in keyspace.sortedTables {

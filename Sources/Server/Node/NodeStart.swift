@@ -91,14 +91,15 @@ struct NodeStart {
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
                 schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds,
                 access: NodeAccess(authenticator, sessions, on: host)))
+        // Before gossip, so that nobody sees this node up without hearing that it is incomplete.
+        let mender: DamageMender = makeMender(streams, data, repair)
         await beginGossip(data, place, watch)
         let clocks = try await watchClocks(local, place, data.condition)
         let parts = Node.Parts(
             host: host, configuration: configuration, local: local, messages: place.messages,
             metadata: place.metadata, engine: engine, coordination: data.coordination, gossip: data.gossip,
             hints: data.hints, delivery: data.delivery, repair: repair, clocks: clocks, watch: watch,
-            condition: data.condition, ring: ring, streams: streams,
-            mender: makeMender(streams, data, repair),
+            condition: data.condition, ring: ring, streams: streams, mender: mender,
             group: group, sessions: sessions, door: makeDoor(group, sessions, place, security),
             audit: AuditSwitch(sessions, at: place.internode, on: host, logs), log: log)
         addClosings(of: parts)

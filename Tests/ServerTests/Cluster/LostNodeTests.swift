@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import SimulatedHost
 import Simulation
+import Storage
 import Testing
 
 @testable import Server

@@ -154,6 +154,17 @@ import Testing
         }
     }
 
+    @Test func undoingAJoinWithoutStreamingBringsNoDeletedRowBack() throws {
+        let settings = ["auto_bootstrap": "false"]
+        try OperatedCluster.run(["a", "a"], running: 1, replication: "1", settings: settings) { nodes in
+            try await nodes.fill(.one)
+            try await nodes[1].start()
+            try await Self.deleteAndPurge(nodes)
+            #expect(try await nodes[1].carryOut { try await $0.decommission() })
+            #expect(try await nodes.count(.one) == 0)
+        }
+    }
+
     @Test func aJoinWithoutStreamingCanBeUndone() throws {
         let settings = ["auto_bootstrap": "false"]
         try OperatedCluster.run(["a", "a"], running: 1, replication: "1", settings: settings) { nodes in
