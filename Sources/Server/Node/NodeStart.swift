@@ -53,12 +53,7 @@ struct NodeStart {
     private func start(_ admin: AdminPort) async throws -> Node {
         let folder: String = configuration.dataDirectory
         admin.administration.stalls.watch(host, log)
-        log.info(
-            "Starting",
-            metadata: [
-                "data.directory": "\(folder)", "shards": "\(host.loops.count)",
-                "release.version": "\(ServerVersions.release)",
-            ])
+        announce(folder)
         let access: AccessOptions = try configuration.access()
         let ports = PortSecurity(configuration, host, log, admin.administration.certificates)
         let security: (any TransportSecurity)? = try await ports.clients()
@@ -110,6 +105,15 @@ struct NodeStart {
         watchStorage(parts)
         repair.begin(place.messages.service, data.gossip.liveness, host, configuration.continuousRepair)
         return begin(parts, place, admin)
+    }
+
+    private func announce(_ folder: String) {
+        log.info(
+            "Starting",
+            metadata: [
+                "data.directory": "\(folder)", "shards": "\(host.loops.count)",
+                "release.version": "\(ServerVersions.release)",
+            ])
     }
 
     /// Makes the folder this node's own, before anything is written there or said to other nodes in its name.
