@@ -11,7 +11,7 @@ enum MembershipCommands {
         NodetoolCommand(
             "decommission", "Hand over what this node has, and leave the ring",
             options: [
-                .init(["-f", "--force"], "Also where fewer nodes than replicas would be left."),
+                .init(["-f", "--force"], "Also with too few nodes left, or ranges never streamed, which are lost."),
                 .init(["--abort"], "Take a decommission back that is in progress."),
                 .init(["--resume"], "Wait for the decommission that is in progress."),
             ] + NodetoolCall.workOptions

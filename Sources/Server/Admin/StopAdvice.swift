@@ -50,7 +50,7 @@ struct StopQuestion {
     private func advice(_ holding: Holding, _ set: ReplicaSet) -> StopAdvice {
         guard set.pending.isEmpty, set.transition == nil else {
             return .notNow(
-                "Data of the keyspace \(holding.keyspace) moves between nodes; nodetool status shows when that has ended."
+                "Data of the keyspace \(holding.keyspace) moves between nodes; nodetool ringchanges shows its progress."
             )
         }
         let others: [NodeID] = set.natural.filter { $0 != node }
