@@ -60,8 +60,8 @@ let wholeModules: [SwiftSetting] =
 let optimised: [SwiftSetting] =
     isTestGate ? [.unsafeFlags(["-O", "-assert-config", "Debug", "-Xllvm", "-sil-disable-pass=copy-propagation"])] : []
 
-/// For code that is never hot: it compiles several times faster without the optimiser, in release builds too.
-let unoptimised: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+/// For code that is never hot: the test gate compiles it several times faster without the optimiser.
+let unoptimised: [SwiftSetting] = []
 
 /// One layer of the architecture: a target, and the targets and packages it may import.
 func layer(_ name: String, imports: [Target.Dependency] = [], _ optimisation: [SwiftSetting] = optimised) -> Target {
