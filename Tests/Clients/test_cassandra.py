@@ -7,6 +7,7 @@ import subprocess
 import tarfile
 
 import pytest
+from cassandra import ConsistencyLevel
 
 from martlet_cluster import MartletCluster, nodetool
 from martlet_node import binary
@@ -60,7 +61,8 @@ def test_snapshots_of_several_nodes_come_in_once(cluster, restored):
             for table in TABLES:
                 found = [json.loads(row[0]) for row in session.execute(f"SELECT JSON * FROM {table}")]
                 assert found == [line["row"] for line in rows(restored, table)], table
-    with cluster.session(keyspace="moved") as session:
+    # Two requests at ONE may reach different replicas.
+    with cluster.session(keyspace="moved", consistency_level=ConsistencyLevel.QUORUM) as session:
         times = session.execute("SELECT k, c, writetime(a) AS a FROM overlap").all()
         assert [row.a for row in times] == [line["writetime"].get("a") for line in rows(restored, "overlap")]
         session.execute("UPDATE counters SET hits = hits + 1 WHERE k = 'a' AND c = 0")
