@@ -37,21 +37,25 @@ package final class RepairReplica: Sendable {
     private let watermarks: RepairWatermarks
     private let missed: MissedWrites?
     private let owners: @Sendable (UUID, ClosedRange<Token>) -> Set<NodeID>?
+    private let purgedBefore: @Sendable (UUID) -> Int64
     private let host: Host
     private let fragmentByteLimit: Int
     private let open = OpenRepairs()
 
     /// - Parameters:
     ///   - fragmentByteLimit: larger fragments are fetched in parts; well below the limit of a message.
+    ///   - purgedBefore: up to which second the grace period of a table lets tombstones go.
     ///   - owners: who has some tokens of a table, as far as this node knows; nil when not all of them have the same
     ///     owners, or when that is about to change.
     package init(
         node: NodeReplica, engine: StorageEngine, watermarks: RepairWatermarks, missed: MissedWrites? = nil, host: Host,
-        fragmentByteLimit: Int = 24 << 20, owners: @escaping @Sendable (UUID, ClosedRange<Token>) -> Set<NodeID>?
+        fragmentByteLimit: Int = 24 << 20, purgedBefore: @escaping @Sendable (UUID) -> Int64 = { _ in .min },
+        owners: @escaping @Sendable (UUID, ClosedRange<Token>) -> Set<NodeID>?
     ) {
         self.fragmentByteLimit = fragmentByteLimit
         self.missed = missed
         self.owners = owners
+        self.purgedBefore = purgedBefore
         self.node = node
         self.engine = engine
         self.watermarks = watermarks
@@ -302,7 +306,10 @@ package final class RepairReplica: Sendable {
         guard owners(place.table, place.tokens) == Set(mark.owners) else { return .otherOwners }
         guard mark.isFinal else { return .agreed }
         open.end(place, of: coordinator)
+        let former: Int64 = watermarks.watermark(table: place.table, tokens: place.tokens)
         watermarks.note(place.table, place.tokens, repairedAtSeconds: mark.watermarkSeconds)
+        // Self-healing of other replicas needs the watermark that this one has purged by. Otherwise it is saved a little later.
+        if former < purgedBefore(place.table) { try await watermarks.save() }
         missed?.clear(place.table, place.tokens, cutAtSeconds: mark.cutSeconds)
         return .agreed
     }

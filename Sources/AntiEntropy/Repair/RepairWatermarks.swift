@@ -8,7 +8,7 @@ package import Storage
 /// For each table and token, up to when everything that was written is known to be on all replicas: only tombstones older
 /// than that may be dropped, for only they cannot be missing somewhere where what they delete still is.
 ///
-/// Kept a little later than it becomes known: to have forgotten a watermark only keeps tombstones longer.
+/// A watermark that lets no further tombstone go yet is saved a little later than it becomes known.
 package final class RepairWatermarks: Sendable {
     /// The tables whose tombstones stay for now, whatever their watermarks are.
     package let holds: PurgeHolds

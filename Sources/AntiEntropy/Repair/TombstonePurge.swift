@@ -23,6 +23,9 @@ package struct TombstonePurge: Hashable, Sendable {
     /// (`propagation_delay_in_seconds`): what a repair has seen at one moment it vouches for only so long before.
     package var propagationDelaySeconds: Int64
 
+    /// Tombstones from before this second outlived a former, shorter grace period.
+    package var graceFloorSeconds: Int64 = .min
+
     package static let standardPropagationDelaySeconds: Int64 = 3_600
 
     package init(
@@ -55,6 +58,12 @@ package struct TombstonePurge: Hashable, Sendable {
         case .immediate: nowSeconds + TombstonePurge.clockSlackSeconds
         case .disabled: HashFrame.hashesAll
         }
+    }
+
+    /// Tombstones from before this second may have been purged somewhere, under these options or under former ones.
+    package func purgedBefore(nowSeconds: Int64) -> Int64 {
+        let present: Int64 = mode == .immediate ? nowSeconds : nowSeconds - graceSeconds
+        return max(present, min(graceFloorSeconds, nowSeconds)) + TombstonePurge.clockSlackSeconds
     }
 
     /// What storage is told at the start of a compaction; nil where the grace alone says it.

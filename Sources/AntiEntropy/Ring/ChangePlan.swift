@@ -65,6 +65,29 @@ package struct ChangePlan: Sendable {
             .filter { !$0.1.isEmpty }
     }
 
+    /// Records which of some ranges go to nodes that have not streamed them. A sole replica is left out: it has no other
+    /// replica to fetch from, and `rebuild` brings it what the former owner has retained.
+    ///
+    /// - Parameter streamed: the nodes whose streams the handover has waited for.
+    func noteMissed(_ ranges: RangeSet, streamed: Set<NodeID>, in metadata: inout ClusterMetadata) {
+        guard metadata.formats >= .replicationChanges else { return }
+        for group in groups {
+            var missed: [NodeID: [RingRange]] = [:]
+            for move in group.moves where move.after.count > 1 {
+                for node in receivers(of: move) where !streamed.contains(node) {
+                    missed[node, default: []].append(move.range)
+                }
+            }
+            for keyspace in group.keyspaces where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
+                guard metadata.schema.keyspace(keyspace)?.tables.isEmpty == false else { continue }
+                for (node, moved) in missed {
+                    let known: RangeSet = metadata.missed[keyspace, node]
+                    metadata.missed[keyspace, node] = known.union(RangeSet(moved).intersection(ranges))
+                }
+            }
+        }
+    }
+
     /// The old replicas of a range that nobody waits for: the lost ones, and those of a dead datacenter that a change of
     /// replication removes, unless they are the only ones.
     func excused(of move: RangeMove) -> Set<NodeID> {

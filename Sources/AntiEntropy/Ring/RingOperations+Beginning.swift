@@ -43,6 +43,8 @@ extension RingOperations {
             if present.member(local) == nil { await findReachable(present.members) }
             do {
                 if yieldsToReplication, !replicationsInProgress(in: present).isEmpty {
+                    // One of their sources may be incomplete, and be waiting for this node to heal it.
+                    if let node = dead(present) { try await declareLost(node) }
                     deadline = time.monotonicNanoseconds &+ limit
                 } else {
                     if let node = dead(present), try await clearWay(forLossOf: node) { continue }
@@ -92,6 +94,7 @@ extension RingOperations {
             var (change, begun): (RingChange, ClusterMetadata) = try propose(before)
             change.uncleared = uncleared
             begun.set(change)
+            begun.keepLiveVoters(of: before, isAlive: self.isAlive)
             return begun
         }
     }

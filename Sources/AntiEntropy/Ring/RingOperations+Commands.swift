@@ -92,6 +92,10 @@ extension RingOperations {
         try await begin(within: settings.beginTimeout) { before in
             guard let member = before.member(local) else { throw RingFailure.notMember }
             guard member.state == .normal else { throw RingChangeRefused.wrongState(local, member.state) }
+            // The node may hold the rows that a waiting change of replication has yet to stream.
+            if let keyspace = before.formerReplications.keys.min() {
+                throw RingChangeRefused.changingReplication(keyspace: keyspace)
+            }
             try before.checkDeparture(of: local, isForced: isForced)
             let kept: [String] = before.keyspaces(unstreamedAt: local)
             guard isForced || kept.isEmpty else { throw RingChangeRefused.keepsUnstreamed(keyspaces: kept) }
@@ -174,7 +178,15 @@ extension RingOperations {
     }
 
     /// Ends a change without the data that is still missing.
-    package func force(_ id: UUID) async throws { try await takeOver(id, isWithoutData: true) }
+    package func force(_ id: UUID) async throws {
+        try refuseToForceDecommission(parts.log.current?.change(id))
+        try await takeOver(id, isWithoutData: true)
+    }
+
+    /// A node that has left keeps nothing, so ranges that it could not hand over would be gone.
+    func refuseToForceDecommission(_ change: RingChange?) throws(RingFailure) {
+        if let change, change.kind == .leave, !change.isAborting { throw .cannotForceDecommission }
+    }
 
     func takeOver(_ id: UUID, isForced: Bool = false, isWithoutData: Bool = false) async throws {
         let local: NodeID = self.local
@@ -200,7 +212,11 @@ extension RingOperations {
     package func assassinate(_ node: NodeID) async throws {
         try await recoverVotersIfNeeded(without: node)
         try await clearWay(forLossOf: node)
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { try $0.assassinating(node) }
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+            var after: ClusterMetadata = try before.assassinating(node)
+            after.keepLiveVoters(of: before, isAlive: isAlive)
+            return after
+        }
     }
 }
 

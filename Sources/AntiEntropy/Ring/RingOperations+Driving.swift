@@ -40,7 +40,7 @@ extension RingOperations {
             if try await haveArrived(change, in: metadata) { try await end(change) }
             return
         }
-        if change.isWithoutData { return try await handOver(change, remaining) }
+        if change.isWithoutData { return try await handOver(change, remaining, streamed: nil) }
         try await gather(change, remaining, in: metadata)
     }
 
@@ -84,7 +84,7 @@ extension RingOperations {
         let isDue: Bool = now &- (handedOverAt[change.id] ?? 0) >= UInt64(settings.handOverInterval / .nanoseconds(1))
         if !ready.isEmpty, ready == remaining || isDue {
             handedOverAt[change.id] = now
-            return try await handOver(change, ready)
+            return try await handOver(change, ready, streamed: Set(gains.map(\.node)))
         }
         try await host.time.sleep(for: settings.interval)
     }
@@ -120,10 +120,15 @@ extension RingOperations {
         return false
     }
 
-    private func handOver(_ change: RingChange, _ ranges: RangeSet) async throws {
+    /// - Parameter streamed: the nodes that have streamed their part of the ranges; nil when the change streams nothing.
+    private func handOver(_ change: RingChange, _ ranges: RangeSet, streamed: Set<NodeID>?) async throws {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.change(change.id)?.driver == change.driver else { throw RingChangeRefused.superseded }
-            return try before.handingOver(change.id, ranges)
+            guard var after = try before.handingOver(change.id, ranges) else { return nil }
+            if let streamed {
+                ChangePlan(of: change, in: before) { _ in true }.noteMissed(ranges, streamed: streamed, in: &after)
+            }
+            return after
         }
     }
 

@@ -39,17 +39,32 @@ extension RingOperations {
         for change in replications { try await abort(change.id) }
         for change in replications { _ = try await end(of: change.id) }
         if !replications.isEmpty { return true }
-        guard !metadata.lostNodes.contains(node), !isAlive(node),
-            blocked.contains(where: { plan($0, in: metadata).obstacles.contains(node) })
-        else { return false }
+        guard blocked.contains(where: { plan($0, in: metadata).obstacles.contains(node) }) else { return false }
+        return try await declareLost(node)
+    }
+
+    /// Records that nobody is to wait for a node which is about to be removed or replaced.
+    ///
+    /// - Returns: false when it is up, or is known to be lost already.
+    @discardableResult
+    func declareLost(_ node: NodeID) async throws -> Bool {
+        guard parts.log.current?.lostNodes.contains(node) == false, !isAlive(node) else { return false }
         try await waitUntilUnheard(node)
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             guard let member = before.member(node), member.state != .left else { return nil }
             var after: ClusterMetadata = before
             after.lostNodes.insert(node)
             after.voters = after.chosenVoters
+            after.keepLiveVoters(of: before, isAlive: isAlive)
             return after
         }
         return true
+    }
+}
+
+extension ClusterMetadata {
+    /// When fewer voters remain than there were, gives their seats to those that are up: the others could be a majority.
+    mutating func keepLiveVoters(of before: ClusterMetadata, isAlive: (NodeID) -> Bool) {
+        if voters.count < before.voters.count { voters = chosenVoters(preferring: before.voters.filter(isAlive)) }
     }
 }

@@ -13,11 +13,7 @@ extension RingOperations {
     package func rebuild(
         from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void = { _ in }
     ) async throws {
-        try await waitForReplication(of: keyspaces, tell)
-        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
-        let plan = try RebuildPlan(of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
-        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        try await parts.receiver.pull(RangePull(id: id, title: "Rebuild", parts: plan.parts)) { _, _ in }
+        let plan: RebuildPlan = try await fetchOwnedRanges(from: datacenter, keyspaces: keyspaces, tell)
         if plan.recovered.isEmpty { return }
         // An owner has them now, so `cleanup` may delete them. Other owners may not, so nothing does by itself.
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
@@ -29,6 +25,24 @@ extension RingOperations {
                 after.retained[keyspace, node] = entry
             }
             return after
+        }
+    }
+
+    /// Fetches again if ranges have moved meanwhile: a source that has cleaned them up has streamed nothing.
+    private func fetchOwnedRanges(
+        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void
+    ) async throws -> RebuildPlan {
+        var fetched: (plan: RebuildPlan, epoch: UInt64)?
+        while true {
+            if let fetched, parts.log.current?.placementEpoch == fetched.epoch { return fetched.plan }
+            try await waitForReplication(of: keyspaces, tell)
+            guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
+            let plan = try RebuildPlan(
+                of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
+            if let fetched, Set(fetched.plan.parts).isSuperset(of: plan.parts) { return fetched.plan }
+            let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
+            try await parts.receiver.pull(RangePull(id: id, title: "Rebuild", parts: plan.parts)) { _, _ in }
+            fetched = (plan, metadata.placementEpoch)
         }
     }
 

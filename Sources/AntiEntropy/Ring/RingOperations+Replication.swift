@@ -25,12 +25,19 @@ extension RingOperations {
     }
 
     private func runSteward() async {
-        defer { steward = nil }
+        defer {
+            steward = nil
+            stewardFailures = [:]
+        }
         while !isStopped, let metadata = parts.log.current, !metadata.formerReplications.isEmpty {
             if metadata.members.first(where: { $0.state == .normal && isAlive($0.id) })?.id == local {
                 for keyspace in metadata.formerReplications.keys.sorted() {
-                    do { try await steer(keyspace) } catch {
-                        // It is tried again in the next round, and `reports` says meanwhile what it waits for.
+                    do {
+                        try await steer(keyspace)
+                        stewardFailures[keyspace] = nil
+                    } catch {
+                        // It is tried again in the next round.
+                        stewardFailures[keyspace] = "\(error)"
                     }
                 }
             }
@@ -112,9 +119,9 @@ extension RingOperations {
         }
         for target in metadata.queuedReplications {
             let change = RingChange(id: RingOperations.queuedID, to: target, driver: local)
-            let beginning: String? = waitingToBegin.values.first { $0.target == target }.flatMap {
-                progress[$0.id]?.words
-            }
+            let beginning: String? =
+                waitingToBegin.values.first { $0.target == target }.flatMap { progress[$0.id]?.words }
+                ?? stewardFailures[target.keyspace]
             let words: String =
                 obstacles(to: target, in: metadata).map { $0.isEmpty ? beginning ?? "" : change.advice(waitingFor: $0) }
                 ?? "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
@@ -141,8 +148,7 @@ extension RingOperations {
     /// - Returns: the id of the change.
     package func goOnWithoutMissingReplicas(_ report: Report) async throws -> UUID {
         if report.isQueued, let target = report.change.target { return try await begin(target, isForced: true) }
-        // A node that has left keeps nothing, so ranges that it could not hand over would be gone.
-        if report.change.kind == .leave, !report.change.isAborting { throw RingFailure.cannotForceDecommission }
+        try refuseToForceDecommission(report.change)
         try await takeOver(report.change.id, isForced: true)
         return report.change.id
     }

@@ -109,6 +109,8 @@ package actor RingOperations {
     /// The changes that were seen being taken back, which can be over sooner than anybody looks.
     var aborted: Set<UUID> = []
     var steward: (any BackgroundWork)?
+    /// Why the last attempt to begin a change of replication failed, by keyspace.
+    var stewardFailures: [String: String] = [:]
     private var goneNodes: Set<NodeID> = []
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
 
@@ -181,7 +183,9 @@ package actor RingOperations {
         guard !isStopped else { return }
         aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
         await receptions.keepOnly(metadata.changes)
-        for id in progress.keys where metadata.change(id) == nil && waitingToBegin[id] == nil { progress[id] = nil }
+        for id in progress.keys where metadata.change(id)?.driver != local && waitingToBegin[id] == nil {
+            progress[id] = nil
+        }
         for id in bypassed.keys where metadata.change(id) == nil { bypassed[id] = nil }
         for id in passed.keys where metadata.change(id) == nil { passed[id] = nil }
         for id in handedOverAt.keys where metadata.change(id) == nil { handedOverAt[id] = nil }

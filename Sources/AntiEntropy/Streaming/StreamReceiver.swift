@@ -6,6 +6,9 @@ package import Primitives
 package import Storage
 import Synchronization
 
+/// Is told that rows of a source which has lost data itself are about to become live.
+package typealias IncompleteSourceHook = @Sendable () async throws -> Void
+
 /// Fetches ranges of tables from other nodes and keeps them.
 ///
 ///     Pull ─▶ parts, a few at once ─▶ tables ─▶ sources ─▶ TablePull
@@ -117,7 +120,8 @@ package final class StreamReceiver: Sendable {
     ///
     /// - Throws: as `pull` does. A source of an older release refuses when it is incomplete.
     package func salvage(
-        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String
+        _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String,
+        willTakeIncomplete: @escaping IncompleteSourceHook = {}
     ) async throws -> SalvagedRanges {
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
         var past = StreamedPast()
@@ -127,7 +131,7 @@ package final class StreamReceiver: Sendable {
             control.note(source) { $0.tableTotal += 1 }
             let unit = FetchedUnit(table: table, source: source, ranges: ranges)
             past = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
-                try await fetch(unit, control, host.loops[0], acceptsIncomplete: true)
+                try await fetch(unit, control, host.loops[0], willTakeIncomplete: willTakeIncomplete)
             }.value()
         }
         try await adopt(past.truncation, of: table)
@@ -217,7 +221,7 @@ package final class StreamReceiver: Sendable {
             var pasts: [StreamedPast] = []
             for source in part.sources {
                 let unit = FetchedUnit(table: table, source: source, ranges: ranges)
-                pasts.append(try await fetch(unit, control, loop, acceptsIncomplete: false))
+                pasts.append(try await fetch(unit, control, loop, willTakeIncomplete: nil))
             }
             watermarks?.inherit(table, ranges, from: pasts.map(\.watermarks))
             // Before `system.paxos` is fetched, whose decisions may be older than the truncation.
@@ -227,7 +231,7 @@ package final class StreamReceiver: Sendable {
 
     /// Fetches one table from one source, unless an earlier attempt at the same pull has done so.
     private func fetch(
-        _ wanted: FetchedUnit, _ control: PullControl, _ loop: any Loop, acceptsIncomplete: Bool
+        _ wanted: FetchedUnit, _ control: PullControl, _ loop: any Loop, willTakeIncomplete: IncompleteSourceHook?
     ) async throws -> StreamedPast {
         var unit: FetchedUnit = wanted
         if let known = state.withLock({ $0.fetched(wanted, for: control.id) }) {
@@ -239,7 +243,7 @@ package final class StreamReceiver: Sendable {
             let pull = TablePull(
                 engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
                 ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
-                acceptsIncomplete: acceptsIncomplete)
+                willTakeIncomplete: willTakeIncomplete)
             unit.past = try await pull.run() ?? StreamedPast()
         }
         control.noteFetched(unit)

@@ -28,8 +28,10 @@ struct TablePull: Sendable {
     let epoch: @Sendable () -> UInt64
     let loop: any Loop
     let truncations: TruncationTimes?
-    /// Whether a source that is incomplete sends what it has instead of refusing.
-    let acceptsIncomplete: Bool
+    /// Called before rows of an incomplete source become live; nil if such a source is to refuse instead.
+    let willTakeIncomplete: IncompleteSourceHook?
+
+    private var acceptsIncomplete: Bool { willTakeIncomplete != nil }
 
     /// Sessions in a row that ended before anything came.
     private static let idleSessionLimit = 10
@@ -47,6 +49,7 @@ struct TablePull: Sendable {
                     await ingest.abort()
                     return nil
                 }
+                if !past.lacking.isEmpty { try await willTakeIncomplete?() }
                 switch try await ingest.commit() {
                 case .live: return past
                 case .gone, .truncated: continue

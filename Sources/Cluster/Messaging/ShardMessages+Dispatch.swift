@@ -18,6 +18,12 @@ extension ShardMessages {
         let place = ReplyPlace(
             loopIndex: Int32(truncatingIfNeeded: loopIndex), link: link.index, serial: link.serial,
             verbNumber: header.verbNumber, trace: 0, id: header.id, deadlineNanoseconds: deadline)
+        if header.epoch > actedEpoch, postpones(header, body, link, place) { return }
+        admit(header, body, link, place)
+    }
+
+    @inline(__always)
+    func admit(_ header: MessageHeader, _ body: UnsafeRawBufferPointer, _ link: PeerLink, _ place: ReplyPlace) {
         if header.epoch < requiredEpoch, refusesAsStale(header, place) { return }
         if header.isTraced { return dispatchTraced(body, link, place) }
         carryOut(body, link, place)

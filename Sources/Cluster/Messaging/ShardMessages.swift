@@ -51,6 +51,9 @@ public final class ShardMessages: @unchecked Sendable {
     private(set) var turnEpoch: UInt64 = 0
     /// Requests that were planned by an older placement than that of this epoch are refused.
     public internal(set) var requiredEpoch: UInt64 = 0
+    /// Requests that were planned by a newer placement than that of this epoch may have to wait (`ShardMessages+Lag`).
+    var actedEpoch: UInt64 = .max
+    var applied: AppliedEpoch?
     /// Whether `formats` is at least `checkedWrites`. Hot: once per write.
     public internal(set) var checksWrites: Bool
     /// The latest epoch of others that the node has been told of, and when.

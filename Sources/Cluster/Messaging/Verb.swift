@@ -72,7 +72,16 @@ extension Verb {
     var followsPlacement: Bool {
         switch self {
         case .mutation, .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .forwardedMutation: true
-        case .checkedMutation, .checkedForwardedMutation: true
+        case .checkedMutation, .checkedForwardedMutation, .paxosCommit: true
+        default: false
+        }
+    }
+
+    /// Whether a replica must have reached the sender's placement first. Mutations have their tickets for that, and
+    /// ballots their stamps.
+    var waitsForPlacement: Bool {
+        switch self {
+        case .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .paxosCommit: true
         default: false
         }
     }

@@ -134,6 +134,9 @@ extension ClusterMetadata {
         name.isEmpty ? nil : members.first { $0.name == name && $0.id != node && $0.state != .left }
     }
 
+    /// The nodes that were declared lost, or are being replaced or removed.
+    package var givenUpNodes: Set<NodeID> { lostNodes.union(changes.filter { !$0.isAborting }.compactMap(\.dead)) }
+
     /// The change that a node is in the middle of.
     package func change(of node: NodeID) -> RingChange? {
         changes.first { $0.node == node || $0.replaced == node }
@@ -321,6 +324,7 @@ extension ClusterMetadata {
         set(member)
         guard state == .left else { return }
         retained.forget(node)
+        missed.forget(node)
         lostNodes.remove(node)
     }
 }

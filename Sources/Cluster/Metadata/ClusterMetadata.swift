@@ -29,6 +29,8 @@ package struct ClusterMetadata: Hashable, Sendable {
     package private(set) var formerReplications: [String: [String: String]] = [:]
     /// Ranges that nodes no longer own and must not delete.
     package var retained = RetainedRanges()
+    /// Ranges that nodes own without having streamed them, until those nodes have taken note.
+    package var missed = MissedRanges()
     /// Members that an operator has declared lost and that are still in the ring. They are not chosen as voters, and
     /// ring changes do not wait for them.
     package var lostNodes: Set<NodeID> = []
@@ -120,15 +122,27 @@ package struct ClusterMetadata: Hashable, Sendable {
             guard altered.replication != keyspace.replication, formats >= .replicationChanges else { continue }
             formerReplications[name] = formerReplications[name] ?? keyspace.replication
         }
+        if formats >= .checkedWrites, recreatesTable(shared) { placementEpoch = epoch &+ 1 }
         self.schema.keyspaces = shared
         settleReplications()
         self.schema.epoch = epoch &+ 1
         self.schema.version = SchemaCodec.contentVersion(of: self.schema)
     }
 
+    /// Whether a table is created with an id that another one may have had. Requests name a table by its id, so this counts
+    /// as a change of placement: a replica that still has the former table catches up before it answers.
+    private func recreatesTable(_ keyspaces: [String: KeyspaceDefinition]) -> Bool {
+        keyspaces.values.contains { keyspace in
+            keyspace.tables.values.contains {
+                $0.incarnation > 0 && schema.keyspaces[keyspace.name]?.tables[$0.name]?.incarnation != $0.incarnation
+            }
+        }
+    }
+
     private mutating func forget(keyspace name: String) {
         formerReplications[name] = nil
         retained.forget(keyspace: name)
+        missed.forget(keyspace: name)
         if let change = replicationChange(of: name) { removeChange(change.id) }
     }
 

@@ -68,6 +68,7 @@ extension MetadataEntries {
             schema: schema, changes: changes, placementEpoch: placementEpoch, formats: formats, access: access,
             formerReplications: ownership.formerReplications)
         metadata.retained = ownership.retained
+        metadata.missed = ownership.missed
         metadata.lostNodes = ownership.lostNodes
         try MetadataEntries.checkReferences(metadata)
         return metadata

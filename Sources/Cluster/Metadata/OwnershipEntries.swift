@@ -5,10 +5,12 @@ import Primitives
 ///
 ///     replication/KEYSPACE       the former replication map: count, then each key and value
 ///     retained/KEYSPACE/ID       node 16 │ unstreamed ranges │ unconfirmed ranges
+///     missed/KEYSPACE/ID         node 16 │ ranges
 ///     lost/ID                    node 16
 struct OwnershipEntries {
     private(set) var formerReplications: [String: [String: String]] = [:]
     private(set) var retained = RetainedRanges()
+    private(set) var missed = MissedRanges()
     private(set) var lostNodes: Set<NodeID> = []
 
     static func all(of metadata: ClusterMetadata) -> [(key: String, value: [UInt8])] {
@@ -26,6 +28,12 @@ struct OwnershipEntries {
             writer.write(entry.unconfirmed)
             entries.append(("retained/\(key.keyspace)/\(key.node)", writer.array()))
         }
+        for (key, ranges) in metadata.missed.entries {
+            writer.removeAll()
+            writer.write(key.node.uuid.bytes)
+            writer.write(ranges)
+            entries.append(("missed/\(key.keyspace)/\(key.node)", writer.array()))
+        }
         return entries
     }
 
@@ -41,6 +49,10 @@ struct OwnershipEntries {
             let unstreamed: RangeSet = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
             let unconfirmed: RangeSet = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
             retained[String(path[1]), node] = RetainedRanges.Entry(unstreamed: unstreamed, unconfirmed: unconfirmed)
+        case ("missed", 3):
+            let node = NodeID(try reader.readUUID())
+            guard path[2] == node.description else { throw MetadataEntries.mismatch }
+            missed[String(path[1]), node] = try reader.readRangeSet(limit: RingChangeCodec.maximumRangeCount)
         case ("lost", 2):
             let node = NodeID(try reader.readUUID())
             guard path[1] == node.description else { throw MetadataEntries.mismatch }

@@ -19,17 +19,26 @@ package enum VoterChoice {
     ///
     /// One by one, the member is chosen whose data centre has the fewest voters so far, then whose rack has; of those
     /// alike, who votes already stays.
-    package static func voters(for members: [Member], present: [NodeID]) -> [NodeID] {
+    ///
+    /// - Parameter keepsMajority: whether an odd seat goes to the datacenter that has more of the present voters.
+    package static func voters(for members: [Member], present: [NodeID], keepsMajority: Bool = false) -> [NodeID] {
+        var held: [String: Int] = [:]
+        for member in members where keepsMajority && present.contains(member.id) {
+            held[member.datacenter, default: 0] += 1
+        }
         var open: [Member] = members.filter { $0.state == .normal }
         let wanted: Int = count(forMembers: open.count)
         var chosen: [Member] = []
         while chosen.count < wanted {
             var best: Int = 0
-            var bestRank: (Int, Int, Int, NodeID)?
+            var bestRank: (Int, Int, Int, Int, NodeID)?
             for (index, member) in open.enumerated() {
                 let inDatacenter: [Member] = chosen.filter { $0.datacenter == member.datacenter }
                 let inRack: Int = inDatacenter.count { $0.rack == member.rack }
-                let rank = (inDatacenter.count, inRack, present.contains(member.id) ? 0 : 1, member.id)
+                let rank = (
+                    inDatacenter.count, -held[member.datacenter, default: 0], inRack,
+                    present.contains(member.id) ? 0 : 1, member.id
+                )
                 if let known = bestRank, known <= rank { continue }
                 (best, bestRank) = (index, rank)
             }
@@ -41,8 +50,14 @@ package enum VoterChoice {
 
 extension ClusterMetadata {
     /// The voters that the members should have now. A cluster none of whose members is normal keeps those it has.
-    package var chosenVoters: [NodeID] {
-        let chosen: [NodeID] = VoterChoice.voters(for: members.filter { !lostNodes.contains($0.id) }, present: voters)
+    package var chosenVoters: [NodeID] { chosenVoters(preferring: voters) }
+
+    /// - Parameter present: the voters that are to stay where there is a choice.
+    package func chosenVoters(preferring present: [NodeID]) -> [NodeID] {
+        // All nodes have to agree on the choice, and earlier releases know only the rule without `keepsMajority`.
+        let chosen: [NodeID] = VoterChoice.voters(
+            for: members.filter { !lostNodes.contains($0.id) }, present: present,
+            keepsMajority: formats >= .replicationChanges)
         return chosen.isEmpty ? voters : chosen
     }
 }

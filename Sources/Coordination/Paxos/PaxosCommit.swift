@@ -24,6 +24,8 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private var failures: [NodeID: ReplicaFailure] = [:]
     private var messages: ShardMessages?
     private var timer: (any LoopTimer)?
+    /// Whether a replica knows of a newer placement.
+    private(set) var isStale = false
 
     init(
         _ message: PaxosCommitMessage, _ plan: ReplicaPlan, _ level: Consistency, hints: any HintSink, local: NodeID,
@@ -60,7 +62,8 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private func send(to node: NodeID, _ position: Int, _ view: ClusterView, _ timeoutMilliseconds: UInt32) {
         let link: PeerLink = view.messages.link(to: node, lane: .data)
         let outcome: SendOutcome = link.begin(
-            .paxosCommit, for: self, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds, trace: trace)
+            .paxosCommit, for: self, tag: UInt64(position), timeoutMilliseconds: timeoutMilliseconds,
+            placement: plan.placement, trace: trace)
         guard outcome == .ready else { return refuse(position, node, .nodeDown) }
         message.write(to: &link.output)
         link.end()
@@ -69,12 +72,13 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private func commitHere(_ position: Int, _ replica: PaxosReplica, _ host: Host, _ loop: any Loop) {
         host.background.run("commit to itself", on: loop) { [self] in
             do {
-                try await replica.commit(message)
+                try await replica.commit(message, plannedAt: plan.placement)
                 trace?.addCommit(message)
                 settle(quorum.replicaConfirmed(position))
             } catch ReplicaError.unknownTable {
                 refuse(position, local, .incompatibleSchema)
             } catch {
+                if error as? ReplicaError == .otherPlacement { isStale = true }
                 refuse(position, local, .unknown)
             }
         }
@@ -90,6 +94,9 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         switch failure {
         case .timedOut: timeIsUp()
         case .refused(_, let code, _):
+            if code == TransportFailure.stalePlacement || code == ReplicaFailure.otherPlacement.rawValue {
+                isStale = true
+            }
             refuse(Int(truncatingIfNeeded: tag), node, ReplicaFailure(rawValue: code) ?? .unknown)
         default: refuse(Int(truncatingIfNeeded: tag), node, .nodeDown)
         }
@@ -127,7 +134,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         switch change {
         case .undecided: break
         case .succeeded: finish(nil)
-        case .failed where failures.isSilence: finish(timeOut)
+        case .failed where failures.isSilence || isStale: finish(timeOut)
         case .failed:
             finish(
                 .writeFailed(

@@ -187,10 +187,17 @@ extension PaxosCoordinator {
     ///
     /// - Throws: `CoordinationFailure`. The decision stands all the same.
     func commit(_ decision: PaxosProposal, _ run: PaxosRun) async throws {
-        let commit: PaxosCommit = startCommit(decision, run)
+        var commit: PaxosCommit = startCommit(decision, run)
         // Whoever comes next finds the decision at the replicas, or brings it there himself.
         run.leave()
-        if let failure = await commit.wait() { throw failure }
+        var pause: Duration = .milliseconds(25)
+        while let failure = await commit.wait() {
+            // The partition has moved, and the refusals have told this node that it is behind.
+            guard commit.isStale, pause < .milliseconds(500) else { throw failure }
+            try await host.time.sleep(for: pause)
+            pause = pause * 4
+            commit = startCommit(decision, run)
+        }
     }
 
     @discardableResult

@@ -52,7 +52,9 @@ extension PaxosReplica {
         let next: PaxosState = acceptor.commit(decision, stored.state).0
         do throws(ReplicaError) {
             // After a truncation the condition has to be evaluated again.
-            guard try await applyRows(of: decision, to: target, soleAt: placementEpoch) else { return nil }
+            guard try await applyRows(of: decision, to: target, plannedAt: placementEpoch, isSoleReplica: true) else {
+                return nil
+            }
         } catch {
             guard error == .otherPlacement else { throw error }
             return nil

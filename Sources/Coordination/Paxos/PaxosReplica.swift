@@ -102,13 +102,17 @@ package final class PaxosReplica: @unchecked Sendable {
     }
 
     /// Applies a decision.
-    package func commit(_ request: PaxosCommitMessage) async throws(ReplicaError) {
+    ///
+    /// - Parameter epoch: of the placement that chose this replica, or an earlier one. The decision is refused if a ring
+    ///   change has fenced that placement by the time its rows are applied: its stream may have passed them.
+    package func commit(_ request: PaxosCommitMessage, plannedAt epoch: UInt64? = nil) async throws(ReplicaError) {
         let token: Token = request.token
         if request.decision.isEmpty { return release(request) }
         let position: LogPosition = try await inTurn(token) { () throws(ReplicaError) in
             var stored: PaxosTable.Stored = try await read(request.table, request.key, token)
             courtesy.finished(token, request.decision.ballot)
-            return try await apply(request.decision, &stored, request.table, request.key, isCatchUp: false)
+            return try await apply(
+                request.decision, &stored, request.table, request.key, isCatchUp: false, plannedAt: epoch)
         }
         try await waitUntilDurable(position)
     }
@@ -123,7 +127,8 @@ package final class PaxosReplica: @unchecked Sendable {
     ///
     /// - Parameter isCatchUp: whether it is an earlier decision that comes with a proposal.
     private func apply(
-        _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8], isCatchUp: Bool
+        _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8], isCatchUp: Bool,
+        plannedAt epoch: UInt64? = nil
     ) async throws(ReplicaError) -> LogPosition {
         let (next, isToApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
         guard isToApply else { return shard.store.log.lastPosition }
@@ -132,7 +137,9 @@ package final class PaxosReplica: @unchecked Sendable {
             let bytes: [UInt8] = decision.mutation
             shard.missed?.note(bytes.span.bytes)
         } else if !decision.isEmpty {
-            guard try await applyRows(of: decision, to: target) else { return shard.store.log.lastPosition }
+            guard try await applyRows(of: decision, to: target, plannedAt: epoch) else {
+                return shard.store.log.lastPosition
+            }
         }
         let position: LogPosition = try await write(next, over: stored, table, key)
         stored = try await read(table, key, Token(ofKey: key.span.bytes))
@@ -141,10 +148,10 @@ package final class PaxosReplica: @unchecked Sendable {
 
     /// Applies the mutation of a decision; false when its table has been truncated since it was proposed.
     func applyRows(
-        of decision: PaxosProposal, to target: TableStore, soleAt placementEpoch: UInt64? = nil
+        of decision: PaxosProposal, to target: TableStore, plannedAt epoch: UInt64?, isSoleReplica: Bool = false
     ) async throws(ReplicaError) -> Bool {
-        var ticket = WriteTicket(.paxos, placementEpoch: placementEpoch, madeAt: decision.origin.microseconds)
-        ticket.isSoleReplica = placementEpoch != nil
+        var ticket = WriteTicket(.paxos, placementEpoch: epoch, madeAt: decision.origin.microseconds)
+        ticket.isSoleReplica = isSoleReplica
         do throws(ReplicaError) {
             _ = try await shard.applyWithPatience(decision.mutation, to: target, ticket)
             return true

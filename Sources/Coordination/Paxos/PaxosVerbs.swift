@@ -52,19 +52,21 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         openCount += 1
         openByteCount += byteCount
         let bytes = [UInt8](copying: body)
+        // The request has passed this fence, so it was planned by this placement or a later one.
+        let epoch: UInt64 = messages.requiredEpoch
         host.background.run("paxos as a replica", on: loop) { [self] in
-            await answer(verb, bytes, reply)
+            await answer(verb, bytes, epoch, reply)
             openCount -= 1
             openByteCount -= byteCount
         }
     }
 
-    private func answer(_ verb: Verb, _ bytes: [UInt8], _ reply: ReplyPlace) async {
+    private func answer(_ verb: Verb, _ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyPlace) async {
         do {
             switch verb {
             case .paxosPrepare: try await prepare(bytes, reply)
             case .paxosPropose: try await propose(bytes, reply)
-            case .paxosCommit: try await commit(bytes, reply)
+            case .paxosCommit: try await commit(bytes, epoch, reply)
             default: messages.fail(reply, code: 0, reason: "This node does not know the message")
             }
         } catch ReplicaError.unknownTable(let id) {
@@ -97,11 +99,11 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         link.end()
     }
 
-    private func commit(_ bytes: [UInt8], _ reply: ReplyPlace) async throws {
+    private func commit(_ bytes: [UInt8], _ epoch: UInt64, _ reply: ReplyPlace) async throws {
         let request = try PaxosCommitMessage(decoding: bytes.span.bytes)
         let shard: Int = node.slices.shard(of: request.token)
         let replica: PaxosReplica = replicas[shard]
-        try await node.run(on: shard) { _ in try await replica.commit(request) }
+        try await node.run(on: shard) { _ in try await replica.commit(request, plannedAt: epoch) }
         messages.trace(of: reply)?.addCommit(request)
         messages.beginReply(reply)?.end()
     }

@@ -20,6 +20,8 @@ package final class TruncationTimes: Sendable {
         var microseconds: Int64 = .min
         var begun: Int64 = 0
         var finished: Int64 = 0
+        /// The last stamp that `adoptUnlessBegun` took over; not stored.
+        var adopted: Int64 = 0
     }
 
     private struct State {
@@ -215,6 +217,25 @@ package final class TruncationTimes: Sendable {
         }
         finish(table, stamp: stamp)
         state.withLock { $0.heard[table] = nil }
+    }
+
+    /// Adopts a truncation that another replica has begun and this node has not been asked for. On loop 0.
+    ///
+    /// If it is still in progress, this node answers its coordinator with the stamp, and the coordinator repeats it with a
+    /// newer one.
+    ///
+    /// - Returns: whether the stamp is an adopted one; false when this node takes part in that truncation.
+    func adoptUnlessBegun(_ stamp: Int64, of table: UUID) async throws(MetadataError) -> Bool {
+        let known: Int64? = try await change { entries in
+            var entry: Entry = entries[table] ?? Entry()
+            guard entry.begun < stamp, entry.finished == entry.begun else { return entry.begun }
+            entry.microseconds = min(entry.microseconds, stamp)
+            (entry.begun, entry.finished, entry.adopted) = (stamp, stamp, stamp)
+            entries[table] = entry
+            return nil
+        }
+        return known == nil
+            || state.withLock { $0.entries[table].map { $0.adopted == stamp && $0.begun == stamp } } == true
     }
 
     /// Forgets tables that are gone. On loop 0.

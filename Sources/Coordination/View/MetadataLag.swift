@@ -121,6 +121,15 @@ package final class MetadataLag: Sendable {
         }
     }
 
+    /// As `catchUp(on:)`, for a caller that is on no particular loop.
+    package func catchUp(of host: Host) async -> StaleMetadata? {
+        if standing() == .current { return nil }
+        let work = LoopWork<StaleMetadata?, any Error>("catch up", on: host.loops[0], of: host) { [self] in
+            await catchUp(on: host.loops[0])
+        }
+        do { return try await work.value() } catch { return staleness }
+    }
+
     /// Also tells the shards whether their hot paths may run.
     private func standing() -> Standing {
         let (acted, failure): (UInt64, String?) = (applied.epoch, applied.failure)
@@ -163,4 +172,9 @@ package struct StaleMetadata: Equatable, Sendable {
     package let reason: String
     /// Whether roles and permissions may be out of date too.
     package let affectsAccess: Bool
+
+    package init(reason: String, affectsAccess: Bool) {
+        self.reason = reason
+        self.affectsAccess = affectsAccess
+    }
 }

@@ -293,6 +293,23 @@ public final class WriteCoordinator: @unchecked Sendable {
             UInt32(clamping: (deadline &- now) / 1_000_000 &+ 1))
     }
 
+    /// Finds out whether a truncation has passed this node by, and tells the counter write that met it.
+    func adopt(
+        _ stamp: Int64, of table: UUID, in times: TruncationTimes, for operation: WriteOperation, _ position: Int
+    ) {
+        let (box, generation, host): (OperationBox, UInt64, Host) = (
+            OperationBox(operation), operation.generation, replica.host
+        )
+        host.background.run("adopt a truncation", on: replica.store.loop) {
+            let work = LoopWork<Bool, any Error>("note a truncation", on: host.loops[0], of: host) {
+                try await times.adoptUnlessBegun(stamp, of: table)
+            }
+            // If it cannot be recorded, the write fails like one that overlaps the truncation.
+            let isAdopted: Bool = (try? await work.value()) ?? false
+            box.operation.settledTruncation(stamp, isAdopted: isAdopted, at: position, generation: generation)
+        }
+    }
+
     func hint(_ node: NodeID, _ operation: WriteOperation) {
         guard node != view.local else {
             return operation.mutation.withUnsafeBytes { hints.missedHere(unsafe RawSpan(_unsafeBytes: $0)) }

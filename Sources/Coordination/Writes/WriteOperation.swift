@@ -109,10 +109,22 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         let node: NodeID = plan.set.node(at: position)
         let truncations: TruncationTimes? = coordinator.replica.admission.truncations
         truncations?.hear(stamp)
-        if ticket.origin == .counter, let table = UUID(mutation.span) {
-            _ = truncations?.hasMissed(stamp, of: table, at: coordinator.replica.host.time.monotonicNanoseconds)
+        if ticket.origin == .counter, let truncations, let table = UUID(mutation.span) {
+            _ = truncations.hasMissed(stamp, of: table, at: coordinator.replica.host.time.monotonicNanoseconds)
+            return coordinator.adopt(stamp, of: table, in: truncations, for: self, position)
         }
         guard observer != nil, ticket.madeAt == nil else { return refuse(position, node, .timedOut) }
+        sendAgain(after: stamp, position, node)
+    }
+
+    /// Goes on with a counter write that a replica has refused. Its total is sent again only if this node, its leader, has
+    /// no part in that truncation: it joined later, for instance.
+    func settledTruncation(_ stamp: Int64, isAdopted: Bool, at position: Int, generation: UInt64) {
+        guard isActive, generation == self.generation, let node = plan?.set.node(at: position) else { return }
+        if isAdopted { sendAgain(after: stamp, position, node) } else { refuse(position, node, .timedOut) }
+    }
+
+    private func sendAgain(after stamp: Int64, _ position: Int, _ node: NodeID) {
         ticket.truncation = max(stamp, ticket.truncation ?? 0)
         relayed &= ~(1 << UInt64(position))
         coordinator.sendAgain(position, node, self)

@@ -83,6 +83,7 @@ enum FileCommands {
             for folders in parts(of: call.operands.dropFirst(named)) {
                 all.append(try await call.operate("/import", query + .many("directory", folders)))
             }
+            if case .string(let warning)? = all.first?["result"]["warning"] { call.tell(warning + "\n") }
             let tables: [JSONValue] = all.flatMap { $0["result"]["tables"].elements }
             let json: JSONValue = all.count == 1 ? all[0] : .record(["tables": .array(tables)])
             return NodetoolOutput(json, tables.map(line).joined())

@@ -1,5 +1,6 @@
 import Administration
 import CQL
+import Coordination
 import DataModel
 import Environment
 import Query
@@ -11,14 +12,26 @@ package final class AdminRoles: Sendable {
     /// Nil while the node does not know its cluster.
     private let held = Mutex<Authenticator?>(nil)
 
+    /// Waits for metadata that the node has heard of, and says why it has not come.
+    private let catchUp = Mutex<@Sendable () async -> StaleMetadata?>({ nil })
+
     package init() {}
 
     package func take(_ authenticator: Authenticator) { held.withLock { $0 = authenticator } }
+
+    /// Has requests refused while the node may lack changes of roles and permissions.
+    func refuseWhileStale(_ catchUp: @escaping @Sendable () async -> StaleMetadata?) {
+        self.catchUp.withLock { $0 = catchUp }
+    }
 
     /// Why a request is not answered; nil when it is.
     func refusal(of request: HTTPRequest, from caller: AdminCaller, changes: Bool) async -> AdminAnswer? {
         guard let authenticator = held.withLock({ $0 }), let address = caller.address else {
             return .failure(status: 503, reason: "The node is starting and does not know its cluster's roles yet.")
+        }
+        if let staleness = await catchUp.withLock({ $0 })(), staleness.affectsAccess {
+            return .failure(
+                status: 503, reason: "Permissions cannot be checked, because this node \(staleness.reason).")
         }
         let role: String
         do throws(CQLError) {

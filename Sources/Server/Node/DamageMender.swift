@@ -21,6 +21,8 @@ final class DamageMender: Sendable {
         let receiver: StreamReceiver
         let repair: NodeRepair
         let gossip: GossipLoop
+        /// The nodes that an operator has declared dead.
+        let givenUp: @Sendable () -> Set<NodeID>
         let name: @Sendable (NodeID) -> String
         let log: Logger
     }
@@ -44,6 +46,10 @@ final class DamageMender: Sendable {
         case scrub
         /// Declares the tokens complete with whatever can be fetched.
         case acceptingLoss
+    }
+
+    private struct RingHasChanged: Error, CustomStringConvertible {
+        let description = "the ring changed while the data was being fetched; it is fetched again"
     }
 
     /// What the fetches of one attempt have come to.
@@ -137,9 +143,10 @@ final class DamageMender: Sendable {
         }
     }
 
-    /// The nodes that are up, each with what it says of its own incomplete data.
+    /// The nodes that are up, each with what it says of its own incomplete data, and those that are given up.
     private func others() async -> [NodeID: String] {
         var found: [NodeID: String] = [:]
+        for node in parts.givenUp() { found[node] = "given up" }
         for endpoint in await parts.gossip.endpoints() where parts.gossip.liveness.isAlive(endpoint.id) {
             found[endpoint.id] = endpoint[.condition].flatMap { NodeCondition($0)[.data] } ?? ""
         }
@@ -249,7 +256,8 @@ final class DamageMender: Sendable {
             if tokens.isEmpty { continue }
             do {
                 var answer: SalvagedRanges = try await parts.receiver.salvage(
-                    file.table, tokens, from: node, title: "Self-healing")
+                    file.table, tokens, from: node, title: "Self-healing"
+                ) { [engine = parts.engine] in try await engine.noteIncompleteSource(for: file) }
                 if !answer.lacking.isEmpty { state.withLock { _ = $0.tainted.insert(Site(file)) } }
                 answer.lacking = answer.lacking.union(earlier ?? TokenRanges.none)
                 fetched[node] = answer
@@ -257,6 +265,11 @@ final class DamageMender: Sendable {
                 if Task.isCancelled || error as? StreamFailure == .cancelled { return nil }
                 failure = failure ?? error
             }
+        }
+        // A source that has given tokens up meanwhile may have cleaned them up before it was asked.
+        guard (try? self.plan(file.table, lost))?.sources.elementsEqual(plan.sources, by: ==) == true else {
+            attempt.obstacle = RingHasChanged()
+            return nil
         }
         if sources == .allReplicas {
             attempt.answers = fetched
@@ -283,7 +296,7 @@ final class DamageMender: Sendable {
         let placements: [Placement] = try tables.filter { keyspaces.insert($0.keyspace).inserted }.map {
             try topology.placement(forKeyspace: $0.keyspace, replication: $0.replication)
         }
-        return HealingPlan(lost, placements, local: parts.local, in: topology)
+        return HealingPlan(lost, placements, local: parts.local, givenUp: parts.givenUp(), in: topology)
     }
 
     /// Paxos state, traces and the repair history wait for replicas that are down, but never for an operator.

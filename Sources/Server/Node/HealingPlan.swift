@@ -31,10 +31,14 @@ struct HealingPlan: Sendable {
 
     private let local: NodeID
     private let topology: Topology
+    private let givenUp: Set<NodeID>
     private var pieces: [Piece] = []
 
-    /// - Parameter placements: those of the table; for Paxos state, those of all keyspaces.
-    init(_ lost: TokenRanges, _ placements: [Placement], local: NodeID, in topology: Topology) {
+    /// - Parameters:
+    ///   - placements: those of the table; for Paxos state, those of all keyspaces.
+    ///   - givenUp: nodes that an operator has declared dead. Their replacement may be waiting for this node.
+    init(_ lost: TokenRanges, _ placements: [Placement], local: NodeID, givenUp: Set<NodeID>, in topology: Topology) {
+        self.givenUp = givenUp
         self.local = local
         self.topology = topology
         for placement in placements {
@@ -71,7 +75,7 @@ struct HealingPlan: Sendable {
             let incomplete: [NodeID] = others.filter { node in
                 piece.tokens.runs.contains { lacking[node]?.intersects($0) ?? false }
             }
-            let gone: [NodeID] = piece.departing.filter { lacking[$0] == nil }
+            let gone: [NodeID] = (piece.departing + others.filter(givenUp.contains)).filter { lacking[$0] == nil }
             missing.formUnion(
                 QuorumCover(
                     replicas: piece.replicas, for: local, lost: Set(incomplete + gone + [local]),
@@ -93,7 +97,7 @@ struct HealingPlan: Sendable {
     /// Only a replica's own watermark counts, and only where it is complete: it proves that this replica has every
     /// earlier write.
     func proof(_ fetched: [NodeID: SalvagedRanges], _ purge: TombstonePurge, nowSeconds: Int64) -> [HealingProof.Run] {
-        let graceStart: Int64 = purge.comparisonStart(nowSeconds: nowSeconds)
+        let graceStart: Int64 = purge.purgedBefore(nowSeconds: nowSeconds)
         var best = TokenSeconds()
         for (node, tokens) in sources {
             guard let answer = fetched[node] else { continue }

@@ -27,6 +27,7 @@ actor MetadataFollower {
         var ring: RingOperations
         var seeds: SeedDirectory
         var access: NodeAccess
+        var missed: MissedRangeMarker
     }
 
     private let local: LocalNode
@@ -57,6 +58,7 @@ actor MetadataFollower {
         self.messages = messages
         self.host = host
         self.log = log
+        messages.service.postponeRequests(until: applied)
     }
 
     /// Takes the next value.
@@ -97,6 +99,7 @@ actor MetadataFollower {
                 formats = metadata.formats
             }
             await parts.ring.prepare(for: metadata)
+            if let schema { try await parts.missed.mark(metadata, in: schema) }
             let effective: [String: [String: String]] = metadata.effectiveReplications
             if members != metadata.members || placementEpoch != metadata.placementEpoch || replications != effective {
                 try await parts.coordination.take(Topology(metadata, local: NodeID(local.hostID)))
@@ -110,6 +113,7 @@ actor MetadataFollower {
                 schema = metadata.schema
                 parts.watch.schemaChanged(metadata.epoch)
             }
+            try await parts.missed.finish(metadata)
         } catch {
             let words: String = StorageFailure.words(error)
             log.error(

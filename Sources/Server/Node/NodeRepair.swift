@@ -98,11 +98,11 @@ final class NodeRepair: Sendable {
     private static func table(
         _ table: TableDefinition, _ replication: [String: String], isReplicated: Bool
     ) -> RepairTable {
-        RepairTable(
-            id: table.id, keyspace: table.keyspace, name: table.name, replication: replication,
-            purge: TombstonePurge(
-                table.options.tombstoneGC, graceSeconds: Int64(table.options.gcGraceSeconds),
-                isReplicated: isReplicated))
+        var purge = TombstonePurge(
+            table.options.tombstoneGC, graceSeconds: Int64(table.options.gcGraceSeconds), isReplicated: isReplicated)
+        purge.graceFloorSeconds = table.options.graceFloorMicroseconds / 1_000_000
+        return RepairTable(
+            id: table.id, keyspace: table.keyspace, name: table.name, replication: replication, purge: purge)
     }
 
     /// All tables that the cluster shares.
@@ -162,7 +162,9 @@ final class NodeRepair: Sendable {
     func register(_ coordination: NodeCoordination, _ engine: StorageEngine, _ messages: MessageService, _ host: Host) {
         RepairReplica(
             node: coordination.replica, engine: engine, watermarks: watermarks, missed: missed, host: host,
-            owners: { [self] in owners(of: $0, $1) }
+            purgedBefore: { [self] id in
+                tables().first { $0.id == id }?.purge.purgedBefore(nowSeconds: time.wallSeconds) ?? .min
+            }, owners: { [self] in owners(of: $0, $1) }
         ).register(on: messages)
     }
 

@@ -92,7 +92,7 @@ extension NodeStart {
         return DamageMender(
             DamageMender.Parts(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
-                gossip: data.gossip,
+                gossip: data.gossip, givenUp: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
                 name: { [metadata = streams.metadata] in NodeRepair.name(of: $0, in: metadata.current) },
                 log: logs.logger("storage")))
     }

@@ -70,6 +70,7 @@ struct NodeStart {
         let ring = makeRing(local, place, data, streams)
         let authenticator = Authenticator(access, datacenter: local.dataCenter, on: host, logs.logger("access"))
         admin.roles?.take(authenticator)
+        admin.roles?.refuseWhileStale { [lag = data.coordination.lag, host] in await lag.catchUp(of: host) }
         let sessions: [ShardSessions] = makeSessions(authenticator)
         let watch = ClusterWatch(local: NodeID(local.hostID), time: host.time, tell: NodeStart.teller(sessions, host))
         let context = try makeContext(local, place, data.coordination.parts.truncations, watch)
@@ -85,7 +86,7 @@ struct NodeStart {
             MetadataFollower.Parts(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
                 schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds,
-                access: NodeAccess(authenticator, sessions, on: host)))
+                access: NodeAccess(authenticator, sessions, on: host), missed: MissedRangeMarker(streams, host: host)))
         // Before gossip, so that nobody sees this node up without hearing that it is incomplete.
         let mender: DamageMender = makeMender(streams, data, repair)
         await beginGossip(data, place, watch)

@@ -29,8 +29,9 @@ final class OperatorConsole: @unchecked Sendable {
     /// The faults so far, with times since the world began.
     private(set) var faults: [FaultEvent] = []
 
-    /// Much longer than any fault lasts and than any retry interval of a node.
-    private static let patienceSeconds: UInt64 = 180
+    /// Much longer than any fault lasts and than any retry interval of a node. While hints are paused, each of three
+    /// decommissions waits a minute for them.
+    private static let patienceSeconds: UInt64 = 360
     /// Longer than the request timeouts of a run.
     static let drainMilliseconds = 3_000
 

@@ -1,5 +1,6 @@
 import Primitives
 import Server
+import SimulatedHost
 
 /// The operator's changes of replication and membership.
 struct RingActions {
@@ -139,8 +140,19 @@ struct RingActions {
         _ = destroy(nodes)
         try await console.underFaults(seconds: RingActions.removalSeconds) {
             for node in nodes {
-                try site.startNode(in: site.places[node], bootstraps: !site.generator.oneIn(3), replacing: node)
+                let bootstraps: Bool = !site.generator.oneIn(3)
+                let successor: Int = try site.startNode(in: site.places[node], bootstraps: bootstraps, replacing: node)
+                if node.isMultiple(of: 2) { copyCommitLog(from: node, to: successor) }
             }
+        }
+    }
+
+    /// Only the data disk was lost, and the successor finds the commit log on the other one.
+    private func copyCommitLog(from dead: Int, to successor: Int) {
+        console.note("node\(successor + 1) has the commit log of node\(dead + 1)")
+        let disk: SimulatedDisk = cluster.nodes[dead].machine.disk
+        for path in disk.files(under: "/data/commitlog") where path.hasSuffix(".log") {
+            cluster.nodes[successor].machine.disk.plant(disk.contents(of: path) ?? [], at: path)
         }
     }
 

@@ -25,7 +25,7 @@ struct SchemaActions {
         }
     }
 
-    /// Drops a table and creates it again, in half of the cases with its ID, and often while a node is down.
+    /// Drops a table and creates it again, in half of the cases with its ID, and often while a node is down or paused.
     func recreate() async throws {
         let keepsID: Bool = site.generator.oneIn(2)
         let absent: [Int] = site.generator.oneIn(3) ? [] : site.pickNodes(1)
@@ -34,10 +34,15 @@ struct SchemaActions {
                 $0.replacing("CREATE INDEX ", with: "CREATE INDEX IF NOT EXISTS ")
             }
             if keepsID { statements = try await withPresentIDs(statements, of: workload) }
-            try await site.whileDown(absent) {
-                for table in workload.tableNames { try await console.execute("DROP TABLE IF EXISTS \(table)") }
-                for statement in statements { try await console.execute(statement) }
+            statements = workload.tableNames.map { "DROP TABLE IF EXISTS \($0)" } + statements
+            guard let paused = absent.first, paused.isMultiple(of: 2) else {
+                return try await site.whileDown(absent) { for text in statements { try await console.execute(text) } }
             }
+            console.note("suspend node\(paused + 1)")
+            site.cluster.nodes[paused].machine.suspend()
+            for text in statements { try await console.execute(text, avoiding: absent) }
+            await console.rest(milliseconds: 200)
+            site.cluster.nodes[paused].machine.resume()
         }
     }
 

@@ -14,6 +14,10 @@ extension TableStore {
 }
 
 extension ShardStore {
+    /// Gives an emptied table a new id as part of an edit. A restore may bring the counts of the former id back.
+    func renewCounterID(of table: TableDefinition, in manifest: inout ShardManifest) {
+        if table.isCounter { manifest.change(table.id) { $0.counterSalt = host.entropy.next() } }
+    }
     /// Makes the node count under a new id in those of the tables that have counters.
     func renewCounterIDs(of tables: [TableStore]) async throws(StorageError) {
         let ids: [UUID] = tables.filter { $0.definition.isCounter }.map(\.id)

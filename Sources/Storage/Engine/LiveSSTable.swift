@@ -14,7 +14,7 @@ struct LiveSSTable: Sendable {
     init(_ table: SSTable, entry: ShardManifest.File) {
         var entry: ShardManifest.File = entry
         // The statistics of a salvaged file describe only what is left of it.
-        if table.flaw == nil { entry.deletions = DeletionSummary(table.statistics) }
+        if table.flaw == nil, entry.deletions != .tainted { entry.deletions = DeletionSummary(table.statistics) }
         self.table = table
         self.entry = entry
         self.maximumTimestamp = table.statistics.maxTimestamp

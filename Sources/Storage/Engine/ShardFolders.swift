@@ -20,6 +20,9 @@ struct ShardFolders {
     /// Marks the tables of a shard as incomplete in its tokens. The flag says that the manifest is a new one.
     var markLoss: (inout ShardManifest, ClosedRange<Token>, _ isNew: Bool) -> Void = { _, _, _ in }
 
+    /// Called before a data directory that holds nothing gets its layout.
+    var willCreate: () async throws(StorageError) -> Void = {}
+
     private var layoutFile: ManifestFile {
         ManifestFile(
             path: dataDirectory + "/" + ShardLayout.fileName, magic: ShardLayout.magic, disk: disk, hasCopy: true)
@@ -73,6 +76,7 @@ struct ShardFolders {
             }
             try await removeTree(folder)
         }
+        try await willCreate()
         let layout = ShardLayout(number: 1, shardCount: shardCount)
         try await makeFolders(of: layout)
         try await layoutFile.write(layout.encoded())

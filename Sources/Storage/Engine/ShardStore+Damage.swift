@@ -49,6 +49,26 @@ extension ShardStore {
         for (table, file) in entries { setAside(file, of: table, reason) }
     }
 
+    /// Marks tokens of tables as incomplete, durably, as if SSTables that covered them were missing.
+    func markIncomplete(_ ranges: TokenRanges, of tables: [TableStore], reason: String) async throws(StorageError) {
+        let runs: [ClosedRange<Token>] = ranges.clamped(to: tokens).runs
+        let entries: [(table: TableStore, file: ShardManifest.File)] = tables.flatMap { table in
+            runs.map { (table, ShardManifest.File(generation: takeGeneration(), byteCount: 0, tokens: $0)) }
+        }
+        if entries.isEmpty { return }
+        // A truncation has this gate while it takes the list of SSTables.
+        await flushGate.enter()
+        defer { flushGate.leave() }
+        try await editManifest { manifest in
+            for (table, file) in entries where !table.isDropped { manifest.change(table.id) { $0.files.append(file) } }
+        }
+        for (table, file) in entries where !table.isDropped {
+            let path: String = folder + "/" + SSTableName.file(file.generation)
+            setAside(file, of: table, .damaged(file: path, offset: 0, reason: reason))
+            lookAgain(at: [file.generation], of: table)
+        }
+    }
+
     /// Hears of damage that reads of a live file find.
     func watch(_ file: LiveSSTable, of table: TableStore) {
         let (loop, id, generation): (any Loop, UUID, UInt64) = (self.loop, table.id, file.generation)

@@ -266,6 +266,27 @@ extension StorageEngine {
         }
     }
 
+    /// Records, before they become live, that rows for the damaged files of a table and shard come from an incomplete replica.
+    /// Healing then removes the deleted ones among them even if the node restarts in between.
+    package func noteIncompleteSource(for file: SetAsideFile) async throws(StorageError) {
+        try await work(on: file) { (shard, table) throws(StorageError) in
+            try await shard.editManifest { manifest in
+                manifest.change(table.id) { entry in
+                    for index in entry.files.indices where table.damaged[entry.files[index].generation] != nil {
+                        entry.files[index].deletions = .tainted
+                    }
+                }
+            }
+        }
+    }
+
+    /// Has tables count as incomplete in some tokens until these are fetched from other replicas.
+    package func markIncomplete(_ ranges: TokenRanges, tables: [UUID], reason: String) async throws(StorageError) {
+        try await onEachShard("mark ranges as incomplete") { (shard) throws(StorageError) in
+            try await shard.markIncomplete(ranges, of: tables.compactMap { shard.table($0) }, reason: reason)
+        }
+    }
+
     /// Writes a damaged file anew without what it has lost, for good.
     package func giveUp(_ file: SetAsideFile) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in

@@ -25,7 +25,10 @@ extension ShardStore {
         let position: LogPosition = lastLogged
         do throws(StorageError) {
             try await table.change(nil) { () throws(StorageError) in
-                try await editManifest { $0.truncate(table.id, at: position, isDropped: isDropped) }
+                try await editManifest { manifest in
+                    manifest.truncate(table.id, at: position, isDropped: isDropped)
+                    if !isDropped { renewCounterID(of: table.definition, in: &manifest) }
+                }
                 for memtable in doomed {
                     forget(memtable, of: table)
                     memtable.tellWaiting(nil)
@@ -62,6 +65,7 @@ extension ShardStore {
                     table.isDropped = false
                     table.incarnation = max(table.incarnation, definition.incarnation)
                 }
+                renewCounterID(of: definition, in: &manifest)
             }
         }
         guard let table = table(id) else { return addTable(TableStore(definition, isLogged: isLogged, shard: self)) }

@@ -54,6 +54,10 @@ extension StorageEngine {
         var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
         folders.writesRecords = options.writesRecords
         folders.origin = origin
+        var orphaned: String?
+        folders.willCreate = { () throws(StorageError) in
+            orphaned = try await OrphanedLog.setAside(in: options.commitLogDirectory, on: host)
+        }
         folders.markLoss = { manifest, tokens, isNew in
             manifest.addPlaceholders(for: tables.filter { logLoss($0.id) != .bearable }, in: tokens)
             guard isNew else { return }
@@ -84,7 +88,8 @@ extension StorageEngine {
             shard.attach(log.shards[shard.index])
         }
         let engine = StorageEngine(
-            anchors, options: options, host: host, commitLog: log, openingNotes: notes, health: health, origin: origin,
+            anchors, options: options, host: host, commitLog: log, openingNotes: notes + [orphaned].compactMap(\.self),
+            health: health, origin: origin,
             layoutNumber: layout.number, wasInterrupted: wasInterrupted)
         do throws(StorageError) {
             try await engine.begin(tables, isHeldUp: recovery.isHeldUp)

@@ -94,12 +94,14 @@ extension TableStore {
             // What was just found is at hand, and a filter is not: it may spare the look at all of them.
             if isNews, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) { break }
             isNews = false
-            let sstable: LiveSSTable = sstables[place]
-            guard sstable.table.mightContain(wanted.token, shard.cache) else { continue }
-            if found.isAnything, try found.decides(wanted, against: sstable.maximumTimestamp, in: self) { break }
+            let sstable: SSTable = sstables[place].table
+            guard sstable.mightContain(wanted.token, shard.cache) else { continue }
+            if found.isAnything, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) {
+                break
+            }
             isNews = true
             if fileCount == RowScratch.fileLimit || found.isFull { return needsCursor() }
-            guard try look(into: sstable.table, wanted, shard, fileCount, &found) else { return needsCursor() }
+            guard try look(into: sstable, wanted, shard, fileCount, &found) else { return needsCursor() }
             fileCount += 1
         }
         shard.lastFileCount = fileCount

@@ -9,6 +9,10 @@ package struct DeletionSummary: Equatable, Sendable {
     /// Assumes the worst.
     package static let unknown = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min)
 
+    /// Assumes the worst too, but is kept when the SSTable can be read: rows have been fetched in its place from a replica that
+    /// has lost tombstones of its own.
+    static let tainted = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min + 1)
+
     package init(maxTimestamp: Int64, firstDeletionSeconds: Int64) {
         self.maxTimestamp = maxTimestamp
         self.firstDeletionSeconds = firstDeletionSeconds

@@ -1,5 +1,6 @@
 import Administration
 import CQL
+import Coordination
 import DataModel
 import Environment
 import Logging
@@ -229,6 +230,14 @@ private final class CountingHashing: PasswordHashing {
         }
         guard case .failure(let status, let reason) = answer else { return nil }
         return "\(status) \(reason)"
+    }
+
+    @Test(arguments: [false, true]) func aNodeThatMayLackARevocationLetsNoOperatorIn(affectsAccess: Bool) throws {
+        let roles = AdminRoles()
+        roles.take(authenticator)
+        roles.refuseWhileStale { StaleMetadata(reason: "is behind", affectsAccess: affectsAccess) }
+        let refused = "503 Permissions cannot be checked, because this node is behind."
+        #expect(try refusal(roles, "ops:ops", changes: true) == (affectsAccess ? refused : nil))
     }
 
     @Test func operatorsLookAndChangeByTheirRights() throws {

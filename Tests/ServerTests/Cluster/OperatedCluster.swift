@@ -21,11 +21,12 @@ struct OperatedCluster: Sendable {
     /// Starts the first `running` nodes, creates the table and runs `body`.
     static func run(
         _ datacenters: [String], running: Int? = nil, replication: String, settings: [String: String] = [:],
-        formats: Formats = .newest, _ body: @escaping @Sendable (OperatedCluster) async throws -> Void
+        formats: Formats = .newest, shardCount: Int = 1,
+        _ body: @escaping @Sendable (OperatedCluster) async throws -> Void
     ) throws {
         let quiet = ["continuous_repair": "false", "hinted_handoff_enabled": "false", "num_tokens": "4"]
         let cluster = try SimulatedCluster(
-            seed: 32, nodeCount: datacenters.count, shardCount: 1, settings: quiet.merging(settings) { $1 })
+            seed: 32, nodeCount: datacenters.count, shardCount: shardCount, settings: quiet.merging(settings) { $1 })
         for (node, name) in zip(cluster.nodes, datacenters) { try node.configuration.set("data_center", name) }
         for node in cluster.nodes { node.configuration.formats = formats }
         try cluster.run { cluster in
@@ -67,10 +68,12 @@ struct OperatedCluster: Sendable {
         try await query((0..<Self.rowCount).map { "INSERT INTO k.t (id, v) VALUES (\($0), 1)" }, at: index, level)
     }
 
-    func count(at index: Int = 0, _ level: Consistency) async throws -> Int {
+    func count(at index: Int = 0, _ level: Consistency) async throws -> Int { try await count("k.t", at: index, level) }
+
+    func count(_ table: String, at index: Int = 0, _ level: Consistency) async throws -> Int {
         let client = try await cluster.clients.connect(to: self[index])
         defer { client.close() }
-        return try await client.query("SELECT id FROM k.t", options: QueryOptions(consistency: level)).rows.count
+        return try await client.query("SELECT id FROM \(table)", options: QueryOptions(consistency: level)).rows.count
     }
 
     /// Kills nodes and waits until the others have noticed.

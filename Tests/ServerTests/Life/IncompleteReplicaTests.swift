@@ -125,6 +125,31 @@ import Testing
         }
     }
 
+    @Test(arguments: ["comment = ''", "gc_grace_seconds = 864000", "tombstone_gc = {'mode': 'disabled'}"])
+    func rowsWhoseTombstonesWerePurgedStayDeletedAfterACrashAndNewOptions(option: String) throws {
+        try started().run { cluster in
+            try await cluster.rowIndices(
+                "ALTER TABLE k.t WITH gc_grace_seconds = 1 "
+                    + "AND tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '1'}")
+            _ = try await IncompleteReplicaTests.flushed(0..<20, in: cluster)
+            for id in 1..<20 { try await cluster.rowIndices("DELETE FROM k.t WHERE id = \(id)") }
+            let tombstones: [String] = try await IncompleteReplicaTests.flushed(0..<0, in: cluster)
+            try await cluster.clients.sleep(for: .seconds(5))
+            #expect(await IncompleteReplicaTests.failure("/repair", on: cluster.nodes[0]) == nil)
+            await IncompleteReplicaTests.lose(tombstones[2], of: cluster.nodes[2])
+            for node in cluster.nodes[...1] {
+                #expect(await IncompleteReplicaTests.failure("/compact", on: node) == nil)
+                node.kill()
+            }
+            for node in cluster.nodes[...1] { try await node.restart() }
+            try await cluster.clients.sleep(for: .seconds(100))
+            try await cluster.rowIndices("ALTER TABLE k.t WITH \(option)")
+            try await cluster.nodes[2].restart()
+            try await cluster.clients.sleep(for: .seconds(40))
+            #expect(try await cluster.rowIndices("SELECT id FROM k.t").count == 1)
+        }
+    }
+
     @Test func aReplicaThatHasAcceptedALossCostsTheOtherNoRow() throws {
         try started(nodeCount: 2).run { cluster in
             try await cluster.rowIndices(

@@ -86,6 +86,32 @@ import Testing
         }
     }
 
+    @Test func theNodeCountsUnderANewIDAfterATruncation() throws {
+        var node = RestartedEngine()
+        node.tables = [
+            EngineChange.definition.replacingColumns(
+                EngineChange.definition.columns + [ColumnDefinition(name: "n", id: 9, kind: .regular, type: .counter)])
+        ]
+        let host = UUID(high: 1, low: 2)
+        try node.run { test in try await test.engine.truncate(id: EngineChange.table) }
+        try node.run { test in
+            let table: TableStore = try #require(test.engine.shards[0].table(EngineChange.table))
+            #expect(table.counterID(of: host) != host)
+        }
+    }
+
+    @Test func aNewDataDirectoryKeepsAnOldCommitLogWithoutReplayingIt() throws {
+        var node = RestartedEngine()
+        try node.run(closes: false) { test in try await test.write(0..<10) }
+        node.options.dataDirectory = "/var/other"
+        try node.run { test in
+            let keys: [UInt8] = try await test.liveKeys()
+            #expect(keys.isEmpty)
+            #expect(test.engine.openingNotes.contains { $0.contains("/var/log/orphaned-") })
+        }
+        #expect(node.machine.disk.files().contains { $0.hasPrefix("/var/log/orphaned-") })
+    }
+
     @Test func incrementalBackupsHaveWhatWasReplayed() throws {
         var node = RestartedEngine()
         node.options.hasIncrementalBackups = true

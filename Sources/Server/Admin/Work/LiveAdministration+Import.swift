@@ -28,7 +28,10 @@ extension LiveAdministration {
             if let wanted, folders.allSatisfy(\.cassandra.isEmpty) {
                 let files: [String] = folders.flatMap(\.own).map(\.path)
                 try await LiveAdministration.link(files, into: wanted, verifies: verifies, parts)
-                return .record(["files": .integer(files.count)])
+                return .record([
+                    "files": .integer(files.count),
+                    "warning": .optional(LiveAdministration.warning(for: wanted, parts)),
+                ])
             }
             var progress = TableImport.Progress()
             progress.note = { operation.note($0) }
@@ -40,6 +43,15 @@ extension LiveAdministration {
             )
             return try LiveAdministration.report(try await work.run(folders))
         }
+    }
+
+    /// Says that rows may not be served, where the node does not own all tokens of a table.
+    private static func warning(for table: TableDefinition, _ parts: Node.Parts) -> String? {
+        guard let metadata = parts.metadata.current, let owned = parts.ring.owned(in: metadata)[table.keyspace],
+            !owned.contains(RangeSet.wholeRing)
+        else { return nil }
+        return "Only rows in this node's token ranges were imported; no row was sent to another node. If the ring has "
+            + "changed since the snapshot, import the snapshots of all nodes here, or run 'nodetool import DIRECTORY'."
     }
 
     /// Adds SSTables to this node as they are.

@@ -1,4 +1,3 @@
-package import DataModel
 import Primitives
 
 /// Tells a table that was created `WITH ID` from earlier tables with the same id.

@@ -1,0 +1,106 @@
+import AntiEntropy
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+@testable import Server
+
+/// Ring changes that go on while a node is down or incomplete.
+@Suite struct ForcedChangeTests {
+    private let all = OperatedCluster.rowCount
+
+    private func loseFiles(of index: Int, in nodes: OperatedCluster) async throws {
+        try await nodes[index].carryOut { try await $0.parts.engine.flush() }
+        await nodes[index].stop()
+        let disk = nodes[index].machine.disk
+        for path in disk.files() where path.hasSuffix(".sst") { disk.vanish(path) }
+        try await nodes.restart(index)
+    }
+
+    @Test(arguments: [1, 3]) func aNodeThatMissedAForcedChangeFetchesItsNewRanges(shardCount: Int) throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "2", shardCount: shardCount) { nodes in
+            try await nodes.fill(.all)
+            try await nodes.kill(2)
+            try await nodes.alter("3")
+            try await nodes.wait(2)
+            let report = try #require(try await nodes.ring { await $0.reports }.first)
+            _ = try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
+            try await nodes.settle()
+            #expect(nodes[0].running?.parts.metadata.current?.missed.entries.isEmpty == false)
+            try await nodes.restart(2)
+            try await nodes.wait(30)
+            #expect(nodes[0].running?.parts.metadata.current?.missed.entries.isEmpty == true)
+            try await nodes.kill(0, 1)
+            #expect(try await nodes.count(at: 2, .one) == all)
+        }
+    }
+
+    @Test func aDeadNodeIsReplacedWhileASourceWaitsForItToHeal() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], running: 3, replication: "3") { nodes in
+            try await nodes.fill(.all)
+            try await nodes.kill(2)
+            try await loseFiles(of: 1, in: nodes)
+            try await nodes.replace(2, by: 3)
+            try await nodes.kill(0)
+            #expect(try await nodes.count(at: 3, .quorum) == all)
+        }
+    }
+
+    @Test func aDecommissionDoesNotOvertakeAChangeOfReplicationThatWaits() throws {
+        try OperatedCluster.run(["east", "west", "west", "west"], replication: "'east': 1") { nodes in
+            try await nodes.fill(.all)
+            try await nodes.kill(3)
+            try await nodes.alter("'west': 3")
+            await #expect(throws: RingChangeRefused.changingReplication(keyspace: "k")) {
+                try await nodes.ring { try await $0.decommission(isForced: true) }
+            }
+            try await nodes.restart(3)
+            try await nodes.settle()
+            #expect(try await nodes.count(at: 1, .all) == all)
+        }
+    }
+
+    @Test(arguments: [false, true]) func fewerVotersKeepALiveMajority(losesFirst: Bool) throws {
+        let names = losesFirst ? ["b", "b", "b", "a", "a", "a"] : ["a", "a", "a", "b", "b", "b"]
+        try OperatedCluster.run(names, replication: "'a': 3, 'b': 3") { nodes in
+            let voters = try #require(nodes[0].running?.parts.metadata.current?.voters)
+            let ids = try (0..<6).map(nodes.id)
+            let (live, dead) = ids[..<3].allSatisfy(voters.contains) ? (0, 3) : (3, 0)
+            let spare = try #require(ids.first { !voters.contains($0) })
+            try await nodes.kill(dead, dead + 1, dead + 2)
+            try await nodes.alter("'\(names[live])': 3", at: live)
+            try await nodes.settle(at: live)
+            #expect(try await nodes[live].carryOut { try await $0.remove(spare.uuid) })
+            let remaining = try #require(nodes[live].running?.parts.metadata.current?.voters)
+            #expect(remaining.count == 3)
+            #expect(Set(remaining).intersection(ids[live..<live + 3]).count == 2)
+        }
+    }
+
+    @Test func aDecommissionDoesNotEndWithoutItsData() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
+            try await nodes.kill(3)
+            let id = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
+            try await nodes.wait(2)
+            await #expect(throws: RingFailure.cannotForceDecommission) {
+                try await nodes.ring { try await $0.force(id) }
+            }
+        }
+    }
+
+    @Test func aNodeThatJoinedWithoutDataAfterATruncationLeadsCounters() throws {
+        try OperatedCluster.run(["a", "a", "a"], running: 2, replication: "3", settings: ["auto_bootstrap": "false"]) {
+            nodes in
+            try await nodes.query("CREATE TABLE k.c (id int PRIMARY KEY, n counter)", "TRUNCATE k.c")
+            try await nodes[2].start()
+            try await nodes.wait(3)
+            try await nodes.query("UPDATE k.c SET n = n + 1 WHERE id = 1", at: 2, .all)
+            #expect(try await nodes.count("k.c", .one) == 1)
+        }
+    }
+}
