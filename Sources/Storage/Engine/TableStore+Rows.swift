@@ -220,7 +220,7 @@ extension TableStore {
         return true
     }
 
-    /// Whether a version of a row has its marker and all wanted columns from after `timestamp`.
+    /// Whether a version of a row has a marker that never expires and all wanted columns from after `timestamp`.
     fileprivate func isNewer(
         _ row: UnsafeRawBufferPointer, _ columns: [UInt16]?, than timestamp: Int64
     ) throws(DecodingError) -> Bool {
@@ -233,7 +233,8 @@ extension TableStore {
         }
         var reader = try RowReader(unsafe RawSpan(_unsafeBytes: row))
         if reader.deletion.timestamp > timestamp { return true }
-        guard reader.flags.contains(.marker), reader.baseTimestamp > timestamp else { return false }
+        // Once a marker has expired, an older cell of any column may keep the row alive.
+        guard let marker = reader.marker, !marker.isExpiring, marker.timestamp > timestamp else { return false }
         var place = 0
         while place < wanted.count, let cell = try reader.next() {
             if cell.column < wanted[place] { continue }

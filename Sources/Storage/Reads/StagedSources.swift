@@ -21,7 +21,8 @@ package struct StagedSources {
     private let columns: [UInt16]
     /// The newest timestamp of each wanted column; `.min` while none was seen.
     private var cellTimestamps: [Int64]
-    private var markerTimestamp: Int64 = .min
+    /// The newest marker so far.
+    private var marker = RowMarker(timestamp: .min)
     private var deletion: Deletion = .none
     /// How many of the sources have been looked at.
     var observedCount = 0
@@ -54,7 +55,11 @@ package struct StagedSources {
     private mutating func observe(row: RawSpan) throws(DecodingError) {
         var reader = try RowReader(row)
         deletion = deletion.merged(with: reader.deletion)
-        if let marker = reader.marker { markerTimestamp = max(markerTimestamp, marker.timestamp) }
+        if let found = reader.marker,
+            found.timestamp > marker.timestamp || found.timestamp == marker.timestamp && found.isExpiring
+        {
+            marker = found
+        }
         var index = 0
         while let cell = try reader.next() {
             while index < columns.count, columns[index] < cell.column { index += 1 }
@@ -74,7 +79,8 @@ package struct StagedSources {
     /// what the cells hold.
     private func isDecided(against timestamp: Int64) -> Bool {
         if deletion.timestamp > timestamp { return true }
-        guard markerTimestamp > timestamp else { return false }
+        // Once a marker has expired, an older cell of any column may keep the row alive.
+        guard marker.timestamp > timestamp, !marker.isExpiring else { return false }
         return cellTimestamps.allSatisfy { $0 > timestamp }
     }
 }
