@@ -4,7 +4,7 @@ public import Primitives
 /// What a replica says of one row in 16 bytes: equal on replicas whose versions of the row can stand in for each other.
 ///
 /// It covers whether the row is alive, its marker, the wanted cells with their timestamps, and the strongest deletion
-/// around the row. Left out is
+/// around the row. Of a row that is alive by other columns alone, it covers which of their cells are alive. Left out is
 /// what replicas may differ in without any harm: tombstones past their grace, which one of them may have purged; other
 /// columns, which one of them may not have looked for; and a deletion that is older than everything that is wanted and
 /// there, which changes nothing and which a read that stops early does not meet.
@@ -119,6 +119,7 @@ public struct RowDigest: Hashable, Sendable {
                 scratch.write(marker.expiresSeconds)
             }
         }
+        let hasLiveMarker: Bool = isAlive
         var place = 0
         var liveCount = 0
         while let cell = try reader.next() {
@@ -143,7 +144,24 @@ public struct RowDigest: Hashable, Sendable {
             scratch.write(row.extracting(cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount)))
         }
         if isAlive { scratch.write(UInt8(0xFD)) }
+        if isAlive, !hasLiveMarker, liveCount == 0 { try writeLiveCells(of: row, frame, to: &scratch) }
         return isAlive && liveCount == frame.columns.count ? oldest : .min
+    }
+
+    /// Writes which cells keep a row alive. If replicas differ in them, each may have deleted the cells of the other.
+    @inline(never)
+    private static func writeLiveCells(
+        of row: RawSpan, _ frame: Frame, to scratch: inout ByteWriter
+    ) throws(DecodingError) {
+        var reader = try RowReader(row)
+        while let cell = try reader.next() {
+            guard cell.isLive(at: frame.nowSeconds) else { continue }
+            scratch.write(cell.column)
+            scratch.write(cell.timestamp)
+            scratch.write(UInt32(truncatingIfNeeded: cell.pathByteCount))
+            guard cell.pathByteCount > 0 else { continue }
+            scratch.write(row.extracting(cell.pathOffset..<(cell.pathOffset &+ cell.pathByteCount)))
+        }
     }
 }
 

@@ -92,6 +92,13 @@ import Testing
         #expect(try Self.digest(other) != Self.digest(nil))
     }
 
+    @Test func rowsThatAreAliveByDifferentUnselectedCellsDiffer() throws {
+        let cells: [CellText] = [3, 4].map { CellText(column: $0, value: "z", timestamp: 50) }
+        let digests: [RowDigest] = try cells.map { try Self.digest(Self.row(marker: nil, [$0])) }
+        #expect(digests[0] != digests[1])
+        #expect(try Self.digest(Self.row([cells[0]])) == Self.digest(Self.row([cells[1]])))
+    }
+
     @Test func aDeletionCountsUnlessEverythingWantedIsNewer() throws {
         let usual = try Self.digest(Self.row(Self.whole))
         let older = Deletion(timestamp: 9, localSeconds: Self.now)

@@ -12,7 +12,8 @@ import Testing
 @Suite struct ComparedSliceTests: HotReads {
     private func cluster(seed: UInt64 = 1) throws -> ClusterUnderTest {
         try ClusterUnderTest(
-            seed: seed, "CREATE TABLE ks.t (k int, c int, v int, m set<int>, s int STATIC, PRIMARY KEY (k, c))")
+            seed: seed, "CREATE TABLE ks.t (k int, c int, v int, m set<int>, s int STATIC, PRIMARY KEY (k, c))",
+            "CREATE TABLE ks.plain (k int, c int, v int, w int, PRIMARY KEY (k, c))")
     }
 
     @Test(arguments: [UInt64(1), 2, 3]) func whatIsAnsweredAtOnceIsWhatAllReplicasHaveTogether(seed: UInt64) throws {
@@ -68,5 +69,16 @@ import Testing
         #expect(try hotRows("SELECT v FROM t WHERE k = 1", cluster, .quorum)?.rows == [])
         #expect(try hotRows("SELECT v FROM t WHERE k = 1", cluster, .all) == nil)
         #expect(try hotRows("SELECT v FROM t WHERE k = 1", cluster, .serial) == nil)
+    }
+
+    @Test func aRowWhoseCellsWereDeletedOnDifferentReplicasIsNotShown() throws {
+        let cluster = try cluster()
+        let text = "SELECT c FROM plain WHERE k = 1 AND c = 1"
+        try cluster.run("UPDATE plain SET v = 1, w = 1 WHERE k = 1 AND c = 1", .all)
+        #expect(try hotRows(text, cluster).map { texts($0.rows) } == ["1"])
+        try cluster.alone(0) { try $0.run("DELETE v FROM plain WHERE k = 1 AND c = 1", on: 0, .one) }
+        try cluster.alone(1) { try $0.run("DELETE w FROM plain WHERE k = 1 AND c = 1", on: 1, .one) }
+        #expect(try hotRows(text, cluster) == nil)
+        #expect(try cluster.rows(text, .all) == [])
     }
 }
