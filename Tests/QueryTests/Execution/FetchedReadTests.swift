@@ -24,6 +24,7 @@ import Testing
 
     @Test(arguments: [UInt64(1), 2, 3]) func whatIsAnsweredAtOnceIsWhatAllReplicasHaveTogether(seed: UInt64) throws {
         try checkRandomReads(try cluster(seed: seed), seed: seed, on: 3)
+        try checkRandomRowReads(try cluster(seed: seed), seed: seed, on: 3)
     }
 
     @Test(arguments: [

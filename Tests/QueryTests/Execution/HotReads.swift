@@ -96,4 +96,40 @@ extension HotReads {
         }
         #expect(answered >= 10 && left >= 10, "seed \(seed): \(answered) answered, \(left) left")
     }
+
+    private func rowChange(_ random: inout SeededGenerator, of row: Int) -> String {
+        let (column, value, key) = (random.oneIn(2) ? "v" : "w", random.below(100), "k = 1 AND c = \(row)")
+        return switch random.below(10) {
+        case 0, 1: "DELETE FROM plain WHERE \(key)"
+        case 2, 3, 4: "DELETE \(column) FROM plain WHERE \(key)"
+        case 5: "INSERT INTO plain (k, c, \(column)) VALUES (1, \(row), \(value))"
+        case 6: "INSERT INTO plain (k, c, \(column)) VALUES (1, \(row), \(value)) USING TTL 100000"
+        case 7: "UPDATE plain SET \(column) = \(value) WHERE \(key)"
+        default: "UPDATE plain SET v = \(value), w = \(value) WHERE \(key)"
+        }
+    }
+
+    /// The same for the single-row path, which needs a table without static columns: `plain (k, c, v, w)`.
+    func checkRandomRowReads(_ cluster: ClusterUnderTest, seed: UInt64, on reader: Int = 0) throws {
+        var random = SeededGenerator(seed: seed)
+        var (answered, left) = (0, 0)
+        for _ in 0..<80 {
+            let row: Int = random.below(3)
+            for _ in 0..<2 {
+                let (node, written) = (random.below(3), rowChange(&random, of: row))
+                if random.oneIn(3) {
+                    try cluster.alone(node) { try $0.run(written, on: node, .one) }
+                } else {
+                    try cluster.run(written, on: node, .all)
+                }
+            }
+            let columns: String = ["c", "c, v", "w", "v, w"][random.below(4)]
+            let text = "SELECT \(columns) FROM plain WHERE k = 1 AND c = \(row)"
+            let hot = try hotRows(text, cluster, on: reader)
+            let wanted: [String] = try cluster.rows(text, .all)
+            if let hot { #expect(texts(hot.rows) == wanted, "seed \(seed): \(text)") }
+            if hot == nil { left += 1 } else { answered += 1 }
+        }
+        #expect(answered >= 10 && left >= 10, "seed \(seed): \(answered) answered, \(left) left")
+    }
 }
