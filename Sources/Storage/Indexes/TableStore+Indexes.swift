@@ -180,6 +180,11 @@ struct PlaceSearch {
                     next = run.end(from: next)
                     break
                 }
+                // A run has an entry for each write, so equal entries follow each other.
+                if next > 0, run[next].compare(run[next - 1]) == 0 {
+                    next += 1
+                    continue
+                }
                 found.add(run[next].place)
                 next += 1
                 placeCount += 1

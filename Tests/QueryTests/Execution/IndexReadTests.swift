@@ -281,4 +281,13 @@ import Testing
         cluster.kill(3)
         #expect(try cluster.rows(text, .one) == ["77", "78", "76", "79", "75"])
     }
+
+    /// The first row is written more often than a search takes rows at once.
+    @Test func aRowThatIsWrittenRepeatedlyDoesNotHideOthers() throws {
+        let node = try NodeUnderTest("CREATE TABLE t (k int, c int, v int, PRIMARY KEY (k, c))")
+        try node.run("CREATE INDEX ON t (v)")
+        for _ in 0..<5_100 { try node.run("INSERT INTO t (k, c, v) VALUES (1, 1, 7)") }
+        try node.run("INSERT INTO t (k, c, v) VALUES (1, 2, 7)")
+        #expect(try node.rows("SELECT c FROM t WHERE v = 7") == ["1", "2"])
+    }
 }
