@@ -58,8 +58,10 @@ package struct SelectPlanner {
             try binder.bind(term, to: .int, named: "[limit]")
         }
         if statement.isJSON { outputs = try jsonOutputs(outputs) }
+        // An index returns the rows of a partition in clustering order only.
+        let uses: [IndexUse] = order.isReversed && !isNearest ? [] : indexes.uses
         return SelectPlan(
-            table: table, restrictions: restrictions, indexes: indexes.uses, outputs: outputs,
+            table: table, restrictions: restrictions, indexes: uses, outputs: outputs,
             aggregates: compiler.aggregates,
             grouping: grouping, isDistinct: statement.isDistinct, isJSON: statement.isJSON,
             order: order, limit: limit, perPartitionLimit: perPartitionLimit, warnings: warnings(grouping, restrictions)
