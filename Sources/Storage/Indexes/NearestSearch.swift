@@ -3,15 +3,24 @@ import Primitives
 
 /// A search of an index of vectors for the places of those that are nearest: all vectors in memory, and in each file the lists
 /// whose centres are nearest, until further ones bring nothing nearer.
+///
+/// The index keeps the former vectors of a row. Where there may be some, rows are ranked by the vectors that they have now.
 struct NearestSearch {
     /// Vectors that are looked at before others on the loop have their turn.
     private static let vectorsInATurn = 4_096
+    /// The same for rows that are read.
+    private static let rowsInATurn = 64
     /// Lists that may bring nothing before a search of a file ends: at least, and a share of all.
     private static let patience: (least: Int, share: Int) = (12, 24)
     /// How many of the nearest are kept at least, so that a search does not end before it has looked around.
     private static let leastKept = 32
+    /// How many entries are kept at most while the nearest turn out to be obsolete.
+    private static let mostKept = 32_768
+    /// The relative error that is allowed for in a distance that a file gives, since its vectors are quantised.
+    private static let tolerance: Float = 0.01
 
     private let index: TableIndex
+    private let table: TableStore
     private let cache: BlockCache
     private let view: IndexView
     private let sought: SoughtVector
@@ -21,9 +30,10 @@ struct NearestSearch {
     private var seenCount = 0
 
     /// Nil when there is no distance to the vector.
-    init?(_ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore) {
+    private init?(_ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore) {
         guard let similarity = index.target.similarity, NearVector(vector, similarity) != nil else { return nil }
         self.index = index
+        self.table = table
         self.cache = table.shard.cache
         self.view = table.indexView(index, ReadCommand(partitions: command.partitions))
         self.sought = SoughtVector(vector, similarity)
@@ -31,21 +41,87 @@ struct NearestSearch {
             start: IndexPlace.bound(command.partitions.start), end: IndexPlace.bound(command.partitions.end))
         // Inside of a file no row comes twice.
         let hasDoubles: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
-        self.found = NearestPlaces(
-            limit: max(NearestSearch.leastKept, command.placeLimit), in: slice, hasDoubles: hasDoubles)
-        self.placeLimit = command.placeLimit
+        self.placeLimit = max(1, min(command.placeLimit, NearestSearch.mostKept))
+        let keptCount: Int = placeLimit + (hasDoubles ? placeLimit / 4 : 0)
+        self.found = NearestPlaces(limit: max(NearestSearch.leastKept, keptCount), in: slice, hasDoubles: hasDoubles)
         self.entryLimit = command.entryLimit
     }
 
-    mutating func run() async throws(StorageError) -> IndexAnswer {
+    /// Searches, and again for more entries as long as too many of the nearest are obsolete.
+    static func answer(
+        _ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore
+    ) async throws(StorageError) -> IndexAnswer {
+        var wider: IndexCommand = command
+        while var search = NearestSearch(wider, vector, index, table) {
+            if let answer = try await search.run(wanting: max(1, command.placeLimit)) { return answer }
+            guard search.placeLimit < mostKept else { break }
+            wider.placeLimit = 4 * search.found.limit
+        }
+        return .tooMany
+    }
+
+    /// Nil when too few of the entries that were kept are current.
+    private mutating func run(wanting count: Int) async throws(StorageError) -> IndexAnswer? {
         for vectors in view.vectors { await search(vectors) }
         for (generation, entries) in view.files {
             try await search(entries, try await index.lists(of: generation, entries, cache))
         }
         guard try await searchRows() else { return .notReady }
-        do throws(DecodingError) {
-            return try found.answer(max(1, placeLimit))
-        } catch { throw .decoding(error) }
+        let entries: [NearPlace] = try found.nearest()
+        guard found.hasDoubles else { return answer(entries, count, isCut: found.isCut) }
+        var current: [NearPlace] = []
+        for (number, entry) in entries.enumerated() {
+            if number % NearestSearch.rowsInATurn == NearestSearch.rowsInATurn - 1 { await Task.yield() }
+            if let distance = try await currentDistance(of: entry.place) {
+                let before: Int = current.lastIndex { $0.distance <= distance } ?? -1
+                current.insert((distance, entry.place), at: before + 1)
+                if current.count > count + 1 { current.removeLast() }
+            }
+            // No row behind this entry is nearer than the entry says.
+            let bound: Float = entry.distance + abs(entry.distance) * NearestSearch.tolerance
+            if current.count >= count, current[count - 1].distance <= bound {
+                return answer(current, count, isCut: found.isCut || number < entries.count - 1)
+            }
+        }
+        return found.isCut ? nil : answer(current, count, isCut: false)
+    }
+
+    /// The first `count` of some places, in the order of the ring.
+    private func answer(_ nearest: [NearPlace], _ count: Int, isCut: Bool) -> IndexAnswer {
+        let places: [(bytes: [UInt8], place: IndexPlace)] = nearest.prefix(count).map { ($0.place.bytes, $0.place) }
+        return .places(
+            places.sorted { ByteOrder.precedes($0.bytes, $1.bytes) }.map(\.place),
+            isComplete: !isCut && nearest.count <= count)
+    }
+
+    /// The distance of the vector that a row has now; nil when it has none.
+    private func currentDistance(of place: IndexPlace) async throws(StorageError) -> Float? {
+        let cursor: ReadCursor = table.unmeteredCursor(
+            ReadCommand(
+                partitions: .one(token: place.token, key: place.key),
+                slices: [place.clustering.isEmpty ? .everything : .row(place.clustering)],
+                columns: index.target.column.map { [$0] }))
+        var numbers: [Float] = []
+        while true {
+            let step: ReadCursor.Step = try cursor.step()
+            if step == .end { return nil }
+            if step == .blocked { try await cursor.load() }
+            if let distance = try distance(of: cursor, at: step, &numbers) { return distance }
+            if step == .partition, index.target.namesPartitions { return nil }
+        }
+    }
+
+    /// The distance of the vector that a cursor has come to; nil when there is none.
+    ///
+    /// - Parameter numbers: overwritten.
+    private func distance(
+        of cursor: ReadCursor, at step: ReadCursor.Step, _ numbers: inout [Float]
+    ) throws(StorageError) -> Float? {
+        guard let value = try index.target.vector(of: cursor, at: step), value.count == sought.numbers.count * 4
+        else { return nil }
+        numbers.removeAll(keepingCapacity: true)
+        VectorMath.append(value, isNormal: sought.similarity == .cosine, to: &numbers)
+        return numbers.withUnsafeBytes { $0.baseAddress.map { sought.distance(to: $0) } ?? .infinity }
     }
 
     /// Lets others work after a number of vectors.
@@ -144,26 +220,21 @@ struct NearestSearch {
             if step == .blocked { try await cursor.load() }
             rowCount += 1
             if rowCount > entryLimit { return false }
-            if let value = try index.target.vector(of: cursor, at: step), value.count == sought.numbers.count * 4 {
-                numbers.removeAll(keepingCapacity: true)
-                VectorMath.append(value, isNormal: sought.similarity == .cosine, to: &numbers)
-                let distance: Float = numbers.withUnsafeBytes {
-                    $0.baseAddress.map { sought.distance(to: $0) } ?? .infinity
-                }
-                if found.wants(distance) {
-                    _ = index.target.place(of: cursor).withUnsafeBytes { found.add(distance, $0) }
-                }
+            if let distance = try distance(of: cursor, at: step, &numbers), found.wants(distance) {
+                _ = index.target.place(of: cursor).withUnsafeBytes { found.add(distance, $0) }
             }
             await count(1)
         }
     }
 }
 
+private typealias NearPlace = (distance: Float, place: IndexPlace)
+
 /// The nearest of the places that a search comes to, each once.
 private struct NearestPlaces {
     let limit: Int
     /// Whether a row may come more than once.
-    private let hasDoubles: Bool
+    let hasDoubles: Bool
     /// Others are not wanted.
     private let slice: ClusteringSlice
     private var places: [(distance: Float, place: [UInt8])] = []
@@ -213,13 +284,13 @@ private struct NearestPlaces {
         isCut = true
     }
 
-    mutating func answer(_ count: Int) throws(DecodingError) -> IndexAnswer {
+    /// All that were kept, the nearest first.
+    mutating func nearest() throws(StorageError) -> [NearPlace] {
         sort()
-        if places.count > count { isCut = true }
-        var found: [IndexPlace] = []
-        for place in places.prefix(count).map(\.place).sorted(by: { ByteOrder.precedes($0, $1) }) {
-            found.append(try IndexPlace(place.span.bytes))
-        }
-        return .places(found, isComplete: !isCut)
+        var found: [NearPlace] = []
+        do throws(DecodingError) {
+            for (distance, place) in places { found.append((distance, try IndexPlace(place.span.bytes))) }
+        } catch { throw .decoding(error) }
+        return found
     }
 }

@@ -57,8 +57,7 @@ extension TableStore {
             guard let index = indexes.first(where: { $0.id == command.index }) else { return .tooMany }
             do throws(StorageError) {
                 if let vector = command.nearestTo {
-                    guard var search = NearestSearch(command, vector, index, self) else { return .tooMany }
-                    return try await search.run()
+                    return try await NearestSearch.answer(command, vector, index, self)
                 }
                 var search = PlaceSearch(command, index, self)
                 return try await search.run()

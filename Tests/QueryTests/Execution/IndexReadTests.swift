@@ -290,4 +290,15 @@ import Testing
         try node.run("INSERT INTO t (k, c, v) VALUES (1, 2, 7)")
         #expect(try node.rows("SELECT c FROM t WHERE v = 7") == ["1", "2"])
     }
+
+    /// More vectors are overwritten than the first round of a search keeps.
+    @Test(arguments: [false, true]) func overwrittenVectorsDoNotCountAsNear(flushes: Bool) throws {
+        let node = try NodeUnderTest("CREATE TABLE t (k int, c int, v vector<float, 2>, PRIMARY KEY (k, c))")
+        try node.run("CREATE INDEX ON t (v) USING 'sai' WITH OPTIONS = {'similarity_function': 'euclidean'}")
+        for row in 0..<100 { try node.run("INSERT INTO t (k, c, v) VALUES (1, \(row), [\(row + 1), 1])") }
+        if flushes { try node.flush() }
+        for row in 0..<50 { try node.run("UPDATE t SET v = [\(1_000 + row), 1] WHERE k = 1 AND c = \(row)") }
+        if flushes { try node.flush() }
+        #expect(try node.rows("SELECT c FROM t ORDER BY v ANN OF [0, 1] LIMIT 3") == ["50", "51", "52"])
+    }
 }
