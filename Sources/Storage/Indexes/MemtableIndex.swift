@@ -15,6 +15,12 @@ final class MemtableIndex {
         self.target = index.target
     }
 
+    /// Takes over the entries of an index that has had another target, and leaves that one empty.
+    func takeEntries(of other: MemtableIndex) {
+        swap(&places, &other.places)
+        swap(&vectors, &other.vectors)
+    }
+
     var byteCount: Int { places.byteCount &+ vectors.byteCount }
 
     /// The terms and places that were added so far.
@@ -86,10 +92,25 @@ struct MemtableIndexes {
     private let others: [MemtableIndex]
 
     init(_ indexes: [TableIndex] = []) {
-        all = indexes.map { MemtableIndex($0) }
+        self.init(all: indexes.map { MemtableIndex($0) })
+    }
+
+    private init(all: [MemtableIndex]) {
+        self.all = all
         others = all.filter { !$0.target.isPlain }
         plain = all.compactMap { index in index.target.isPlain ? index.target.column.map { ($0, index) } : nil }
             .sorted { $0.column < $1.column }
+    }
+
+    /// Goes on with the present targets of the table's indexes. New indexes are not added, and dropped ones stay.
+    mutating func takeTargets(of indexes: [TableIndex]) {
+        self = MemtableIndexes(
+            all: all.map { old in
+                guard let index = indexes.first(where: { $0.id == old.id }) else { return old }
+                let renewed = MemtableIndex(index)
+                renewed.takeEntries(of: old)
+                return renewed
+            })
     }
 
     var isEmpty: Bool { all.isEmpty }

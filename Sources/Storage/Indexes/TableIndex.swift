@@ -9,7 +9,8 @@ import Primitives
 /// SSTable whose partitions are terms, the first bytes of which stand for tokens, and whose rows are places.
 final class TableIndex {
     let definition: IndexDefinition
-    let target: IndexTarget
+    /// Replaced when the table is altered, since a user-defined type in it may have gained a field.
+    var target: IndexTarget
     /// By the generation of the table's file.
     private(set) var files: [UInt64: SSTable] = [:]
 

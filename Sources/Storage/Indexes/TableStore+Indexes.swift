@@ -9,8 +9,14 @@ extension TableStore {
         if wanted.isEmpty, indexes.isEmpty { return }
         let known: [TableIndex] = indexes
         indexes = wanted.map { column in
-            known.first { $0.id == column.index.id } ?? TableIndex(column, of: definition)
+            guard let index = known.first(where: { $0.id == column.index.id }) else {
+                return TableIndex(column, of: definition)
+            }
+            // Existing entries stay valid: terms leave out trailing null fields.
+            index.target = IndexTarget(column.index, on: column.column, of: definition)
+            return index
         }
+        memtable?.indexes.takeTargets(of: indexes)
         for index in known where !indexes.contains(where: { $0 === index }) {
             shard.retire(index.remove(Array(index.files.keys)))
         }
