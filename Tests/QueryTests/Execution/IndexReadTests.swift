@@ -301,4 +301,13 @@ import Testing
         if flushes { try node.flush() }
         #expect(try node.rows("SELECT c FROM t ORDER BY v ANN OF [0, 1] LIMIT 3") == ["50", "51", "52"])
     }
+
+    @Test(arguments: ["k, v", "(k, v)"]) func vectorsInThePrimaryKeyAreFound(key: String) throws {
+        let node = try NodeUnderTest("CREATE TABLE t (k int, v vector<float, 2>, PRIMARY KEY (\(key)))")
+        try node.run("CREATE INDEX ON t (v) USING 'sai'")
+        try node.run("INSERT INTO t (k, v) VALUES (1, [1, 0])")
+        try node.flush()
+        try node.run("INSERT INTO t (k, v) VALUES (2, [0, 1])")
+        #expect(try node.rows("SELECT k FROM t ORDER BY v ANN OF [0, 1] LIMIT 2") == ["2", "1"])
+    }
 }
