@@ -18,9 +18,11 @@ package final class PageWriter: @unchecked Sendable {
     private var hashed = ByteWriter(capacity: 1_024)
     private var digest = PageDigest()
     private var liveRowCount = 0
+    /// Those that are not past their grace.
     private var tombstoneCount = 0
     private var covered: ReadMark?
     private var leftOut = ReadPage.LeftOut()
+    private var hasLeftOut = false
     /// What digests see of the rows of the partition that were left out.
     private var deadSum = DeadRowSum()
     private var scratch = ByteWriter.unallocated()
@@ -64,7 +66,7 @@ package final class PageWriter: @unchecked Sendable {
         hashed.removeAll(keepingAtMost: RowRead.keptByteCount)
         (unwrittenByteCount, liveRowCount, tombstoneCount, rowsUntilBatch, stepCount) = (0, 0, 0, 0, 0)
         (digest, leftOut, deadSum) = (PageDigest(), ReadPage.LeftOut(), DeadRowSum())
-        (covered, fragment, isFull) = (nil, nil, false)
+        (covered, fragment, isFull, hasLeftOut) = (nil, nil, false, false)
     }
 
     /// Steps of a cursor before others on the loop have their turn: well below 0.1 ms of work for small rows.
@@ -141,6 +143,8 @@ package final class PageWriter: @unchecked Sendable {
             covered: covered, liveRowCount: liveRowCount, tombstoneCount: tombstoneCount, digest: digest,
             fragments: request.isDigest ? [] : bytes.array(), isDigest: request.isDigest)
         page.leftOut = leftOut
+        // A count of zero tells the coordinator that nothing was left out.
+        if hasLeftOut { page.leftOut.tombstoneCount = max(1, leftOut.tombstoneCount) }
         return page
     }
 
@@ -225,7 +229,8 @@ package final class PageWriter: @unchecked Sendable {
         _ cursor: ReadCursor?, _ row: RawSpan, _ clustering: RawSpan
     ) throws(StorageError) -> Bool {
         do throws(DecodingError) {
-            guard let count = try PageWriter.tombstoneCount(ofDead: row, now: request.nowSeconds) else { return false }
+            guard let count = try countTombstones(ofDead: row) else { return false }
+            hasLeftOut = true
             tombstoneCount += count
             leftOut.tombstoneCount += count
             if let cursor, let passage = cursor.passDead(at: request.nowSeconds, comparison: comparison(cursor)) {
@@ -261,18 +266,19 @@ package final class PageWriter: @unchecked Sendable {
     }
 
     /// The tombstones of a row of which nothing is alive; nil when something is.
-    private static func tombstoneCount(ofDead row: RawSpan, now: Int64) throws(DecodingError) -> Int? {
+    private func countTombstones(ofDead row: RawSpan) throws(DecodingError) -> Int? {
+        let (now, graceStart): (Int64, Int64) = (request.nowSeconds, request.graceStart)
         var reader = try RowReader(row)
         if reader.marker?.isLive(at: now) ?? false { return nil }
-        var count: Int = reader.deletion.isNone ? 0 : 1
+        var count: Int = reader.isDeleted(since: graceStart) ? 1 : 0
         while let cell = try reader.next() {
             if !cell.isLive(at: now) {
-                count += 1
+                if cell.seconds >= graceStart { count += 1 }
             } else if cell.column != HiddenColumn.writtenValues {
                 return nil
             }
         }
-        return max(1, count)
+        return count == 0 && reader.isTombstone(since: graceStart) ? 1 : count
     }
 
     /// Ends the partition that is open, and the page when that has filled it.
@@ -280,22 +286,26 @@ package final class PageWriter: @unchecked Sendable {
         guard var open = fragment else { return }
         fragment = nil
         open.mutation.beginRanges(&bytes)
+        var rangeCount = 0
         for range in ranges {
             open.mutation.range(
                 start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &bytes)
             guard range.deletion.localSeconds >= request.graceStart else { continue }
+            rangeCount += 1
             hashed.write(range.start)
             hashed.write(range.end)
             hash(range.deletion)
         }
-        tombstoneCount += ranges.count
+        tombstoneCount += rangeCount
         open.mutation.finish(&bytes)
         bytes.overwrite(UInt32(truncatingIfNeeded: bytes.count - open.start - 4), at: open.start)
         let isLeftOut: Bool = request.leavesOutDead && !hasLiveRow && !hasLiveStatic
         let leftOutKey: [UInt8]? = isLeftOut ? openKey : nil
         if isLeftOut {
             bytes.truncate(to: open.start)
-            leftOut.tombstoneCount += max(1, ranges.count)
+            hasLeftOut = true
+            // What is past its grace is not hashed either.
+            if hashed.count > hashedHeadByteCount || !deadSum.isZero { leftOut.tombstoneCount += max(1, rangeCount) }
         }
         if !deadSum.isZero {
             hashed.write(deadSum.low)
@@ -316,10 +326,10 @@ package final class PageWriter: @unchecked Sendable {
         do throws(DecodingError) {
             var reader = try RowReader(row)
             var isLive: Bool = reader.marker?.isLive(at: request.nowSeconds) ?? false
-            if !reader.deletion.isNone { tombstoneCount += 1 }
+            if reader.isDeleted(since: request.graceStart) { tombstoneCount += 1 }
             while let cell = try reader.next() {
                 if !cell.isLive(at: request.nowSeconds) {
-                    tombstoneCount += 1
+                    if cell.seconds >= request.graceStart { tombstoneCount += 1 }
                 } else if cell.column != HiddenColumn.writtenValues {
                     isLive = true
                 }

@@ -71,3 +71,13 @@ public struct RowReader: ~Escapable {
     /// The offset of the next cell in the row's bytes.
     @inlinable public var offset: Int { reader.offset }
 }
+
+extension RowReader {
+    /// Whether the row was deleted as a whole in the second `graceStart` or later.
+    public func isDeleted(since graceStart: Int64) -> Bool { !deletion.isNone && deletion.localSeconds >= graceStart }
+
+    /// Whether a dead row without dead cells counts as a tombstone: its deletion or expired marker is within its grace.
+    public func isTombstone(since graceStart: Int64) -> Bool {
+        isDeleted(since: graceStart) || marker.map { $0.expiresSeconds >= graceStart } ?? false
+    }
+}

@@ -20,10 +20,13 @@ package final class CurrentPosition {
 
     package init(_ table: CompiledTable) {
         self.table = table
+        let graceSeconds = Int64(table.definition.options.gcGraceSeconds)
         self.statics = RowSlots(
-            columns: table.statics, slotByID: table.staticSlots, keepsWritten: table.keepsWrittenKeys)
+            columns: table.statics, slotByID: table.staticSlots, keepsWritten: table.keepsWrittenKeys,
+            graceSeconds: graceSeconds)
         self.regulars = RowSlots(
-            columns: table.regulars, slotByID: table.regularSlots, keepsWritten: table.keepsWrittenKeys)
+            columns: table.regulars, slotByID: table.regularSlots, keepsWritten: table.keepsWrittenKeys,
+            graceSeconds: graceSeconds)
     }
 
     package func enterPartition(

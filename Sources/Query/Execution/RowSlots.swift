@@ -30,7 +30,9 @@ public final class RowSlots {
     public private(set) var assembled = ByteWriter.unallocated()
     /// Whether anything of the row is alive: its marker, or any cell.
     public private(set) var isLive = false
+    /// Dead cells that are not past `gc_grace_seconds`.
     public private(set) var tombstoneCount = 0
+    private let graceSeconds: Int64
     private let columns: [CompiledColumn]
     private let slotByID: [Int]
     private var row = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -47,7 +49,8 @@ public final class RowSlots {
     /// Whether cells of columns that came back may be older than that.
     private let hasReturned: Bool
 
-    public init(columns: [CompiledColumn], slotByID: [Int], keepsWritten: Bool = false) {
+    public init(columns: [CompiledColumn], slotByID: [Int], keepsWritten: Bool = false, graceSeconds: Int64 = .max) {
+        self.graceSeconds = graceSeconds
         self.columns = columns
         self.slotByID = slotByID
         self.values = Array(repeating: .none, count: columns.count)
@@ -77,7 +80,7 @@ public final class RowSlots {
         if !hasReturned { try reader.move(to: fillPlain(bytes, from: reader.offset, reader.baseTimestamp)) }
         while let cell = try reader.next() {
             guard cell.isLive(at: now) else {
-                tombstoneCount &+= 1
+                if cell.seconds >= graceStart(at: now) { tombstoneCount &+= 1 }
                 continue
             }
             guard Int(cell.column) < slotByID.count else { continue }
@@ -96,6 +99,17 @@ public final class RowSlots {
         }
         closeMultiCell()
         for slot in unordered where values[slot].hasValue { putInOrder(slot) }
+    }
+
+    /// The second before which tombstones are past their grace.
+    func graceStart(at now: Int64) -> Int64 { now &- graceSeconds }
+
+    /// Whether the last row, which is dead, counts as a tombstone itself.
+    func isTombstone(at now: Int64) throws(DecodingError) -> Bool {
+        if row.isEmpty { return true }
+        let span = unsafe RawSpan(_unsafeBytes: row)
+        let reader = try RowReader(span)
+        return reader.isTombstone(since: graceStart(at: now))
     }
 
     /// Decodes the first cells as long as they live for ever, have the row's timestamp and are whole columns: in most rows

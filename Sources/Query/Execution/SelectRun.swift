@@ -145,7 +145,8 @@ package final class SelectRun: @unchecked Sendable {
                 if isFull { return .pageIsFull }
                 if isDone { return .finished }
                 try enterPartition(key: cursor.key, staticRow: cursor.staticRow)
-                tombstoneCount += cursor.rangeDeletions.count
+                for range in cursor.rangeDeletions
+                where range.deletion.localSeconds >= position.regulars.graceStart(at: now) { tombstoneCount += 1 }
             case .row:
                 if try !takeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
             }
@@ -224,7 +225,7 @@ package final class SelectRun: @unchecked Sendable {
         tombstoneCount += deadCount
         if deadCount > 0 || !position.regulars.isLive {
             // A row that was deleted as a whole has no dead cells, but is one itself.
-            if deadCount == 0 { tombstoneCount += 1 }
+            if deadCount == 0, try position.regulars.isTombstone(at: now) { tombstoneCount += 1 }
             if checksTombstones { try tombstones.check(pageTombstoneCount) }
         }
         guard position.regulars.isLive else {

@@ -1,0 +1,43 @@
+import CQL
+import DataModel
+import SimulatedHost
+import Testing
+
+@testable import Query
+
+/// What counts against `tombstone_failure_threshold`, in local reads (one node) and in reads from replicas (three).
+@Suite struct TombstoneLimitTests {
+    private func cluster(_ nodes: Int, graceSeconds: Int = 1_000) throws -> ClusterUnderTest {
+        var limits = QueryLimits()
+        limits.tombstoneFailureCount = 10
+        return try ClusterUnderTest(
+            nodes: nodes, replication: ClusterUnderTest.simple(nodes), limits: limits,
+            "CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c)) WITH gc_grace_seconds = \(graceSeconds)")
+    }
+
+    private func insertNulls(_ cluster: ClusterUnderTest, key: Int, rows: Range<Int>) throws {
+        for row in rows { try cluster.run("INSERT INTO t (k, c, v) VALUES (\(key), \(row), null)", .all) }
+    }
+
+    private func failsForTombstones(_ text: String, _ cluster: ClusterUnderTest) -> Bool {
+        cluster.refusal(text).map { TombstoneReport.isCause(of: $0) } ?? false
+    }
+
+    @Test(arguments: [1, 3], ["null cells", "expired rows", "deleted rows"])
+    func tombstonesPastTheirGraceDoNotCount(nodes: Int, kind: String) throws {
+        let cluster = try cluster(nodes, graceSeconds: 10)
+        for row in 0..<20 {
+            let text: String =
+                switch kind {
+                case "null cells": "INSERT INTO t (k, c, v) VALUES (1, \(row), null)"
+                case "expired rows": "INSERT INTO t (k, c, v) VALUES (1, \(row), 1) USING TTL 1"
+                default: "DELETE FROM t WHERE k = 1 AND c = \(row)"
+                }
+            try cluster.run(text, .all)
+        }
+        try cluster.world.run(for: .seconds(2))
+        #expect(failsForTombstones("SELECT c FROM t WHERE k = 1", cluster))
+        try cluster.world.run(for: .seconds(12))
+        #expect(try cluster.rows("SELECT c FROM t").count == (kind == "null cells" ? 20 : 0))
+    }
+}
