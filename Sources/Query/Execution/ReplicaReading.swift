@@ -100,7 +100,7 @@ final class ReplicaReading: @unchecked Sendable {
         var request = PageRequest(
             table: table.definition.id, command: wanted, nowSeconds: run.now,
             graceStart: run.now - Int64(table.definition.options.gcGraceSeconds), rowLimit: run.wantedRowCount,
-            byteLimit: byteLimit, tombstoneLimit: run.tombstones.left(after: run.pageTombstoneCount))
+            byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: run.pageTombstoneCount))
         request.leavesOutDead = !level.isSerial
         return try await executor.page(request, part.plan, level, table, read.deadline, trace)
     }

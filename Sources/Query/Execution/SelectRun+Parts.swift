@@ -15,10 +15,12 @@ extension SelectRun {
 
     /// A run for one partition, which takes no more than this one could still use.
     func makePart() -> SelectRun {
-        SelectRun(
+        let part = SelectRun(
             plan: plan, bindings: bindings, nearest: nearest, limit: remaining, perPartitionLimit: perPartitionLimit,
             pageSize: pageSize == .max ? -1 : max(1, pageSize - rowCount), resuming: nil, tombstones: tombstones,
             pageByteCount: SelectRun.partByteCount)
+        part.innerPageSize = innerPageSize
+        return part
     }
 
     /// Takes the rows of a partition that was read apart; false when they do not fit, and nothing was taken then.

@@ -61,7 +61,9 @@ package final class SelectRun: @unchecked Sendable {
     /// tombstones there were before the present one, and how many rows it has.
     private var earlierTombstoneCount = 0
     private var innerPageRowCount = 0
-    private static let innerPageSize = 5_000
+    /// The client's page size, if that is less than `largestInnerPageSize`.
+    var innerPageSize: Int
+    private static let largestInnerPageSize = 5_000
     /// Whether the limit of tombstones is held here; replicas that are asked for pages hold it by themselves.
     var checksTombstones = true
     /// Bytes of rows with which a page counts as full.
@@ -86,6 +88,7 @@ package final class SelectRun: @unchecked Sendable {
         self.position = CurrentPosition(plan.table)
         self.plainSlots = plan.plainColumns?.map { $0.kind == .regular ? $0.slot : -1 } ?? []
         self.pageSize = plan.isAggregate && plan.groupColumnCount == 0 || pageSize <= 0 ? .max : pageSize
+        self.innerPageSize = min(plan.isAggregate && pageSize > 0 ? pageSize : .max, SelectRun.largestInnerPageSize)
         self.remaining = resuming?.remaining ?? limit
         self.perPartitionLimit = perPartitionLimit
         self.remainingInPartition = resuming?.remainingInPartition ?? perPartitionLimit
@@ -158,7 +161,7 @@ package final class SelectRun: @unchecked Sendable {
     var wantedRowCount: Int {
         let isOpen: Bool = plan.isAggregate || plan.sortsRows || !plan.restrictions.filters.isEmpty
         let usable: Int = min(pageSize == .max ? .max : pageSize - rowCount, remaining)
-        return isOpen ? SelectRun.innerPageSize : min(max(1, usable), SelectRun.innerPageSize)
+        return isOpen ? SelectRun.largestInnerPageSize : min(max(1, usable), SelectRun.largestInnerPageSize)
     }
 
     /// Whether the rows that are found say when there are enough of them.
@@ -169,6 +172,14 @@ package final class SelectRun: @unchecked Sendable {
 
     /// The tombstones of the present page.
     var pageTombstoneCount: Int { tombstoneCount - earlierTombstoneCount }
+
+    /// How many tombstones a replica may pass for `wantedRowCount` rows; nil for any number.
+    ///
+    /// A request that spans several inner pages gets the limit of each: smaller requests would slow aggregates down.
+    func replicaTombstoneLimit(after passed: Int) -> Int? {
+        let laterPageCount: Int = (wantedRowCount - 1) / innerPageSize
+        return tombstones.left(after: passed).map { $0 + laterPageCount * (tombstones.left(after: 0) ?? 0) }
+    }
 
     var isFull: Bool { rowCount >= pageSize || rows.count >= pageByteCount }
     package var isPageFull: Bool { isFull }
@@ -265,8 +276,8 @@ package final class SelectRun: @unchecked Sendable {
 
     func countInnerPage(_ count: Int = 1) {
         innerPageRowCount += count
-        guard innerPageRowCount >= SelectRun.innerPageSize else { return }
-        innerPageRowCount -= SelectRun.innerPageSize
+        guard innerPageRowCount >= innerPageSize else { return }
+        innerPageRowCount %= innerPageSize
         earlierTombstoneCount = tombstoneCount
     }
 

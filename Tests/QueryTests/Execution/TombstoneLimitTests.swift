@@ -40,4 +40,12 @@ import Testing
         try cluster.world.run(for: .seconds(12))
         #expect(try cluster.rows("SELECT c FROM t").count == (kind == "null cells" ? 20 : 0))
     }
+
+    @Test(arguments: [1, 3], ["SELECT count(*) FROM t WHERE k = 1", "SELECT count(*) FROM t"])
+    func anAggregateCountsByThePageSizeOfTheClient(nodes: Int, text: String) throws {
+        let cluster = try cluster(nodes)
+        try insertNulls(cluster, key: 1, rows: 0..<30)
+        #expect(failsForTombstones(text, cluster))
+        #expect(try cluster.pages(text, size: 5) == [["30"]])
+    }
 }
