@@ -75,12 +75,14 @@ final class ReplicaReading: @unchecked Sendable {
     /// Asks for some parts at once, and takes them in order.
     private func take(_ parts: ArraySlice<PlacedRead>) async throws -> Progress {
         let byteLimit: Int = ReadWindow.byteLimit(of: parts.count)
+        run.beginCommand()
+        let passed: Int = run.pageTombstoneCount
         if parts.count == 1, let only = parts.first {
-            return try await take(only) { try await self.page(only, only.command, byteLimit) }
+            return try await take(only) { try await self.page(only, only.command, byteLimit, passed: passed) }
         }
         let works: [LoopWork<MergedPage, any Error>] = parts.map { part in
             LoopWork("read from replicas", on: executor.loop, of: executor.host) { [self] in
-                try await page(part, part.command, byteLimit)
+                try await page(part, part.command, byteLimit, passed: passed)
             }
         }
         for (offset, (part, work)) in zip(parts, works).enumerated() {
@@ -93,14 +95,17 @@ final class ReplicaReading: @unchecked Sendable {
         return .goesOn
     }
 
-    private func page(_ part: PlacedRead, _ command: ReadCommand, _ byteLimit: Int) async throws -> MergedPage {
+    /// - Parameter passed: the tombstones that already count against the limit.
+    private func page(_ part: PlacedRead, _ command: ReadCommand, _ byteLimit: Int, passed: Int) async throws
+        -> MergedPage
+    {
         var wanted: ReadCommand = command
         // Replicas may find what decides some columns in different files, and would have different digests.
         wanted.columns = nil
         var request = PageRequest(
             table: table.definition.id, command: wanted, nowSeconds: run.now,
             graceStart: run.now - Int64(table.definition.options.gcGraceSeconds), rowLimit: run.wantedRowCount,
-            byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: run.pageTombstoneCount))
+            byteLimit: byteLimit, tombstoneLimit: run.replicaTombstoneLimit(after: passed))
         request.leavesOutDead = !level.isSerial
         return try await executor.page(request, part.plan, level, table, read.deadline, trace)
     }
@@ -108,6 +113,7 @@ final class ReplicaReading: @unchecked Sendable {
     /// Takes a part from its first page to its last.
     private func take(_ part: PlacedRead, first: () async throws -> MergedPage) async throws -> Progress {
         var command: ReadCommand = part.command
+        run.beginCommand()
         do {
             var page: MergedPage = try await first()
             while true {
@@ -122,7 +128,7 @@ final class ReplicaReading: @unchecked Sendable {
                 }
                 if run.isPageFull { return .isEnough }
                 command = rest
-                page = try await self.page(part, command, ReadWindow.byteLimit(of: 1))
+                page = try await self.page(part, command, ReadWindow.byteLimit(of: 1), passed: run.pageTombstoneCount)
             }
         } catch is PlacementMoved { return .hasMoved([command]) }
     }

@@ -28,8 +28,9 @@ extension SelectRun {
         guard !isCut, part.rowCount <= remaining, pageSize == .max || rowCount + part.rowCount <= pageSize,
             rows.count + part.rows.count <= SelectRun.maximumByteCount
         else { return false }
+        beginCommand()
         tombstoneCount += part.tombstoneCount
-        try tombstones.check(tombstoneCount)
+        try tombstones.check(pageTombstoneCount)
         guard part.rowCount > 0 else { return true }
         part.rows.withUnsafeBytes { rows.write($0) }
         rowCount += part.rowCount

@@ -173,6 +173,11 @@ package final class SelectRun: @unchecked Sendable {
     /// The tombstones of the present page.
     var pageTombstoneCount: Int { tombstoneCount - earlierTombstoneCount }
 
+    /// Begins the next partition or range of the statement. The limit of tombstones applies to each partition of an IN.
+    func beginCommand() {
+        if plan.restrictions.namesPartitions { earlierTombstoneCount = tombstoneCount }
+    }
+
     /// How many tombstones a replica may pass for `wantedRowCount` rows; nil for any number.
     ///
     /// A request that spans several inner pages gets the limit of each: smaller requests would slow aggregates down.

@@ -60,6 +60,7 @@ extension ShardExecutor {
         let (shards, trace): (ClosedRange<Int>, RequestTrace?) = (
             command.partitions.shards(group.slices), context?.trace
         )
+        read.run.beginCommand()
         let ahead: ScanAhead? =
             shards.count > 1 && read.canScanByShard(command) ? ScanAhead(read, command, group, trace) : nil
         defer { ahead?.end() }

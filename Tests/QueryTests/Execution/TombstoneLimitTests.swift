@@ -48,4 +48,13 @@ import Testing
         #expect(failsForTombstones(text, cluster))
         #expect(try cluster.pages(text, size: 5) == [["30"]])
     }
+
+    @Test(arguments: [1, 3]) func eachPartitionOfAnInHasItsOwnLimit(nodes: Int) throws {
+        let cluster = try cluster(nodes)
+        for key in 0..<40 { try insertNulls(cluster, key: key, rows: 0..<2) }
+        let text = "SELECT c FROM t WHERE k IN (\((0..<40).map { "\($0)" }.joined(separator: ", ")))"
+        #expect(try cluster.rows(text).count == 80)
+        try insertNulls(cluster, key: 39, rows: 2..<11)
+        #expect(failsForTombstones(text, cluster))
+    }
 }
