@@ -104,9 +104,11 @@ public final class ShardExecutor: @unchecked Sendable {
             )
         }
         try refuseAccessIfStale(statement, context)
-        try context.login?.check(statement, keyspace: context.keyspace, catalog.schema)
+        // A later USE does not change what a prepared statement refers to.
+        let keyspace: String? = statement.keyspace ?? context.keyspace
+        try context.login?.check(statement, keyspace: keyspace, catalog.schema)
         switch statement.plan {
-        case .access(let statement): return try await changeAccess(statement, context)
+        case .access(let statement): return try await changeAccess(statement, in: keyspace, context)
         case .select(let plan):
             return try await select(plan, values, context, text: statement.text)
         case .explain(let explained): return try await explain(explained, values, context)
@@ -127,17 +129,20 @@ public final class ShardExecutor: @unchecked Sendable {
             }
             return QueryResult(.setKeyspace(keyspace))
         case .schema(let change):
-            return try await changeSchema(change, context)
+            return try await changeSchema(change, in: keyspace, context)
         case .nothing: return .void
         case .unavailable(_, let refusal): throw refusal
         case .describe(let describe):
-            return try node.describe(describe, catalog.schema, context, coordination.view.topology)
+            var own: RequestContext = context
+            own.keyspace = keyspace
+            return try node.describe(describe, catalog.schema, own, coordination.view.topology)
         }
     }
 
-    private func changeSchema(_ change: Statement, _ context: RequestContext) async throws -> QueryResult {
+    private func changeSchema(
+        _ change: Statement, in keyspace: String?, _ context: RequestContext
+    ) async throws -> QueryResult {
         let changes: SchemaChanges = node.schemaChanges
-        let keyspace: String? = context.keyspace
         let creator: Actor? = context.login?.actor
         let result: QueryResult? = try await host.within(timeouts.other, on: loop, "schema change") {
             try await changes.apply(change, keyspace: keyspace, by: creator)
@@ -149,11 +154,12 @@ public final class ShardExecutor: @unchecked Sendable {
         return result
     }
 
-    private func changeAccess(_ statement: Statement, _ context: RequestContext) async throws -> QueryResult {
+    private func changeAccess(
+        _ statement: Statement, in keyspace: String?, _ context: RequestContext
+    ) async throws -> QueryResult {
         guard let actor = context.login?.actor, let changes = node.roleChanges else { throw Actor.anonymous }
-        let lists = RoleLists(actor: actor, schema: catalog.schema, keyspace: context.keyspace)
+        let lists = RoleLists(actor: actor, schema: catalog.schema, keyspace: keyspace)
         if let rows = try lists.answer(to: statement) { return rows }
-        let keyspace: String? = context.keyspace
         let result: QueryResult? = try await host.within(timeouts.other, on: loop, "change of roles") {
             try await changes.apply(statement, by: actor, keyspace: keyspace)
         }

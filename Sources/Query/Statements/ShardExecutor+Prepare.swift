@@ -16,13 +16,18 @@ extension ShardExecutor {
     package func prepare(_ text: String, keyspace: String?) async throws -> PreparedStatement {
         let own = StatementID(text: text, keyspace: keyspace)
         let unqualified = StatementID(text: text, keyspace: nil)
-        if let known = statements.find(unqualified) ?? statements.find(own) { return known }
+        if let known = statements.find(unqualified), !known.plan.hasUnresolvedKeyspace { return known }
+        if let known = statements.find(own) { return known }
         let preparer = StatementPreparer(catalog, keyspace: keyspace)
         let statement = try preparer.prepare(text)
         if case .unavailable(_, let refusal) = statement.plan { throw refusal }
         // A text whose names all have their keyspaces is the same statement whatever the session's keyspace is.
         var canonical = statement
-        if keyspace != nil, let same = try? StatementPreparer(catalog, keyspace: nil).prepare(text) { canonical = same }
+        if keyspace != nil, !statement.plan.hasUnresolvedKeyspace,
+            let same = try? StatementPreparer(catalog, keyspace: nil).prepare(text)
+        {
+            canonical = same
+        }
         let ids: [StatementID] = canonical.id == own ? [own] : [canonical.id, own]
         let shared = canonical
         let byteCount: Int = StatementCache.byteCount(of: shared)
