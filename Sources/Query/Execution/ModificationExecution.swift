@@ -113,12 +113,15 @@ package struct ModificationExecution {
         row: (_ clustering: [UInt8]) throws(CQLError) -> (any CurrentRow)? = { _ throws(CQLError) in nil }
     ) throws(CQLError) {
         if plan.table.hasChecks { try checkKeysAndAbsences() }
+        let keys: [[UInt8]] = plan.namesRows ? try clusteringKeys() : []
+        // An empty IN selects no row, and then static columns do not change either.
+        if plan.namesRows, keys.isEmpty { return }
         update.changeStatic(try cells(plan.staticChanges, statics), timestamp: times.timestamp)
         guard plan.namesRows else {
             if plan.kind == .delete, plan.staticChanges.isEmpty { try deletePartitionOrRange(&update) }
             return
         }
-        for key in try clusteringKeys() {
+        for key in keys {
             if plan.kind == .delete, plan.regularChanges.isEmpty {
                 if plan.staticChanges.isEmpty {
                     update.changeRow(

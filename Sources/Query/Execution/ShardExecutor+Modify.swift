@@ -88,12 +88,16 @@ extension ShardExecutor {
             if isOwn || isConditional { try checkClock(plan.table) }
             let step = ModificationExecution(plan: plan, bindings: bindings, times: times)
             let keys: [[UInt8]] = try plan.restrictions.partitionKeys(plan.table, bindings)
-            if keys.count > 1 {
-                if plan.condition.isPresent {
-                    throw CQLError.invalid(
-                        message: "IN on the partition key is not supported with conditional "
+            // With an empty IN there would be no partition in which to evaluate the condition.
+            if keys.count != 1, plan.condition.isPresent {
+                throw CQLError.invalid(
+                    message: kind != nil
+                        ? "Batch with conditions cannot span multiple partitions "
+                            + "(you cannot use IN on the partition key)"
+                        : "IN on the partition key is not supported with conditional "
                             + (plan.kind == .delete ? "deletions" : "updates"))
-                }
+            }
+            if keys.count > 1 {
                 // Every partition gets every row, so both limits together would still let one statement run for hours.
                 try Restrictions.checkCombinations(keys.count, try step.clusteringKeys().count)
             }
