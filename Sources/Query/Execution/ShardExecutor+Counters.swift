@@ -12,29 +12,58 @@ extension ShardExecutor {
     func writeCounters(_ works: [PartitionWork], _ level: Consistency, _ trace: RequestTrace?) async throws {
         try checkWriters(works, level)
         let deadline = Deadline(timeouts.counterWrite, host.time)
-        if areHere(works) { return try await countHere(works, level, deadline, trace) }
-        _ = try await group.run(byShard(works), from: self) { executor, works in
-            try await executor.countHere(works, level, deadline, trace)
+        guard let first = works.first else { return }
+        if works.count == 1, areHere(works) { return try await count(first, level, deadline, trace) }
+        let required: Int = try replicaPlan(of: first.table, first.token).writeRule(level).needed
+        let outcomes: [[CQLError?]] = try await group.run(byShard(works), from: self) { executor, works in
+            await executor.countHere(works, level, deadline, trace)
+        }
+        if let failure = ShardExecutor.counterFailure(outcomes.flatMap { $0 }, level, required: required) {
+            throw failure
         }
     }
 
-    /// Counts in partitions of this shard.
+    /// The error of a request that has updated counters in several partitions independently.
+    ///
+    /// Clients take OVERLOADED and UNAVAILABLE to mean that nothing was applied, and retry the whole request. Once any
+    /// partition may have been updated, they get a write timeout instead.
+    ///
+    /// - Parameter outcomes: the error of each partition; nil where it was updated.
+    static func counterFailure(_ outcomes: [CQLError?], _ level: Consistency, required: Int) -> CQLError? {
+        func invitesRetry(_ outcome: CQLError?) -> Bool {
+            switch outcome {
+            case .overloaded?, .unavailable?: true
+            default: false
+            }
+        }
+        guard let first = outcomes.compactMap({ $0 }).first else { return nil }
+        if !invitesRetry(first) || outcomes.allSatisfy(invitesRetry) { return first }
+        return .writeTimeout(.counter, level, received: 0, required: required)
+    }
+
+    /// Counts in partitions of this shard, and returns the error of each; nil where there was none.
     private func countHere(
         _ works: [PartitionWork], _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
-    ) async throws {
-        if works.count == 1 { return try await count(works[0], level, deadline, trace) }
+    ) async -> [CQLError?] {
+        if works.count == 1 {
+            do {
+                try await count(works[0], level, deadline, trace)
+                return [nil]
+            } catch { return [clientError(error)] }
+        }
         let counts: [LoopWork<Void, any Error>] = works.map { work in
             LoopWork("count in a partition", on: loop, of: host) { [self] in
                 try await count(work, level, deadline, trace)
             }
         }
-        var failure: (any Error)?
+        var outcomes: [CQLError?] = []
         for count in counts {
             do {
                 try await count.value()
-            } catch { failure = failure ?? error }
+                outcomes.append(nil)
+            } catch { outcomes.append(clientError(error)) }
         }
-        if let failure { throw failure }
+        return outcomes
     }
 
     private func count(
