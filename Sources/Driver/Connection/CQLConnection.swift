@@ -87,6 +87,7 @@ public final class CQLConnection: Sendable {
 
     /// Prepares a statement on this server.
     public func prepare(_ text: String, keyspace: String? = nil) async throws -> PreparedStatement {
+        let effective: String? = keyspace ?? self.keyspace
         let reply = try await response(.prepare) { writer, version in
             writer.writePrepare(text, keyspace: keyspace, version: version)
         }
@@ -94,7 +95,7 @@ public final class CQLConnection: Sendable {
             throw ClientError.malformedResponse("an answer to PREPARE that is no prepared statement")
         }
         return PreparedStatement(
-            text: text, keyspace: keyspace, statementID: prepared.statementID, markers: prepared.markers,
+            text: text, keyspace: effective, statementID: prepared.statementID, markers: prepared.markers,
             resultMetadataID: prepared.resultMetadataID, columns: prepared.result.columns)
     }
 
@@ -130,9 +131,8 @@ public final class CQLConnection: Sendable {
             do {
                 return try await execute(statement, values, request)
             } catch CQLError.unprepared {
-                let again = try await prepare(statement.text, keyspace: statement.keyspace)
-                statement.learn(from: again)
-                return try await execute(again, values, request)
+                try await prepareAgain(statement)
+                return try await execute(statement, values, request)
             }
         case .batch(let statements, let type): return try await batch(statements, type, request)
         }
@@ -155,9 +155,23 @@ public final class CQLConnection: Sendable {
                     let unknown = statements.lazy.compactMap(\.prepared).first(where: { $0.statementID == identifier }),
                     taught.insert(identifier).inserted
                 else { throw CQLError.unprepared(message: message, statementID: identifier) }
-                unknown.learn(from: try await prepare(unknown.text, keyspace: unknown.keyspace))
+                try await prepareAgain(unknown)
             }
         }
+    }
+
+    /// Prepares a statement that the server does not know, in its original keyspace.
+    ///
+    /// - Throws: `ClientError.invalidValue` when it gets another ID, and so may refer to another table. Before protocol
+    ///   v5 PREPARE has no keyspace, so this happens after a USE.
+    private func prepareAgain(_ statement: PreparedStatement) async throws {
+        let again: PreparedStatement = try await prepare(statement.text, keyspace: statement.keyspace)
+        guard again.statementID == statement.statementID else {
+            throw ClientError.invalidValue(
+                "the statement got another ID when it was prepared again on \(address), probably because USE has "
+                    + "changed the keyspace; qualify its names with a keyspace, or prepare it again")
+        }
+        statement.learn(from: again)
     }
 
     /// What the server says that it supports.

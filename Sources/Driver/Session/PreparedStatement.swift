@@ -11,7 +11,7 @@ public final class PreparedStatement: Sendable {
 
     /// The statement as it was prepared.
     public let text: String
-    /// The keyspace for unqualified names that was given when it was prepared.
+    /// The keyspace of its unqualified names: the one given to `prepare`, or else the connection's at that time.
     public let keyspace: String?
     /// What servers call it.
     public let statementID: [UInt8]

@@ -127,6 +127,26 @@ import Testing
         #expect(value == [5])
     }
 
+    @Test(arguments: [ProtocolVersion.v4, .v5])
+    func aStatementIsNeverPreparedAgainInAnotherKeyspace(version: ProtocolVersion) throws {
+        let fake = try FakeWorld(
+            FakeBehaviour(newestVersion: version, forgetsOnce: true) { request in
+                request.text.hasPrefix("USE ") ? .keyspace(String(request.text.dropFirst(4))) : .void
+            })
+        let isExecuted: Bool = try fake.run { host in
+            let connection = try await connect(fake, host)
+            _ = try await connection.query("USE one")
+            let statement = try await connection.prepare("INSERT")
+            #expect(statement.keyspace == "one")
+            _ = try await connection.query("USE two")
+            do {
+                _ = try await connection.execute(statement)
+                return true
+            } catch ClientError.invalidValue { return false }
+        }
+        #expect(isExecuted == (version == .v5))
+    }
+
     @Test func aSilentServerTimesOutAndOthersGoOn() throws {
         let fake = try FakeWorld(FakeBehaviour { $0.text == "silence" ? .silence : .void })
         #expect(throws: ClientError.timedOut(.seconds(10))) {

@@ -62,6 +62,7 @@ final class FakeServer: ConnectionHandler {
     private var output = ByteWriter()
     private var prepared: [[UInt8]: String] = [:]
     private var hasForgotten = false
+    private var keyspace: String?
 
     init(_ behaviour: FakeBehaviour) {
         self.behaviour = behaviour
@@ -153,7 +154,8 @@ final class FakeServer: ConnectionHandler {
         guard let request = try? PrepareRequest(decoding: body, version: header.version),
             let text = try? body.text(of: request.query)
         else { return }
-        let identifier: [UInt8] = Array(text.utf8.suffix(16))
+        let place: String? = request.keyspace.hasBytes ? try? body.text(of: request.keyspace) : keyspace
+        let identifier: [UInt8] = Array((text + (place ?? "")).utf8.suffix(16))
         prepared[identifier] = text
         let markers: [ColumnSpecification] = behaviour.markerTypes.map { type in
             ColumnSpecification(keyspace: "ks", table: "t", name: "m", type: type)
@@ -196,7 +198,9 @@ final class FakeServer: ConnectionHandler {
                 writer.endRows(place, rowCount: rows.count)
             }
         case .error(let error): frames.writeError(error, stream: header.stream, into: &output)
-        case .keyspace(let name): reply(.result, header) { $0.writeSetKeyspaceResult(name) }
+        case .keyspace(let name):
+            keyspace = name
+            reply(.result, header) { $0.writeSetKeyspaceResult(name) }
         case .silence: break
         case .hangUp: connection?.close()
         }
