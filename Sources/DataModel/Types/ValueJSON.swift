@@ -37,7 +37,8 @@ extension CQLType {
             var reader = try CollectionReader(bytes, isMap: true)
             while let keyBytes = try reader.next(), let valueBytes = try reader.next() {
                 let name: String = key.json(of: keyBytes)
-                texts.append("\(name.hasPrefix("\"") ? name : JSONValue.quoted(name)): \(value.json(of: valueBytes))")
+                let isString: Bool = name.utf8.first == UInt8(ascii: "\"")
+                texts.append("\(isString ? name : JSONValue.quoted(name)): \(value.json(of: valueBytes))")
             }
             return "{\(texts.joined(separator: ", "))}"
         case .tuple(let fields):
@@ -207,8 +208,9 @@ extension CQLType {
 
     /// The column or field that a name in JSON means: lower case unless it stands between double quotes.
     public static func jsonName(_ written: String) -> String {
-        if written.utf8.count >= 2, written.hasPrefix("\""), written.hasSuffix("\"") {
-            return String(written.dropFirst().dropLast())
+        let bytes: String.UTF8View = written.utf8
+        if bytes.count >= 2, bytes.first == UInt8(ascii: "\""), bytes.last == UInt8(ascii: "\"") {
+            return String(decoding: bytes.dropFirst().dropLast(), as: UTF8.self)
         }
         return written.lowercased()
     }

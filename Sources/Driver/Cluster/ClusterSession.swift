@@ -52,7 +52,7 @@ public final class ClusterSession: Sendable, RequestCarrier {
             try session.checkDataCenter()
             await session.connectPools()
             session.follow(control)
-            if let keyspace = options.keyspace { _ = try await session.query("USE \(quotedName(keyspace))") }
+            if let keyspace = options.keyspace { _ = try await session.query("USE \(Identifier.quoted(keyspace))") }
         } catch {
             session.close()
             throw error
@@ -186,6 +186,6 @@ public final class ClusterSession: Sendable, RequestCarrier {
 
     func enterKeyspace(_ connection: CQLConnection) async throws {
         guard let wanted = keyspace, connection.keyspace != wanted else { return }
-        _ = try await connection.query("USE \(quotedName(wanted))")
+        _ = try await connection.query("USE \(Identifier.quoted(wanted))")
     }
 }

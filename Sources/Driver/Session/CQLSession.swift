@@ -173,13 +173,3 @@ public final class CQLSession: Sendable {
         return made
     }
 }
-
-/// A name between double quotes, inner ones doubled.
-func quotedName(_ name: String) -> String {
-    var text = "\""
-    for character in name {
-        if character == "\"" { text.append(character) }
-        text.append(character)
-    }
-    return text + "\""
-}

@@ -130,6 +130,6 @@ final class HostRotation: Sendable, RequestCarrier {
 
     private func enterKeyspace(_ connection: CQLConnection) async throws {
         guard let wanted = keyspace, connection.keyspace != wanted else { return }
-        _ = try await connection.query("USE \(quotedName(wanted))")
+        _ = try await connection.query("USE \(Identifier.quoted(wanted))")
     }
 }

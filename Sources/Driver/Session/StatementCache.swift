@@ -9,6 +9,11 @@ final class StatementCache: Sendable {
         let text: String
         /// Unqualified names mean different tables in different keyspaces.
         let keyspace: String?
+
+        /// Compares bytes: literals that are only canonically equivalent are different values.
+        static func == (left: Key, right: Key) -> Bool {
+            left.keyspace == right.keyspace && left.text.utf8.elementsEqual(right.text.utf8)
+        }
     }
 
     private struct Entry {

@@ -1,3 +1,5 @@
+import CQL
+
 /// Builds the text of a CREATE statement: lines, indented by four blanks for each level.
 struct StatementText {
     private(set) var text = ""
@@ -23,7 +25,7 @@ struct StatementText {
 
     /// A string constant.
     static func quoted(_ text: String) -> String {
-        "'" + text.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "''") + "'"
+        Identifier.stringLiteral(text)
     }
 
     /// A map constant whose values are strings, in ascending order of keys.

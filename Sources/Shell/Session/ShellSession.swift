@@ -260,6 +260,6 @@ package actor ShellSession {
     }
 
     static func quotedName(_ name: String) -> String {
-        "\"" + name.split(separator: "\"", omittingEmptySubsequences: false).joined(separator: "\"\"") + "\""
+        CQLIdentifier.quoted(name)
     }
 }

@@ -1,0 +1,20 @@
+import DataModel
+import Testing
+
+@testable import Query
+
+/// A quote and the combining mark after it are one `Character`, but the quote still counts.
+@Suite struct CombiningMarkTests {
+    @Test(arguments: ["\u{301}", "\u{E31}", "\u{1F3FD}"])
+    func describeDoublesAnApostropheBeforeAMark(mark: String) {
+        #expect(StatementText.quoted("a'\(mark)") == "'a''\(mark)'")
+    }
+
+    @Test(arguments: ["\u{301}", "\u{E31}", "\u{1F3FD}"])
+    func jsonQuotesANameThatBeginsWithAMarkOnce(mark: String) {
+        let map: [UInt8] = CollectionValue.map([(key: Array(mark.utf8), value: [0, 0, 0, 1])], keyType: .text)
+        let json: String = CQLType.map(.text, .int, isMultiCell: true).json(of: map.span.bytes)
+        #expect(json == "{\"\(mark)\": 1}")
+        #expect(CQLType.jsonName("\"\(mark)A\"") == "\(mark)A")
+    }
+}
