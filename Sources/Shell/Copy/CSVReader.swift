@@ -31,12 +31,18 @@ package struct CSVReader {
     /// The line on which the last row begins, from 1.
     package private(set) var rowLine = 1
     private var nextRowLine = 1
+    private var previousByte: UInt8 = 0
+    /// The line on which the last quoted field begins.
+    private var quoteLine: Int = 1
+    /// The line of a quote that is not closed. Neither its row nor any later one is returned.
+    package private(set) var unclosedQuoteLine: Int?
 
     package init(_ dialect: CSVDialect) {
         self.dialect = dialect
     }
 
     package mutating func append(_ more: [UInt8]) {
+        guard unclosedQuoteLine == nil else { return }
         bytes.removeSubrange(..<offset)
         offset = 0
         bytes.append(contentsOf: more)
@@ -49,16 +55,20 @@ package struct CSVReader {
 
     /// Takes the next row that is not empty; nil when more bytes are needed.
     package mutating func next() -> [String]? {
-        while offset < bytes.count {
+        while offset < bytes.count, unclosedQuoteLine == nil {
             let byte: UInt8 = bytes[offset]
             offset += 1
             let isSecondHalf: Bool = hasCarriageReturn && byte == UInt8(ascii: "\n")
             hasCarriageReturn = false
+            if byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") && previousByte != UInt8(ascii: "\r") {
+                line += 1
+            }
+            previousByte = byte
             if isSecondHalf { continue }
-            if byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") { line += 1 }
             if step(byte), let row = takeRow() { return row }
         }
-        return isFinished ? takeRow() : nil
+        if isFinished, place == .quoted || place == .quotedEscape { unclosedQuoteLine = quoteLine }
+        return isFinished && unclosedQuoteLine == nil ? takeRow() : nil
     }
 
     /// Looks at one byte; true when it ends a row.
@@ -69,6 +79,7 @@ package struct CSVReader {
             if byte == dialect.quote {
                 place = .quoted
                 hasQuotes = true
+                quoteLine = line
                 return false
             }
             return stepInPlain(byte)
@@ -86,6 +97,9 @@ package struct CSVReader {
             if byte == dialect.quote {
                 field.append(byte)
                 place = .quoted
+            } else if line > quoteLine, byte != dialect.delimiter, byte > UInt8(ascii: " ") {
+                // Text follows, so this quote opens a field of a later row: the rows between would become one value.
+                unclosedQuoteLine = quoteLine
             } else {
                 place = .plain
                 return stepInPlain(byte)

@@ -49,11 +49,13 @@ struct CopyInput {
     }
 
     /// Where the row stands that was read last.
-    var place: String {
+    var place: String { place(ofLine: reader.rowLine) }
+
+    private func place(ofLine line: Int) -> String {
         if case .files(let files) = source, files.indices.contains(fileIndex) {
-            return "line \(reader.rowLine) of '\(files[fileIndex].path)'"
+            return "line \(line) of '\(files[fileIndex].path)'"
         }
-        return "line \(reader.rowLine) of the input"
+        return "line \(line) of the input"
     }
 
     /// The next row, its fields in the order of the first file; nil at the end.
@@ -61,6 +63,12 @@ struct CopyInput {
         while true {
             if let row = reader.next() { return ordered(row) }
             if isFinished {
+                if let line = reader.unclosedQuoteLine {
+                    // An interrupted input can end anywhere.
+                    try Task.checkCancellation()
+                    throw CopyCommand.Fault(
+                        message: "The quote in \(place(ofLine: line)) is not closed; the rest was not imported.")
+                }
                 guard try await openNext() else { return nil }
                 continue
             }

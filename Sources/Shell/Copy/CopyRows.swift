@@ -73,8 +73,17 @@ struct CopyRows {
     }
 
     /// Whether a row is none: blanks alone, or the separators that spreadsheets write for rows below their tables.
+    ///
+    /// Blanks in a text column of the primary key are a key like any other.
     func isBlank(_ fields: [String]) -> Bool {
-        options.null.isEmpty && fieldCount > 1 && fields.allSatisfy { field in field.allSatisfy(\.isWhitespace) }
+        guard options.null.isEmpty, fieldCount > 1,
+            fields.allSatisfy({ field in field.unicodeScalars.allSatisfy(\.properties.isWhitespace) })
+        else { return false }
+        guard fields.count == fieldCount else { return true }
+        return !markers.contains { marker in
+            marker.column.kind != .plain && (marker.type == .text || marker.type == .ascii)
+                && !fields[marker.index].isEmpty
+        }
     }
 
     /// What to say of a row that is one field, but would be all of them with another separator.

@@ -59,12 +59,14 @@ package struct CopyValues: Sendable {
 
     /// The bytes of a value; nil for null.
     package func value(of field: String, type: CQLType) throws(Fault) -> [UInt8]? {
-        if field == options.null { return nil }
+        if field.utf8.elementsEqual(options.null.utf8) { return nil }
         do {
             switch type {
             case .text, .ascii: return try type.valueBytes(ofText: field)
             // An empty field can be no value of other types, whatever stands for null.
-            default: return field.isEmpty ? nil : try value(of: CopyValues.unquoted(field), type, depth: 0)
+            default:
+                return field.isEmpty
+                    ? nil : try value(of: CopyValues.unquoted(field.unicodeScalars[...]), type, depth: 0)
             }
         } catch let error as Fault {
             throw error
@@ -75,13 +77,13 @@ package struct CopyValues: Sendable {
 
     private func value(of text: String, _ type: CQLType, depth: Int) throws -> [UInt8] {
         guard depth < 64 else { throw Fault(message: "Failed to parse \(text.prefix(40)) : nested too deep") }
-        func part(_ text: Substring, _ type: CQLType) throws -> [UInt8] {
+        func part(_ text: Scalars, _ type: CQLType) throws -> [UInt8] {
             try value(of: CopyValues.unquoted(text), type, depth: depth + 1)
         }
-        func partOrNull(_ text: Substring, _ type: CQLType) throws -> [UInt8]? {
-            let bare: Substring = CopyValues.trimmed(text)
+        func partOrNull(_ text: Scalars, _ type: CQLType) throws -> [UInt8]? {
+            let bare = String(CopyValues.trimmed(text))
             if bare.isEmpty || bare.lowercased() == "null" || bare == options.null { return nil }
-            return try part(bare, type)
+            return try part(text, type)
         }
         switch type {
         case .list(let element, _):
@@ -94,14 +96,14 @@ package struct CopyValues: Sendable {
             }
             return CollectionValue.map(entries, keyType: key)
         case .tuple(let types):
-            let texts: [Substring] = try CopyValues.parts(text)
+            let texts: [Scalars] = try CopyValues.parts(text)
             guard texts.count <= types.count else { throw Fault(message: "Failed to parse \(text) : too many fields") }
             return CollectionValue.tuple(try zip(texts, types).map { try partOrNull($0, $1) })
         case .userDefined(let definition, _):
             var fields = [[UInt8]?](repeating: nil, count: definition.fieldNames.count)
             for entry in try CopyValues.entries(text) {
                 let name: String = CopyValues.unquoted(entry.key)
-                guard let index = definition.fieldNames.firstIndex(of: name) else {
+                guard let index = definition.fieldNames.firstIndex(where: { $0.utf8.elementsEqual(name.utf8) }) else {
                     throw Fault(message: "Failed to parse \(text) : there is no field \(name)")
                 }
                 fields[index] = try partOrNull(entry.value, definition.fieldTypes[index])
@@ -115,6 +117,8 @@ package struct CopyValues: Sendable {
                         + "from the type definition '\(dimension)'")
             }
             return try CollectionValue.vector(elements, of: element)
+        // Numbers inside other values are written without the separators of the options.
+        case _ where depth == 0 && CopyValues.isNumber(type): return try number(text, type)
         default: return try scalar(text, type)
         }
     }
@@ -132,27 +136,40 @@ package struct CopyValues: Sendable {
             throw Fault(
                 message: "Failed to parse \(text) : a number is no \(type.cqlName); have the spreadsheet save it as "
                     + (type == .date ? "yyyy-mm-dd" : "hh:mm:ss"))
-        case .timestamp:
-            if let number = Int(text), CopyValues.spreadsheetDays.contains(number) {
-                throw Fault(
-                    message: "Failed to parse \(text) : it is probably a spreadsheet's number of a day; have it save "
-                        + "yyyy-mm-dd hh:mm:ss")
-            }
-            if let format = options.timeFormat, let milliseconds = format.milliseconds(text) {
-                return withUnsafeBytes(of: milliseconds.bigEndian) { [UInt8]($0) }
-            }
-            return try type.valueBytes(ofText: text)
-        case _ where CopyValues.isNumber(type):
-            var plain: String = text
-            if !options.thousandsSeparator.isEmpty {
-                plain = CopyValues.replacing(options.thousandsSeparator, in: plain, with: "")
-            }
-            if options.decimalSeparator != "." {
-                plain = CopyValues.replacing(options.decimalSeparator, in: plain, with: ".")
-            }
-            return try type.valueBytes(ofText: plain)
+        case .timestamp: return try timestamp(text)
         default: return try type.valueBytes(ofText: text)
         }
+    }
+
+    private func timestamp(_ text: String) throws -> [UInt8] {
+        if let format = options.timeFormat, let milliseconds = format.milliseconds(text) {
+            return withUnsafeBytes(of: milliseconds.bigEndian) { [UInt8]($0) }
+        }
+        if let number = Int(text), CopyValues.spreadsheetDays.contains(number) {
+            throw Fault(
+                message: "Failed to parse \(text) : it is probably a spreadsheet's number of a day; have it save "
+                    + "yyyy-mm-dd hh:mm:ss")
+        }
+        // Where the format itself is a number, another number is a mistake and not a count of milliseconds.
+        if Int64(text) != nil, let format = options.timeFormat,
+            CopyValues.isWholeNumber(format.text(milliseconds: 0) ?? "")
+        {
+            throw Fault(message: "Failed to parse \(text) : it does not match DATETIMEFORMAT '\(format.pattern)'")
+        }
+        return try CQLType.timestamp.valueBytes(ofText: text)
+    }
+
+    private func number(_ text: String, _ type: CQLType) throws -> [UInt8] {
+        var plain: String = CopyValues.replacing(options.thousandsSeparator, in: text, with: "")
+        if options.thousandsSeparator == options.decimalSeparator, plain != text,
+            type == .float || type == .double || type == .decimal
+        {
+            throw Fault(message: "Failed to parse \(text) : it is ambiguous, because THOUSANDSSEP equals DECIMALSEP")
+        }
+        if options.decimalSeparator != "." {
+            plain = CopyValues.replacing(options.decimalSeparator, in: plain, with: ".")
+        }
+        return try type.valueBytes(ofText: plain)
     }
 
     /// How spreadsheets count the days from 1927 to 9999. As milliseconds they would be the first minutes of 1970.
@@ -164,56 +181,60 @@ package struct CopyValues: Sendable {
 
     private static func replacing(_ old: String, in text: String, with new: String) -> String {
         guard !old.isEmpty else { return text }
-        return text.split(separator: old, omittingEmptySubsequences: false).joined(separator: new)
+        return String(decoding: Array(text.utf8).replacing(Array(old.utf8), with: Array(new.utf8)), as: UTF8.self)
     }
 
     // MARK: Nested text
 
-    private static func trimmed(_ text: some StringProtocol) -> Substring {
-        var text = Substring(text)
-        while text.first?.isWhitespace == true { text = text.dropFirst() }
-        while text.last?.isWhitespace == true { text = text.dropLast() }
+    /// Nested text is split by code points: a `Character` would join a quote with a combining mark after it.
+    private typealias Scalars = Substring.UnicodeScalarView
+
+    private static func trimmed(_ text: Scalars) -> Scalars {
+        var text: Scalars = text.drop { $0.properties.isWhitespace }
+        while text.last?.properties.isWhitespace == true { text = text.dropLast() }
         return text
     }
 
     /// The text without blanks around it, and without single quotes.
-    private static func unquoted(_ text: some StringProtocol) -> String {
-        let bare: Substring = trimmed(text)
-        guard bare.count > 1, bare.first == "'", bare.last == "'" else { return String(bare) }
+    private static func unquoted(_ text: Scalars) -> String {
+        let bare: Scalars = trimmed(text)
+        guard bare.first == "'", bare.dropFirst().last == "'" else { return String(bare) }
         return replacing("''", in: String(bare.dropFirst().dropLast()), with: "'")
     }
 
     /// The parts of a text between brackets.
-    private static func parts(_ text: String) throws -> [Substring] {
-        let bare: Substring = trimmed(text)
-        let pairs: [Character: Character] = ["[": "]", "{": "}", "(": ")"]
-        guard bare.count > 1, let open = bare.first, bare.last == pairs[open] else {
+    private static func parts(_ text: String) throws -> [Scalars] {
+        let bare: Scalars = trimmed(text.unicodeScalars[...])
+        let pairs: [Unicode.Scalar: Unicode.Scalar] = ["[": "]", "{": "}", "(": ")"]
+        guard let open = bare.first, let close = pairs[open], bare.last == close else {
             throw Fault(
                 message: "Invalid composite string, it should start and end with matching parentheses: \(text)")
         }
-        let inner: Substring = bare.dropFirst().dropLast()
-        return trimmed(inner).isEmpty ? [] : split(inner, at: ",")
+        let inner: Scalars = bare.dropFirst().dropLast()
+        return trimmed(inner).isEmpty ? [] : try split(inner, at: ",")
     }
 
-    private static func entries(_ text: String) throws -> [(key: Substring, value: Substring)] {
+    private static func entries(_ text: String) throws -> [(key: Scalars, value: Scalars)] {
         try parts(text).map { entry in
-            let sides: [Substring] = split(entry, at: ":")
+            let sides: [Scalars] = try split(entry, at: ":")
             guard sides.count > 1, let first = sides.first else {
-                throw Fault(message: "Failed to parse \(text) : '\(entry)' is no entry of a map")
+                throw Fault(message: "Failed to parse \(text) : '\(String(entry))' is no entry of a map")
             }
             return (key: first, value: entry[first.endIndex...].dropFirst())
         }
     }
 
     /// Cuts at a separator that is outside of quotes and brackets.
-    private static func split(_ text: Substring, at separator: Character) -> [Substring] {
-        var parts: [Substring] = []
-        var (start, depth, isQuoted): (Substring.Index, Int, Bool) = (text.startIndex, 0, false)
+    ///
+    /// - Throws: `Fault` when a quote that is never closed would hide a separator.
+    private static func split(_ text: Scalars, at separator: Unicode.Scalar) throws -> [Scalars] {
+        var parts: [Scalars] = []
+        var (start, depth, isQuoted): (Scalars.Index, Int, Bool) = (text.startIndex, 0, false)
         for index in text.indices {
-            let character: Character = text[index]
-            if character == "'" { isQuoted.toggle() }
+            let scalar: Unicode.Scalar = text[index]
+            if scalar == "'" { isQuoted.toggle() }
             if isQuoted { continue }
-            switch character {
+            switch scalar {
             case "[", "{", "(": depth += 1
             case "]", "}", ")": depth -= 1
             case separator where depth == 0:
@@ -221,6 +242,9 @@ package struct CopyValues: Sendable {
                 start = text.index(after: index)
             default: break
             }
+        }
+        if isQuoted, text[start...].contains(separator) {
+            throw Fault(message: "Failed to parse \(String(text)) : a quote is not closed")
         }
         parts.append(text[start...])
         return parts

@@ -11,7 +11,7 @@ package struct TimeFormat: Equatable, Sendable {
         self.fractionDigits = fractionDigits
     }
 
-    /// - Returns: nil for years that have not four digits.
+    /// - Returns: nil for years that have not four digits, unless the pattern has `%s`.
     package func text(milliseconds: Int64) -> String? {
         var days: Int64 = milliseconds / 86_400_000
         var ofDay: Int64 = milliseconds % 86_400_000
@@ -20,7 +20,7 @@ package struct TimeFormat: Equatable, Sendable {
             days -= 1
         }
         let date = CivilDate(daysSinceEpoch: Int(days))
-        guard (1...9_999).contains(date.year) else { return nil }
+        guard (1...9_999).contains(date.year) || pattern.contains("%s") else { return nil }
         var shown = ""
         var rest = Substring(pattern)
         while let first = rest.first {
@@ -64,19 +64,13 @@ package struct TimeFormat: Equatable, Sendable {
         return String(repeating: "0", count: max(0, width - digits.count)) + digits
     }
 
-    /// Reads what `text(milliseconds:)` has written; nil when the text has another form.
+    /// Reads what `text(milliseconds:)` has written; nil when the text has another form or a field is out of range.
     package func milliseconds(_ text: String) -> Int64? {
-        var date = CivilDate(year: 1970, month: 1, day: 1)
-        var (milliseconds, zoneMinutes, isAfternoon): (Int64, Int64, Bool) = (0, 0, false)
+        var fields = Fields()
         var rest = Substring(text)
         var form = Substring(
             pattern.split(separator: "%F", omittingEmptySubsequences: false).joined(separator: "%Y-%m-%d")
                 .split(separator: "%T", omittingEmptySubsequences: false).joined(separator: "%H:%M:%S"))
-        func digits(_ most: Int) -> Int64? {
-            let run: Substring = rest.prefix { $0.isASCII && $0.isNumber }.prefix(most)
-            rest = rest.dropFirst(run.count)
-            return Int64(run)
-        }
         while let first = form.first {
             form = form.dropFirst()
             guard first == "%", let letter = form.first else {
@@ -85,46 +79,93 @@ package struct TimeFormat: Equatable, Sendable {
                 continue
             }
             form = form.dropFirst()
-            switch letter {
-            case "f":
-                let run: Substring = rest.prefix { $0.isASCII && $0.isNumber }
-                rest = rest.dropFirst(run.count)
-                guard let number = Int64((String(run) + "000").prefix(3)) else { return nil }
-                milliseconds += number
-            case "z", "Z":
-                guard let offset = TimeFormat.zone(&rest) else { return nil }
-                zoneMinutes = offset
-            case "p":
-                isAfternoon = rest.prefix(2).uppercased() == "PM"
-                rest = rest.dropFirst(2)
-            default:
-                guard let number = digits(letter == "Y" ? 4 : 2) else { return nil }
-                switch letter {
-                case "Y": date.year = Int(number)
-                case "m": date.month = Int(number)
-                case "d": date.day = Int(number)
-                case "H": milliseconds += number * 3_600_000
-                case "I": milliseconds += number % 12 * 3_600_000
-                case "M": milliseconds += number * 60_000
-                case "S": milliseconds += number * 1_000
-                default: return nil
-                }
-            }
+            guard fields.read(letter, from: &rest) else { return nil }
         }
-        guard rest.isEmpty, date.exists else { return nil }
-        let start: Int64 = Int64(date.daysSinceEpoch) * 86_400_000
-        return start + milliseconds + (isAfternoon ? 43_200_000 : 0) - zoneMinutes * 60_000
+        return rest.isEmpty ? fields.milliseconds : nil
     }
 
+    /// The parts of a point in time that have been read.
+    private struct Fields {
+        private var date = CivilDate(year: 1970, month: 1, day: 1)
+        private var hour: Int64 = 0
+        private var minute: Int64 = 0
+        private var second: Int64 = 0
+        private var millisecond: Int64 = 0
+        private var zoneMinutes: Int64 = 0
+        private var isAfternoon: Bool = false
+        /// From `%s`, which overrides all other fields but the fraction.
+        private var epochSeconds: Int64?
+
+        var milliseconds: Int64? {
+            if let epochSeconds { return Int64(exactly: Int128(epochSeconds) * 1_000 + Int128(millisecond)) }
+            // A leap second and 24:00:00 are valid in ISO 8601.
+            let isEndOfDay: Bool = hour == 24 && minute + second + millisecond == 0
+            guard date.exists, hour < 24 || isEndOfDay, minute < 60, second <= 60 else { return nil }
+            let hours: Int64 = Int64(date.daysSinceEpoch) * 24 + hour + (isAfternoon && hour < 12 ? 12 : 0)
+            let minutes: Int64 = hours * 60 + minute - zoneMinutes
+            return minutes * 60_000 + second * 1_000 + millisecond
+        }
+
+        /// Takes the field of a pattern letter from the front of `rest`; false when it is not there.
+        mutating func read(_ letter: Character, from rest: inout Substring) -> Bool {
+            switch letter {
+            case "f":
+                let run: Substring = TimeFormat.digits(&rest, atMost: .max)
+                millisecond = Int64((String(run) + "000").prefix(3)) ?? 0
+            case "s":
+                let sign: Substring = rest.prefix(1).prefix { $0 == "-" }
+                rest = rest.dropFirst(sign.count)
+                epochSeconds = Int64(String(sign) + TimeFormat.digits(&rest, atMost: .max))
+                return epochSeconds != nil
+            case "z", "Z":
+                guard let offset = TimeFormat.zone(&rest) else { return false }
+                zoneMinutes = offset
+            case "p":
+                let half: String = rest.prefix(2).uppercased()
+                rest = rest.dropFirst(2)
+                isAfternoon = half == "PM"
+                return isAfternoon || half == "AM"
+            case "%": return rest.popFirst() == "%"
+            default:
+                guard let number = Int64(TimeFormat.digits(&rest, atMost: letter == "Y" ? 4 : 2)) else { return false }
+                switch letter {
+                case "Y": date.year = Int(number)
+                case "y": date.year = Int(number) + (number < 69 ? 2_000 : 1_900)  // as in POSIX strptime
+                case "m": date.month = Int(number)
+                case "d": date.day = Int(number)
+                case "H": hour = number
+                case "I" where number <= 12: hour = number % 12
+                case "M": minute = number
+                case "S": second = number
+                default: return false
+                }
+            }
+            return true
+        }
+    }
+
+    private static func digits(_ rest: inout Substring, atMost limit: Int) -> Substring {
+        let run: Substring = rest.prefix { $0.isASCII && $0.isNumber }.prefix(limit)
+        rest = rest.dropFirst(run.count)
+        return run
+    }
+
+    /// Reads a UTC offset such as `Z`, `+02`, `+0230` or `+02:30`, in minutes.
     private static func zone(_ rest: inout Substring) -> Int64? {
         for name in ["UTC", "GMT", "Z"] where rest.hasPrefix(name) {
             rest = rest.dropFirst(name.count)
             return 0
         }
-        guard let sign = rest.first, sign == "+" || sign == "-" else { return nil }
-        let run: Substring = rest.dropFirst().prefix { $0.isASCII && ($0.isNumber || $0 == ":") }
-        guard let number = Int64(run.filter { $0 != ":" }), number < 10_000 else { return nil }
-        rest = rest.dropFirst(1 + run.count)
-        return (number / 100 * 60 + number % 100) * (sign == "-" ? -1 : 1)
+        guard let sign = rest.popFirst(), sign == "+" || sign == "-" else { return nil }
+        let run: Substring = digits(&rest, atMost: 4)
+        guard let number = Int64(run) else { return nil }
+        var (hours, minutes): (Int64, Int64) = run.count > 2 ? (number / 100, number % 100) : (number, 0)
+        if run.count <= 2, rest.first == ":" {
+            rest = rest.dropFirst()
+            guard let given = Int64(digits(&rest, atMost: 2)) else { return nil }
+            minutes = given
+        }
+        guard hours < 24, minutes < 60 else { return nil }
+        return (hours * 60 + minutes) * (sign == "-" ? -1 : 1)
     }
 }

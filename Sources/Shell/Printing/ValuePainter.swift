@@ -1,3 +1,4 @@
+import CQL
 package import DataModel
 import Primitives
 
@@ -174,11 +175,7 @@ package struct ValuePainter: Sendable {
 
     /// The text with backslashes doubled and control characters as escapes.
     private func escaped(_ text: String, isQuoted: Bool) -> String {
-        if isExact {
-            return isQuoted
-                ? "'" + text.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "''") + "'"
-                : text
-        }
+        if isExact { return isQuoted ? Identifier.stringLiteral(text) : text }
         let isPlain: Bool = text.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F && $0 != 0x5C && $0 != 0x27 }
         if isPlain { return isQuoted ? "'\(text)'" : text }
         var shown = ""

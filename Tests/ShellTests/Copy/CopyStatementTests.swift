@@ -17,13 +17,13 @@ import Testing
         _ script: [String], files: [String: String] = [:], bytes: [String: [UInt8]] = [:],
         stored: FakeFiles = FakeFiles(), rows: [[[UInt8]?]] = [], interruptedAt interruption: Int? = nil,
         isTerminal: Bool = false,
-        isEndless: Bool = false,
+        isEndless: Bool = false, keyType: CQLType = .int,
         refusing: @escaping @Sendable ([[UInt8]?]) -> Bool = { _ in false }
     ) throws -> (status: Int32, output: String, errors: String, files: FakeFiles, log: Log) {
         let log = Log()
         let terminal = FakeTerminal(script, isTerminal: isTerminal, interruptsAtEnd: isEndless)
         var behaviour = FakeBehaviour()
-        behaviour.markerTypes = [.int, .text, .bigint]
+        behaviour.markerTypes = [keyType, .text, .bigint]
         behaviour.partitionKeyIndexes = [0]
         behaviour.answer = { request in
             if request.text.contains("system_schema.columns") {
@@ -176,6 +176,18 @@ import Testing
     @Test func rowsWithoutAnythingAreNone() throws {
         let run = try run(["COPY ks.t FROM '/a' WITH MAXBATCHSIZE = 1;"], files: ["/a": "1,a\n  \n,\n2,b\n , \n"])
         #expect(run.status == 0 && keysAndTexts(run.log) == ["1 a", "2 b"])
+    }
+
+    @Test func blanksAreAKeyOfTypeText() throws {
+        let run = try run(["COPY ks.t FROM '/a' WITH MAXBATCHSIZE = 1;"], files: ["/a": " ,\n,\n  \n"], keyType: .text)
+        #expect(run.status == 0 && run.log.executed.withLock { $0 }.map { $0[0] } == [[0x20]])
+    }
+
+    @Test(arguments: ["4,\"c\n5,d\n", "4,\"c\n5,\"d\"\n6,e\n", "4,\"c\\"])
+    func anUnclosedQuoteIsAnErrorWithItsLine(rest: String) throws {
+        let run = try run(["COPY ks.t FROM '/a' WITH MAXBATCHSIZE = 1;"], files: ["/a": "1,\"a\r\nb\"\r\n" + rest])
+        #expect(run.status == 2 && keysAndTexts(run.log) == ["1 a\r\nb"])
+        #expect(run.errors.contains("The quote in line 3 of '/a' is not closed; the rest was not imported."))
     }
 
     @Test func skippedRowsCountAsReadOverAllFiles() throws {

@@ -114,4 +114,54 @@ import Testing
     func fieldsThatAreNoValuesAreRefused(type: CQLType, field: String) {
         #expect(throws: CopyValues.Fault.self) { try CopyValues(CopyOptions()).value(of: field, type: type) }
     }
+
+    private func values(_ options: String) throws -> CopyValues {
+        CopyValues(try #require(try parse("COPY t TO 'x' WITH \(options)")?.get()).options)
+    }
+
+    @Test func separatorsDoNotApplyInsideCollections() throws {
+        let german: CopyValues = try values("decimalsep=',' AND thousandssep='.'")
+        let type = CQLType.list(.double, isMultiCell: true)
+        #expect(german.field(of: try german.value(of: "[1.5, 2.25]", type: type), type: type) == "[1.5, 2.25]")
+    }
+
+    @Test func equalSeparatorsAreRefusedWhereTheyAreAmbiguous() throws {
+        let dotted: CopyValues = try values("thousandssep='.'")
+        #expect(try dotted.value(of: "1.000", type: .int) == int(1_000))
+        #expect(throws: CopyValues.Fault.self) { try dotted.value(of: "1.5", type: .double) }
+    }
+
+    @Test(arguments: ["\u{301}", "\u{E31}", "\u{1F3FD}", "a'\u{301}, b", "\u{600}"])
+    func elementsWithCombiningMarksAreReadBack(text: String) throws {
+        let values = CopyValues(CopyOptions())
+        let type = CQLType.list(.text, isMultiCell: true)
+        let list: [UInt8] = CollectionValue.list(["x", text, "y"].map { Array($0.utf8) })
+        #expect(try values.value(of: values.field(of: list, type: type), type: type) == list)
+    }
+
+    @Test func anUnclosedQuoteDoesNotJoinElements() {
+        #expect(throws: CopyValues.Fault.self) {
+            try CopyValues(CopyOptions()).value(of: "['a, b]", type: .list(.text, isMultiCell: true))
+        }
+    }
+
+    @Test(
+        arguments: [
+            ("%s", "1709294400", 1_709_294_400_000), ("%s", "45000", 45_000_000), ("%s.%f", "-2.500", -1_500),
+            ("%F %T%z", "1970-01-01 12:00:00+02", 36_000_000), ("%F %T%z", "1970-01-01 12:00:00+0230", 34_200_000),
+            ("%F %T%z", "1970-01-01 12:00:00-02:30", 52_200_000), ("%H:%M %p", "13:00 PM", 46_800_000),
+            ("%I:%M %p", "12:00 PM", 43_200_000), ("%y%m%d", "700102", 86_400_000),
+        ] as [(String, String, Int64)])
+    func timestampsAreReadInTheirFormat(format: String, field: String, milliseconds: Int64) throws {
+        let expected: [UInt8] = withUnsafeBytes(of: milliseconds.bigEndian) { [UInt8]($0) }
+        #expect(try values("datetimeformat='\(format)'").value(of: field, type: .timestamp) == expected)
+    }
+
+    @Test(arguments: [
+        ("%d.%m.%Y %H:%M", "01.03.2024 25:00"), ("%d.%m.%Y %H:%M", "01.03.2024 12:61"), ("%Y%m%d%H%M", "202403012561"),
+    ])
+    func timesOutOfRangeAreRefused(format: String, field: String) throws {
+        let formatted: CopyValues = try values("datetimeformat='\(format)'")
+        #expect(throws: CopyValues.Fault.self) { try formatted.value(of: field, type: .timestamp) }
+    }
 }
