@@ -1,6 +1,6 @@
 import CYAML
 
-/// Reads the first document of a text in YAML 1.1, with libyaml.
+/// Reads a text that is one document in YAML 1.1, with libyaml.
 ///
 /// Texts come from people's files: depth and size are limited, also where an alias repeats what stands elsewhere.
 package struct YAMLReader {
@@ -27,18 +27,22 @@ package struct YAMLReader {
     private var anchors: [String: Part] = [:]
     /// The line of the event that was read last, from 1.
     private var line = 1
+    /// The line on which the latest document begins.
+    private var documentLine: Int = 1
+    private var isAtEnd: Bool = false
 
     /// Reads a document.
     ///
     /// - Parameter text: UTF-8, with or without a byte order mark.
     /// - Returns: nil when there is nothing but comments.
+    /// - Throws: also when text or a second document follows the first.
     package static func read(_ text: [UInt8]) throws(YAMLFault) -> YAMLValue? {
         let parser: UnsafeMutablePointer<yaml_parser_t> = .allocate(capacity: 1)
         defer { parser.deallocate() }
         guard yaml_parser_initialize(parser) == 1 else { throw YAMLFault(line: 0, reason: "there is no memory") }
         defer { yaml_parser_delete(parser) }
         let result: Result<YAMLValue?, YAMLFault> = text.withUnsafeBufferPointer { bytes in
-            yaml_parser_set_encoding(parser, YAML_UTF8_ENCODING)
+            // No encoding is set: libyaml skips a byte order mark only when it detects the encoding itself.
             yaml_parser_set_input_string(parser, bytes.baseAddress, bytes.count)
             var reader = YAMLReader(parser: parser)
             return Result { () throws(YAMLFault) in try reader.document() }
@@ -54,7 +58,31 @@ package struct YAMLReader {
         var anchor: String?
         let start: Start = try next(&anchor)
         if case .end = start { return nil }
-        return try part(start, anchor, depth: 1).value
+        let value: YAMLValue = try part(start, anchor, depth: 1).value
+        try requireEnd()
+        return value
+    }
+
+    /// Reads to the end of the text. libyaml ends a value at a line that is indented less than the first, and reports the
+    /// fault only with a later event.
+    private mutating func requireEnd() throws(YAMLFault) {
+        while !isAtEnd {
+            var anchor: String?
+            let start: Start
+            do throws(YAMLFault) {
+                start = try next(&anchor)
+            } catch {
+                throw YAMLFault(
+                    line: error.line,
+                    reason: "text follows the end of the document; check the indentation of the first key")
+            }
+            switch start {
+            case .end: continue
+            // A `---` with nothing after it loses nothing.
+            case .scalar(let value) where value == .scalar("", isPlain: true): continue
+            default: throw YAMLFault(line: documentLine, reason: "a second document begins, but only one is allowed")
+            }
+        }
     }
 
     private mutating func part(_ start: Start, _ anchor: String?, depth: Int) throws(YAMLFault) -> Part {
@@ -63,7 +91,9 @@ package struct YAMLReader {
         switch start {
         case .scalar(let value): part = Part(value: value, count: 1)
         case .alias(let name):
-            guard let named = anchors[name] else { throw fault("the alias *\(name) names no value that stands before it") }
+            guard let named = anchors[name] else {
+                throw fault("the alias *\(name) names no value that stands before it")
+            }
             return named
         case .list: part = try list(depth)
         case .mapping: part = try mapping(depth)
@@ -129,8 +159,11 @@ package struct YAMLReader {
             case YAML_MAPPING_START_EVENT:
                 anchor = Self.text(event.data.mapping_start.anchor)
                 return .mapping
-            case YAML_SEQUENCE_END_EVENT, YAML_MAPPING_END_EVENT, YAML_DOCUMENT_END_EVENT, YAML_STREAM_END_EVENT:
+            case YAML_SEQUENCE_END_EVENT, YAML_MAPPING_END_EVENT, YAML_DOCUMENT_END_EVENT: return .end
+            case YAML_STREAM_END_EVENT:
+                isAtEnd = true
                 return .end
+            case YAML_DOCUMENT_START_EVENT: documentLine = line
             default: continue
             }
         }

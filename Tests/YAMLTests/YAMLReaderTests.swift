@@ -42,6 +42,22 @@ import YAML
         #expect(fault?.line == line)
     }
 
+    @Test(arguments: [
+        (" a: 1\nb: 2\n", 2), ("a: 1\n---\nb: 2\n", 2), ("---\n---\nb: 2\n", 2), ("{a: 1}\n\nb: 2\n", 3),
+    ])
+    func whatFollowsTheDocumentIsRefusedWithItsLine(_ text: String, _ line: Int) {
+        let fault = #expect(throws: YAMLFault.self) { try read(text) }
+        #expect(fault?.line == line)
+    }
+
+    @Test(arguments: ["\u{FEFF}a: 1\nb: 2\n", "---\na: 1\nb: 2\n...\n# end\n", "a: 1\nb: 2\n---\n"])
+    func marksAroundTheDocumentChangeNothing(_ text: String) throws {
+        let expected = YAMLValue.mapping([
+            .init(key: plain("a"), value: plain("1")), .init(key: plain("b"), value: plain("2")),
+        ])
+        #expect(try read(text) == expected)
+    }
+
     @Test func aliasesThatMultiplyAreRefused() {
         var text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
         for level in 1...20 {
