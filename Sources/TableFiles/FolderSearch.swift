@@ -28,7 +28,7 @@ package struct FolderSearch {
     package static let schemaName = "schema.cql"
     private static let folderLimit = 100_000
     private static let depthLimit = 16
-    /// What is older than the live files beside it. It is searched when it is named.
+    /// What is older than the live files beside it. It is searched when it is named. Keyspaces may have these names too.
     private static let asideNames: Set<String> = ["snapshots", "backups"]
     private static let systemNames: Set<String> = [
         "system", "system_auth", "system_cluster_metadata", "system_distributed", "system_schema", "system_traces",
@@ -139,20 +139,44 @@ package struct FolderSearch {
         } else if isSnapshot, names.contains(FolderSearch.schemaName) {
             emptyTables.append(folder)
         }
+        var holdsSnapshots: Bool = depth == 0 && (path.hasSuffix("/snapshots") || path == "snapshots")
+        if holdsSnapshots, try await isKeyspace(path) { holdsSnapshots = false }
         for name in others {
             let inner = "\(path)/\(name)"
             guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: inner) }) == .directory else {
                 continue
             }
-            if depth == 0, path.hasSuffix("/snapshots") || path == "snapshots" {
+            var isAside: Bool = FolderSearch.asideNames.contains(name)
+            if isAside, folder.isEmpty, try await isKeyspace(inner) { isAside = false }
+            if holdsSnapshots {
                 snapshots.append(inner)
-            } else if FolderSearch.asideNames.contains(name) {
+            } else if isAside {
                 let kept: [String] = try await onDisk { () throws(DiskError) in try await disk.list(inner) }
                 snapshots += kept.map { "\(inner)/\($0)" }
             } else if !FolderSearch.systemNames.contains(name) {
                 try await visit(inner, schemaPath: folder.schemaPath, depth: depth + 1)
             }
         }
+    }
+
+    /// Whether a folder holds table folders of Cassandra, `TABLE-ID`, and does not lie in one.
+    private func isKeyspace(_ path: String) async throws(FileProblem) -> Bool {
+        let parent: Substring = path.split(separator: "/").dropLast().last ?? ""
+        guard CassandraFolderName(String(parent)) == nil else { return false }
+        let disk: any Disk = disk
+        let names: [String] = try await onDisk { () throws(DiskError) in try await disk.list(path) }
+        for name in names where CassandraFolderName(name) != nil {
+            let table: String = "\(path)/\(name)"
+            guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: table) }) == .directory else {
+                continue
+            }
+            // The name alone does not tell: a snapshot of ours may have one of that form.
+            let contents: [String] = try await onDisk { () throws(DiskError) in try await disk.list(table) }
+            if contents.contains(where: { CassandraFileName($0) != nil || FolderSearch.asideNames.contains($0) }) {
+                return true
+            }
+        }
+        return false
     }
 
     /// Refuses a partial copy of a snapshot: a missing SSTable may have held the tombstones of rows in the others.

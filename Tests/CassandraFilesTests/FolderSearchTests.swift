@@ -38,6 +38,20 @@ import Testing
         #expect(problem?.description.contains("several snapshots below") == true)
     }
 
+    @Test(arguments: ["backups", "snapshots"])
+    func aKeyspaceMayBeNamedLikeTheFoldersThatAreSkipped(keyspace: String) async throws {
+        let id: String = FolderSearchTests.id
+        let own: [String] = ["events", "visits"].map { "/data/\(keyspace)/\($0)-\(id)/nb-2-big-Data.db" }
+        let other: String = "\(FolderSearchTests.table)/nb-2-big-Data.db"
+        let skipped: [String] = [
+            "/data/\(keyspace)/events-\(id)/backups/nb-1-big-Data.db",
+            "/data/shop/carts-\(id)/snapshots/tag-\(id)/nb-1-big-Data.db",
+        ]
+        let files: [String] = own + [other] + skipped
+        #expect(try await found(files, "/data").sorted() == (own + [other]).sorted())
+        #expect(try await found(files, "/data/\(keyspace)").sorted() == own)
+    }
+
     @Test func saysThatThereIsNothing() async throws {
         for path in ["/nowhere", "/data/notes.txt", "/data"] {
             await #expect(throws: FileProblem.self) { try await found(["/data/notes.txt"], path) }
