@@ -1,4 +1,5 @@
 internal import CQL
+internal import Storage
 
 /// The `compaction` option of a table: checked, and in the form that is kept.
 struct CompactionOptions {
@@ -67,6 +68,10 @@ struct CompactionOptions {
             throw .configError(message: "Properties specified \(names) are not understood by \(strategy.rawValue)")
         }
         try checkThresholds()
+        // The checks above give Cassandra's messages. The parser that the engine uses has the last word.
+        do throws(CompactionOptionsError) {
+            _ = try CompactionStrategies.make(map)
+        } catch { throw .configError(message: error.reason) }
     }
 
     private func checkCommon(_ unknown: inout Set<String>) throws(CQLError) {

@@ -22,7 +22,7 @@ package struct CompactionOptions: Sendable, Equatable {
         "compaction_window_size", "timestamp_resolution", "expired_sstable_check_frequency_seconds",
         "unsafe_aggressive_sstable_expiration", "scaling_parameters", "target_sstable_size", "min_sstable_size",
         "sstable_growth", "base_shard_count", "max_sstables_to_compact", "overlap_inclusion_method",
-        "flush_size_override", "parallelize_output_shards",
+        "flush_size_override", "parallelize_output_shards", "bucket_low", "bucket_high",
     ]
 
     package init() {}
@@ -45,8 +45,8 @@ package struct CompactionOptions: Sendable, Equatable {
             isUncheckedTombstoneCompaction = try CompactionOptions.boolean(name, value)
         case "tombstone_threshold":
             tombstoneThreshold = try CompactionOptions.number(name, value)
-            guard tombstoneThreshold > 0 else {
-                throw CompactionOptionsError(reason: "tombstone_threshold must be greater than 0, but was \(value)")
+            guard tombstoneThreshold >= 0 else {
+                throw CompactionOptionsError(reason: "tombstone_threshold must not be negative, but was \(value)")
             }
         case "tombstone_compaction_interval":
             guard let seconds = Int64(value), seconds >= 0 else {
@@ -71,7 +71,7 @@ package struct CompactionOptions: Sendable, Equatable {
     }
 
     static func number(_ name: String, _ value: String) throws(CompactionOptionsError) -> Double {
-        guard let number = Double(value), number.isFinite else {
+        guard let number = Double(value), !number.isNaN else {
             throw CompactionOptionsError(reason: "\(value) is not a parsable float for \(name)")
         }
         return number

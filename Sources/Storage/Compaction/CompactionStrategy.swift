@@ -73,4 +73,17 @@ package enum CompactionStrategies {
         default: return try SizeTieredStrategy(options: options)
         }
     }
+
+    /// Makes the strategy of a stored table, whose options another release may have accepted.
+    ///
+    /// An option that cannot be used is left out; the class and the other options hold.
+    static func makeLeniently(_ options: [String: String]) -> any CompactionStrategy {
+        if let strategy = try? make(options) { return strategy }
+        var usable: [String: String] = options.filter { $0.key == "class" }
+        for (name, value) in options.sorted(by: { $0.key < $1.key }) where name != "class" {
+            usable[name] = value
+            if (try? make(usable)) == nil { usable[name] = nil }
+        }
+        return (try? make(usable)) ?? UnifiedStrategy()
+    }
 }

@@ -16,10 +16,10 @@ package struct LeveledStrategy: CompactionStrategy, Equatable {
         func number(_ name: String, _ standard: Int) throws(CompactionOptionsError) -> Int {
             guard let text = own[name] else { return standard }
             let value: Int = try CompactionOptions.integer(name, text)
-            guard value >= 1, value <= 1 << 30 else {
+            guard value >= 1 else {
                 throw CompactionOptionsError(reason: "\(name) must be larger than 0, but was \(value)")
             }
-            return value
+            return min(value, 1 << 30)
         }
         let fanout: Int = max(2, try number("fanout_size", 10))
         unified.scalings = [

@@ -24,10 +24,12 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
             if word == "N" {
                 (fanFactor, threshold) = (2, 2)
             } else if let first = word.first, first == "T" || first == "L", let value = Int(word.dropFirst()) {
-                guard value >= 2, value <= 1 << 20 else { return nil }
-                (fanFactor, threshold) = (value, first == "T" ? value : 2)
-            } else if let value = Int(word), value.magnitude <= 1 << 20 {
-                (fanFactor, threshold) = (2 + Int(value.magnitude), value > 0 ? 2 + value : 2)
+                guard value >= 2 else { return nil }
+                let factor: Int = min(value, 1 << 20)
+                (fanFactor, threshold) = (factor, first == "T" ? factor : 2)
+            } else if let value = Int(word) {
+                let factor: Int = 2 + Int(min(value.magnitude, 1 << 20))
+                (fanFactor, threshold) = (factor, value > 0 ? factor : 2)
             } else {
                 return nil
             }
@@ -82,7 +84,7 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         if let text = own["max_sstables_to_compact"] {
             mergeLimit = max(0, try CompactionOptions.integer("max_sstables_to_compact", text))
         }
-        if let text = own["sstable_growth"] {
+        if let text = own["sstable_growth"]?.filter({ !$0.isWhitespace }) {
             let isPercent: Bool = text.hasSuffix("%")
             let number = try CompactionOptions.number("sstable_growth", isPercent ? String(text.dropLast()) : text)
             growth = min(1, max(0, isPercent ? number / 100 : number))

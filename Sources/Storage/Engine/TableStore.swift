@@ -124,12 +124,7 @@ public final class TableStore: @unchecked Sendable {
     }
 
     private func noteDefinition() {
-        do throws(CompactionOptionsError) {
-            strategy = try CompactionStrategies.make(definition.options.compaction)
-        } catch {
-            // The statement that set the options was checked elsewhere: what this release does not know is left out.
-            strategy = UnifiedStrategy()
-        }
+        strategy = CompactionStrategies.makeLeniently(definition.options.compaction)
         forgetPlans()
         noteIndexes()
         simpleColumns = definition.regulars.filter { !$0.type.isMultiCell && $0.type != .counter }.map(\.id).sorted()

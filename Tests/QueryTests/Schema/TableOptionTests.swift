@@ -1,5 +1,6 @@
 import CQL
 import DataModel
+import Storage
 import Testing
 
 @testable import Query
@@ -22,6 +23,17 @@ import Testing
         let unified = try options("compaction = {'class': 'UnifiedCompactionStrategy', 'scaling_parameters': 'T4, N'}")
         #expect(unified.compaction.count == 2)
         #expect(unified.bloomFilterFalsePositiveChance == 0.01)
+    }
+
+    @Test(arguments: [
+        ("TimeWindow", "'tombstone_threshold': '0'"), ("SizeTiered", "'bucket_high': 'Infinity'"),
+        ("Leveled", "'bucket_low': '0.4', 'bucket_high': '1.6'"), ("Leveled", "'fanout_size': '2147483647'"),
+        ("Unified", "'scaling_parameters': 'T2000000, -2000000'"), ("Unified", "'sstable_growth': ' 50 % '"),
+    ])
+    func theEngineUsesTheCompactionOptionsThatAStatementAccepts(name: String, option: String) throws {
+        let kept = try options("compaction = {'class': '\(name)CompactionStrategy', 'enabled': 'false', \(option)}")
+        let strategy = try CompactionStrategies.make(kept.compaction)
+        #expect(!strategy.common.isEnabled)
     }
 
     @Test func compressionKeepsTheFullClassAndTheChunkLength() throws {

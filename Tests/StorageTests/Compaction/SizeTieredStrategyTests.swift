@@ -87,6 +87,14 @@ import Testing
         }
     }
 
+    @Test func aStoredOptionThatCannotBeUsedLeavesTheOthersInEffect() {
+        let strategy = CompactionStrategies.makeLeniently([
+            "class": "TimeWindowCompactionStrategy", "enabled": "false", "a_later_option": "1",
+        ])
+        #expect(strategy is TimeWindowStrategy)
+        #expect(!strategy.common.isEnabled)
+    }
+
     @Test func theDefaultsOfATableAreUnderstood() throws {
         let strategy = try #require(try CompactionStrategies.make(TableOptions().compaction) as? SizeTieredStrategy)
         #expect(strategy.minimumThreshold == 4)
@@ -95,7 +103,7 @@ import Testing
 
     @Test(arguments: [
         ["min_threshold": "1"], ["min_threshold": "x"], ["max_threshold": "3"], ["bucket_low": "2"], ["nonsense": "1"],
-        ["bucket_high": "nan"], ["tombstone_threshold": "0"], ["enabled": "maybe"], ["min_sstable_size": "-1"],
+        ["bucket_high": "nan"], ["tombstone_threshold": "-1"], ["enabled": "maybe"], ["min_sstable_size": "-1"],
     ])
     func badOptionsAreRefused(options: [String: String]) {
         #expect(throws: CompactionOptionsError.self) { try SizeTieredStrategy(options: options) }
