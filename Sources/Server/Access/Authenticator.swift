@@ -126,8 +126,21 @@ package final class Authenticator: Sendable {
     /// The role of whoever has shown a certificate: that of the first of its names that is bound to one.
     package func role(of certificate: PeerCertificate) -> String? {
         let rules: AccessRules = self.rules
-        let names: [String] = certificate.uris + (certificate.commonName.map { [$0] } ?? [])
-        return names.lazy.compactMap { rules.identities[$0] }.first
+        for name in Authenticator.identities(in: certificate) {
+            guard let index = rules.identities.index(forKey: name) else { continue }
+            // Strings are equal when they are canonically equivalent; identities only when their bytes are.
+            let bound: (key: String, value: String) = rules.identities[index]
+            if bound.key.utf8.elementsEqual(name.utf8) { return bound.value }
+        }
+        return nil
+    }
+
+    /// The names that a certificate vouches for. A SPIFFE ID stands alone, and a common name never counts as a URI:
+    /// an authority that checks URIs may let applicants choose their subject.
+    private static func identities(in certificate: PeerCertificate) -> [String] {
+        if let spiffe = certificate.uris.first(where: { $0.hasPrefix("spiffe://") }) { return [spiffe] }
+        guard let commonName = certificate.commonName, !commonName.contains("://") else { return certificate.uris }
+        return certificate.uris + [commonName]
     }
 
     /// Lets somebody in by his certificate.
