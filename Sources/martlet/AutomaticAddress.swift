@@ -22,6 +22,10 @@ enum AutomaticAddress {
                         + "Give it the one at which others reach the node.")
             }
             address = choice
+        } catch .unlisted(let reason) {
+            throw ConfigurationError(
+                "The setting \(first) is auto, and the addresses of this machine cannot be listed: \(reason). "
+                    + "Allow the process sockets of AF_NETLINK, or give the address.")
         } catch {
             throw ConfigurationError(
                 "The setting \(first) is auto, and this machine has no address but loopback: no network is up.")

@@ -6,12 +6,14 @@ package enum OwnAddress {
     package enum Fault: Error, Equatable {
         case none
         case several([String])
+        /// The system refused to list the interfaces.
+        case unlisted(reason: String)
     }
 
     /// The IPv4 address of the only network interface beside loopback; without one, its IPv6 address.
     package static func find() throws(Fault) -> String {
         var first: UnsafeMutablePointer<ifaddrs>?
-        guard getifaddrs(&first) == 0 else { throw .none }
+        guard getifaddrs(&first) == 0 else { throw .unlisted(reason: String(cString: strerror(errno))) }
         defer { freeifaddrs(first) }
         var found: [Int32: [String]] = [:]
         var next: UnsafeMutablePointer<ifaddrs>? = first
