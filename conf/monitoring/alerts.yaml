@@ -23,10 +23,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot do part of its work: {{ $labels.lack }}.'
           runbook: docs/operating/monitoring.md#a-node-is-impaired
+      # The requests counter has no series until a request has succeeded.
       - alert: MartletRequestsFail
         expr: >-
           sum by (instance) (rate(martlet_client_request_timeouts_total[5m]) + rate(martlet_client_request_unavailables_total[5m])
-          + rate(martlet_client_request_failures_total[5m])) > 0.001 * sum by (instance) (rate(martlet_client_requests_total[5m]))
+          + rate(martlet_client_request_failures_total[5m]))
+          > 0.001 * sum by (instance) (rate(martlet_client_requests_total[5m]) or rate(martlet_client_request_unavailables_total[5m]))
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -42,7 +44,9 @@ groups:
           summary: 'One in a hundred requests ({{ $labels.request }}) to {{ $labels.instance }} takes over 100 ms.'
           runbook: docs/operating/monitoring.md#requests-are-slow
       - alert: MartletDiskFillsUp
-        expr: predict_linear(martlet_disk_free_bytes[6h], 2 * 86400) < 0 or martlet_disk_free_bytes < 10e9
+        expr: >-
+          martlet_disk_free_bytes and (predict_linear(martlet_disk_free_bytes[6h], 2 * 86400) < 0
+          or martlet_disk_free_bytes < clamp(0.1 * max_over_time(martlet_disk_free_bytes[30d]), 1e9, 10e9))
         for: 30m
         labels: {severity: warning}
         annotations:
