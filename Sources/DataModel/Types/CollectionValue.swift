@@ -72,6 +72,14 @@ public enum CollectionValue {
         return writer.array()
     }
 
+    /// The value with its sets and maps, however deep, sorted and without duplicates.
+    ///
+    /// - Throws: `InvalidValue` when the bytes are not a value of the type.
+    @available(*, deprecated, message: "Use ComparableForm(type).normal(bytes).")
+    public static func canonical(_ bytes: RawSpan, as type: CQLType) throws(InvalidValue) -> [UInt8] {
+        try ComparableForm(type).normal(bytes)
+    }
+
     /// Sorts and keeps equal elements in their order, which the standard library's sort does not promise.
     private static func stablySorted<Element>(
         _ elements: [Element], by order: (Element, Element) -> Int

@@ -272,23 +272,23 @@ let logFileRules: [Rule] = [
     Rule("durable writes are whole pages inside the log file") { host, folder in
         let log = try await host.disk.openLog("\(folder)/log", byteCount: 16_384, access: .durable)
         let page: [UInt8] = [UInt8](repeating: 7, count: 4_096)
-        try await log.writeDurably(page, at: 0)
-        try await log.writeDurably(page + page, at: 8_192)
+        try await log.writeAndWait(page, at: 0)
+        try await log.writeAndWait(page + page, at: 8_192)
         let bytes: [UInt8] = try await log.read(16_384, at: 0)
         #expect(bytes == page + [UInt8](repeating: 0, count: 4_096) + page + page)
-        await #expect(throws: DiskError.self) { try await log.writeDurably(page, at: 100) }
-        await #expect(throws: DiskError.self) { try await log.writeDurably([1, 2, 3], at: 0) }
-        await #expect(throws: DiskError.self) { try await log.writeDurably(page, at: 16_384) }
-        await #expect(throws: DiskError.self) { try await log.writeDurably(page, at: -4_096) }
-        try await log.writeDurably([], at: 0)
+        await #expect(throws: DiskError.self) { try await log.writeAndWait(page, at: 100) }
+        await #expect(throws: DiskError.self) { try await log.writeAndWait([1, 2, 3], at: 0) }
+        await #expect(throws: DiskError.self) { try await log.writeAndWait(page, at: 16_384) }
+        await #expect(throws: DiskError.self) { try await log.writeAndWait(page, at: -4_096) }
+        try await log.writeAndWait([], at: 0)
         try await log.sync()
         await log.close()
     },
     Rule("a large durable write arrives whole") { host, folder in
         let log = try await host.disk.openLog("\(folder)/log", byteCount: 4 << 20, access: .durable)
         let bytes: [UInt8] = (0..<(2 << 20)).map { UInt8(truncatingIfNeeded: $0 / 4_096) }
-        try await log.writeDurably(bytes, at: 1 << 20)
-        try await log.writeDurably([UInt8](repeating: 9, count: 4_096), at: 0)
+        try await log.writeAndWait(bytes, at: 1 << 20)
+        try await log.writeAndWait([UInt8](repeating: 9, count: 4_096), at: 0)
         let read: [UInt8] = try await log.read(2 << 20, at: 1 << 20)
         #expect(read == bytes)
         await log.close()

@@ -121,7 +121,7 @@ import Testing
             try world.run {
                 let log = try await host.disk.openLog("/log", byteCount: 16_384, access: .durable)
                 try await host.disk.syncDirectory("/")
-                try await log.writeDurably([UInt8](repeating: 5, count: 4_096), at: 4_096)
+                try await log.writeAndWait([UInt8](repeating: 5, count: 4_096), at: 4_096)
             }
             machine.crash()
             let found: [UInt8] = machine.disk.contents(of: "/log") ?? []
