@@ -1,14 +1,24 @@
 internal import CQL
 internal import DataModel
 
-/// The computed tables of keyspace `system`: this node, the others, how large tables are.
+/// The computed tables of keyspace `system`: this node, the others, how large tables are, which indexes there are.
 enum NodeTables {
     static let all: [any ComputedTable] = [
         ComputedRows(SystemKeyspaceTables.local) { [local($0)] },
         ComputedRows(SystemKeyspaceTables.peersV2) { context in context.peers.map { peerV2($0) } },
         ComputedRows(SystemKeyspaceTables.peers) { context in context.peers.map { peer($0) } },
         ComputedRows(SystemKeyspaceTables.sizeEstimates) { context in context.sizeEstimates.map { estimate($0) } },
+        ComputedRows(SystemKeyspaceTables.builtIndexes) { indexes($0) },
     ]
+
+    /// An index answers queries as soon as it exists, so each one counts as built.
+    private static func indexes(_ context: SystemContext) -> [ComputedRows.Row] {
+        context.schema.sortedKeyspaces.flatMap(\.sortedTables).flatMap { table -> [ComputedRows.Row] in
+            table.indexes.map { found in
+                ["table_name": NativeValue.text(table.keyspace), "index_name": NativeValue.text(found.index.name)]
+            }
+        }
+    }
 
     private static func local(_ context: SystemContext) -> ComputedRows.Row {
         let node: LocalNodeDescription = context.local

@@ -2,7 +2,7 @@ internal import DataModel
 
 /// The tables of keyspace `system`, in Cassandra 5.0's form.
 enum SystemKeyspaceTables {
-    static let computed: [TableDefinition] = [local, peers, peersV2, sizeEstimates]
+    static let computed: [TableDefinition] = [local, peers, peersV2, sizeEstimates, builtIndexes]
 
     static let local: TableDefinition = {
         var table = make(
@@ -43,6 +43,12 @@ enum SystemKeyspaceTables {
         partition: [("keyspace_name", .text)],
         clustering: [("table_name", .text), ("range_start", .text), ("range_end", .text)],
         regular: [("mean_partition_size", .bigint), ("partitions_count", .bigint)]
+    ).build()
+
+    /// As in Cassandra, `table_name` holds the name of the keyspace.
+    static let builtIndexes: TableDefinition = make(
+        "IndexInfo", "built column indexes", partition: [("table_name", .text)],
+        clustering: [("index_name", .text)], regular: [("value", .blob)]
     ).build()
 
     static let stored: [TableDefinition] = work + activity + ranges + views + legacy
@@ -124,11 +130,8 @@ enum SystemKeyspaceTables {
             clustering: [("peer", .inet), ("peer_port", .int)], regular: [("ranges", .setOf(.blob))]),
     ].map { $0.build() }
 
-    /// Indexes and materialized views that are built or being built.
+    /// Materialized views that are built or being built.
     private static let views: [TableDefinition] = [
-        make(
-            "IndexInfo", "built column indexes", partition: [("table_name", .text)],
-            clustering: [("index_name", .text)], regular: [("value", .blob)]),
         make(
             "view_builds_in_progress", "views builds current progress", partition: [("keyspace_name", .text)],
             clustering: [("view_name", .text), ("start_token", .text), ("end_token", .text)],
