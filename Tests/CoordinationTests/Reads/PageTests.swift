@@ -200,6 +200,11 @@ import Testing
                 _ = try await rows(of: ReadCursor(sources: [cursor], isReversed: false))
             } catch is StorageError {} catch is DecodingError {}
         }
+        // A changed byte may give another valid page. One that is cut within a fragment never is.
+        for cut in [Array(made.fragments.dropLast()), Array(made.fragments.prefix(3))] {
+            let cursor = FragmentCursor(cut, limit: nil, isReversed: false)
+            #expect(throws: StorageError.self) { while try cursor.nextPartition() == .ready {} }
+        }
     }
 
     // MARK: Pieces

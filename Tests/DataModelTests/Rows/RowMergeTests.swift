@@ -36,15 +36,27 @@ import Testing
 
     @Test func aDamagedRowIsRefusedWhereverItIsCut() throws {
         var rows = RandomRows(seed: 11)
-        let row: [UInt8] = rows.row()
-        for count in 0..<row.count {
-            var writer = ByteWriter()
-            do {
-                try RowMerge.merge(Array(row[0..<count]).span.bytes, row.span.bytes, to: &writer)
-            } catch {
-                continue  // a cut between two cells is a shorter row, any other is refused
+        for round in 0..<20 {
+            let row: [UInt8] = rows.row()
+            guard !row.isEmpty else { continue }
+            // A cut between two cells is a shorter row, any other is refused.
+            let boundaries: [Int] = try cellBoundaries(of: row.span.bytes)
+            var accepted: [Int] = []
+            for count in 1...row.count {
+                let cut: [UInt8] = Array(row[0..<count])
+                var writer = ByteWriter()
+                if (try? RowMerge.merge(cut.span.bytes, row.span.bytes, to: &writer)) != nil { accepted.append(count) }
             }
+            #expect(accepted == boundaries, "round \(round)")
         }
+    }
+
+    /// Where the head of a row and each of its cells end.
+    private func cellBoundaries(of row: RawSpan) throws -> [Int] {
+        var reader = try RowReader(row)
+        var offsets: [Int] = [reader.offset]
+        while try reader.next() != nil { offsets.append(reader.offset) }
+        return offsets
     }
 
     private func checkLaws(_ a: [UInt8], _ b: [UInt8], _ c: [UInt8], _ place: Comment) throws {

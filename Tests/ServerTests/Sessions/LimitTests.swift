@@ -56,8 +56,11 @@ import Testing
         let cluster = try SimulatedCluster(seed: 1, settings: ["native_transport_max_concurrent_connections": "0"])
         try cluster.start()
         try cluster.run { cluster in
+            let start: UInt64 = cluster.world.nowNanoseconds
             let client = try await cluster.clients.open(to: cluster.node)
             await client.waitUntilClosed()
+            // Long before the handshake timeout, which closes a silent connection too.
+            #expect(cluster.world.nowNanoseconds - start < 5_000_000_000)
         }
     }
 
