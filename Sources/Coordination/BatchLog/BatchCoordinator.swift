@@ -16,6 +16,8 @@ package final class BatchCoordinator: @unchecked Sendable {
     private let writes: PartitionWrites
     private let host: Host
 
+    private static let attemptLimit = 8
+
     package init(view: ClusterView, loop: any Loop, log: BatchLog, writes: PartitionWrites, host: Host) {
         self.view = view
         self.loop = loop
@@ -39,14 +41,26 @@ package final class BatchCoordinator: @unchecked Sendable {
             return
         }
         try check(batch, level)
-        let stored = StoredBatch(
-            id: identifier(), mutations: batch.map(\.mutation),
-            schemaEpoch: view.messages.checksWrites ? ticket.schemaEpoch : nil)
-        let keepers: [NodeID] = try await store(stored, level, timeoutMilliseconds, trace)
+        let (id, keepers): (UUID, [NodeID]) = try await keep(batch, level, ticket, timeoutMilliseconds, trace)
         let failures: [CoordinationFailure?] = await writes.write(
             batch, level, .batch, ticket: ticket, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
         for case let failure? in failures { throw BatchCoordinator.afterStoring(failure) }
-        forget(stored.id, keepers, trace)
+        forget(id, keepers, trace)
+    }
+
+    /// Has the batch kept, and again whenever a keeper knows of a newer truncation: the client is still waiting, so the
+    /// batch may come after it.
+    private func keep(
+        _ batch: [PartitionWrite], _ level: Consistency, _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32,
+        _ trace: RequestTrace?
+    ) async throws(CoordinationFailure) -> (id: UUID, keepers: [NodeID]) {
+        for _ in 0..<BatchCoordinator.attemptLimit {
+            let stored = StoredBatch(
+                id: identifier(), mutations: batch.map(\.mutation),
+                schemaEpoch: view.messages.checksWrites ? ticket.schemaEpoch : nil, truncation: log.truncations?.newest)
+            if let keepers = try await store(stored, level, timeoutMilliseconds, trace) { return (stored.id, keepers) }
+        }
+        throw .writeTimedOut(.batchLog, .one, received: 0, required: 1)
     }
 
     /// UNAVAILABLE and OVERLOADED say that nothing was done, which is not so once the batch is kept.
@@ -96,9 +110,10 @@ package final class BatchCoordinator: @unchecked Sendable {
         return ordered
     }
 
+    /// - Returns: nil when a keeper knows of a newer truncation.
     private func store(
         _ batch: StoredBatch, _ level: Consistency, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
-    ) async throws(CoordinationFailure) -> [NodeID] {
+    ) async throws(CoordinationFailure) -> [NodeID]? {
         let gather = KeeperGather()
         var keepers: [NodeID] = []
         for node in try candidates(level) where keepers.count < BatchPlaces.count {
@@ -114,6 +129,10 @@ package final class BatchCoordinator: @unchecked Sendable {
         let kept: Consistency = keepers.count == 1 ? .one : .two
         switch await gather.wait() {
         case .kept: return keepers
+        case .truncated(let stamp):
+            log.truncations?.hear(stamp)
+            forget(batch.id, keepers, trace)
+            return nil
         case .timedOut:
             throw .writeTimedOut(.batchLog, kept, received: gather.keptCount, required: keepers.count)
         case .failed:
@@ -132,6 +151,8 @@ package final class BatchCoordinator: @unchecked Sendable {
                     try await log.store(batch)
                     trace?.add("Keeping the batch until all of it is written")
                     gather.kept()
+                } catch ReplicaError.truncated(let stamp) {
+                    gather.finish(.truncated(stamp))
                 } catch { gather.fail(node, .unknown) }
             }
             return true
@@ -164,6 +185,7 @@ package final class BatchCoordinator: @unchecked Sendable {
 
 private enum KeeperGatherEnd: Sendable {
     case kept, timedOut, failed
+    case truncated(Int64)
 }
 
 /// Waits for those that keep a batch. Confined to its loop; `Sendable` is unchecked for that reason.
@@ -185,7 +207,11 @@ private final class KeeperGather: Awaited<KeeperGatherEnd>, ReplyReceiver, @unch
 
     func timeIsUp() { finish(.timedOut) }
 
-    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) { kept() }
+    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+        if body.isEmpty { return kept() }
+        var reader = ByteReader(body)
+        finish(.truncated((try? reader.readInt64()) ?? 0))
+    }
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         switch failure {

@@ -111,6 +111,8 @@ package final class BatchLog: Sendable {
 
     package var counters: Counters { shared.withLock { $0.counters } }
 
+    var truncations: TruncationTimes? { node.truncations }
+
     /// How many batches are kept now.
     package var batchCount: Int { shared.withLock { $0.storedAt.count } }
 
@@ -125,6 +127,10 @@ package final class BatchLog: Sendable {
                 continue
             }
             guard known.incarnation <= epoch else { throw ReplicaError.staleSchema }
+            // A batch that a TRUNCATE has overtaken would count as newer than it.
+            if let heard = batch.truncation, let stamp = node.truncations?.announced(id), stamp > heard {
+                throw ReplicaError.truncated(stamp)
+            }
         }
         try await node.apply(table.storing(batch, at: now), WriteTicket(.batchLog))
         shared.withLock { shared in

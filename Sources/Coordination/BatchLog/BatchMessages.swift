@@ -3,7 +3,8 @@ import Primitives
 
 /// A batch on its way to the nodes that keep it.
 ///
-///     store  := format u8 (1) · batch (16) · count u32 · (length u32 · mutation)* · [schema epoch u64]   answered by nothing
+///     store  := format u8 (1) · batch (16) · count u32 · (length u32 · mutation)* · [schema epoch u64 · truncation i64]
+///               answered by nothing, or by the stamp (i64) of a newer truncation, and then not kept
 ///     remove := format u8 (1) · batch (16)                                              not answered
 enum BatchMessage {
     private static let format: UInt8 = 1
@@ -17,7 +18,9 @@ enum BatchMessage {
             writer.write(UInt32(truncatingIfNeeded: mutation.count))
             writer.write(mutation)
         }
-        if let epoch = batch.schemaEpoch { writer.write(epoch) }
+        guard let epoch = batch.schemaEpoch else { return }
+        writer.write(epoch)
+        if let truncation = batch.truncation { writer.write(truncation) }
     }
 
     static func write(removing batch: UUID, to writer: inout ByteWriter) {
@@ -40,8 +43,9 @@ enum BatchMessage {
             mutations.append(mutation)
         }
         let epoch: UInt64? = reader.isAtEnd ? nil : try reader.readUInt64()
+        let truncation: Int64? = reader.isAtEnd ? nil : try reader.readInt64()
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes follow its end") }
-        return StoredBatch(id: id, mutations: mutations, schemaEpoch: epoch)
+        return StoredBatch(id: id, mutations: mutations, schemaEpoch: epoch, truncation: truncation)
     }
 
     static func readID(_ body: RawSpan) throws(DecodingError) -> UUID {

@@ -8,6 +8,8 @@ struct StoredBatch: Sendable, Equatable {
     let mutations: [[UInt8]]
     /// The epoch of the schema that the mutations were encoded for; nil before `Formats.checkedWrites`. Not stored.
     var schemaEpoch: UInt64?
+    /// The newest truncation stamp that its coordinator knew. Not stored.
+    var truncation: Int64?
 }
 
 /// How batches are kept: in `system.batches`, a table like any other, whose ids the node's catalog knows.

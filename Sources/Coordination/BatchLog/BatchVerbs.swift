@@ -46,6 +46,10 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
                 try await log.store(batch)
                 messages.trace(of: reply)?.add("Keeping the batch until all of it is written")
                 messages.beginReply(reply)?.end()
+            } catch ReplicaError.truncated(let stamp) {
+                guard let link = messages.beginReply(reply) else { return }
+                link.output.write(stamp)
+                link.end()
             } catch {
                 messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
             }

@@ -51,8 +51,9 @@ final class WriteAdmission {
             throw .storage(.tooLarge(byteCount: mutation.byteCount, limit: byteLimit))
         }
         if let epoch = ticket.placementEpoch, !isInForce(epoch, ticket.isSoleReplica) { throw .otherPlacement }
-        if let epoch = ticket.schemaEpoch, epoch != schemaEpoch {
-            guard epoch < schemaEpoch else { throw .schemaBehind(epoch) }
+        // Storage has a recreated table a moment before the shard has the schema's epoch.
+        if let epoch = ticket.schemaEpoch, epoch != schemaEpoch || epoch < table.incarnation {
+            guard epoch <= schemaEpoch else { throw .schemaBehind(epoch) }
             try checkOlderSchema(mutation, table, ticket)
         }
         if ticket.origin == .hint || ticket.origin == .paxos {
@@ -77,9 +78,10 @@ final class WriteAdmission {
         #if PLANTS
         if Plant.isOn(.acknowledgeWhenStale) { return }
         #endif
-        guard let epoch = ticket.schemaEpoch, epoch < schemaEpoch else { return }
+        guard let epoch = ticket.schemaEpoch, epoch <= schemaEpoch else { return }
+        guard epoch >= table.incarnation else { throw .staleSchema }
+        if epoch == schemaEpoch { return }
         let definition: TableDefinition = table.definition
-        guard epoch >= definition.incarnation else { throw .staleSchema }
         // A stored mutation has been acknowledged or given up already; its other columns still matter.
         guard ticket.madeAt == nil, !definition.droppedColumns.isEmpty else { return }
         var columns: Set<UInt16> = Set((definition.statics + definition.regulars).map(\.id))

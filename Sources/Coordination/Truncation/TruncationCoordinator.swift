@@ -216,6 +216,7 @@ package final class TruncationCoordinator: Sendable {
         await engine.reserve.release()
         do throws(MetadataError) {
             if let stamp {
+                times.announce(table, stamp: stamp)
                 if let known = try await times.begin(table, stamp: stamp, at: clock.next()) { return known }
             } else {
                 try await times.note(table, at: clock.next())

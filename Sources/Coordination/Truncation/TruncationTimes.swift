@@ -30,6 +30,8 @@ package final class TruncationTimes: Sendable {
         var heard: [UUID: (stamp: Int64, sinceNanoseconds: UInt64)] = [:]
         /// The newest stamp of any table, whether this node has taken part or only heard of it.
         var newest: Int64 = 0
+        /// The truncations that this node is about to record.
+        var announced: [UUID: Int64] = [:]
         var fences: [ShardFence] = []
     }
 
@@ -150,6 +152,16 @@ package final class TruncationTimes: Sendable {
     /// The last truncation of a table that this node knows of; 0 for none.
     package func begun(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.begun ?? 0 } }
 
+    /// As `begun`, but including a truncation whose time has been taken and that is still being recorded.
+    func announced(_ table: UUID) -> Int64 {
+        state.withLock { max($0.entries[table]?.begun ?? 0, $0.announced[table] ?? 0) }
+    }
+
+    /// To be called before the time is taken that `begin` is given.
+    func announce(_ table: UUID, stamp: Int64) {
+        state.withLock { $0.announced[table] = max(stamp, $0.announced[table] ?? 0) }
+    }
+
     /// Notes that a table is about to be emptied; durable when this returns. On loop 0.
     ///
     /// - Returns: nil; or the stamp of another truncation that is not older than this one, which is not noted then.
@@ -241,7 +253,7 @@ package final class TruncationTimes: Sendable {
     /// Forgets tables that are gone. On loop 0.
     package func forget(_ tables: [UUID]) async throws(MetadataError) {
         let isKnown: Bool = state.withLock { state in
-            for table in tables { state.heard[table] = nil }
+            for table in tables { (state.heard[table], state.announced[table]) = (nil, nil) }
             return tables.contains { state.entries[$0] != nil }
         }
         guard isKnown else { return }

@@ -3,6 +3,7 @@ import CQL
 import Coordination
 import DataModel
 import Environment
+import Primitives
 import Query
 import Synchronization
 
@@ -13,7 +14,7 @@ package final class AdminRoles: Sendable {
     private let held = Mutex<Authenticator?>(nil)
 
     /// Waits for metadata that the node has heard of, and says why it has not come.
-    private let catchUp = Mutex<@Sendable () async -> StaleMetadata?>({ nil })
+    private let catchUp = Hook<@Sendable () async -> StaleMetadata?>()
 
     package init() {}
 
@@ -21,7 +22,7 @@ package final class AdminRoles: Sendable {
 
     /// Has requests refused while the node may lack changes of roles and permissions.
     func refuseWhileStale(_ catchUp: @escaping @Sendable () async -> StaleMetadata?) {
-        self.catchUp.withLock { $0 = catchUp }
+        self.catchUp.set(catchUp)
     }
 
     /// Why a request is not answered; nil when it is.
@@ -29,7 +30,7 @@ package final class AdminRoles: Sendable {
         guard let authenticator = held.withLock({ $0 }), let address = caller.address else {
             return .failure(status: 503, reason: "The node is starting and does not know its cluster's roles yet.")
         }
-        if let staleness = await catchUp.withLock({ $0 })(), staleness.affectsAccess {
+        if let staleness = await catchUp.function?(), staleness.affectsAccess {
             return .failure(
                 status: 503, reason: "Permissions cannot be checked, because this node \(staleness.reason).")
         }

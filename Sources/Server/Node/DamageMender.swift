@@ -48,8 +48,9 @@ final class DamageMender: Sendable {
         case acceptingLoss
     }
 
-    private struct RingHasChanged: Error, CustomStringConvertible {
-        let description = "the ring changed while the data was being fetched; it is fetched again"
+    /// Why an attempt has to begin again. Unlike a `HealingPlan.Obstacle`, it is no loss to accept.
+    private struct Interruption: Error, CustomStringConvertible {
+        let description: String
     }
 
     /// What the fetches of one attempt have come to.
@@ -268,7 +269,7 @@ final class DamageMender: Sendable {
         }
         // A source that has given tokens up meanwhile may have cleaned them up before it was asked.
         guard (try? self.plan(file.table, lost))?.sources.elementsEqual(plan.sources, by: ==) == true else {
-            attempt.obstacle = RingHasChanged()
+            attempt.obstacle = Interruption(description: "the ring changed while the data was being fetched")
             return nil
         }
         if sources == .allReplicas {
@@ -276,6 +277,10 @@ final class DamageMender: Sendable {
             attempt.obstacle = obstacle(plan, fetched.mapValues(\.lacking), file.table).map { failure ?? $0 }
         } else if let failure {
             attempt.obstacle = failure
+        } else if plan.sources.contains(where: { node, all in
+            fetched[node] == nil && !HealingPlan.complete(all, attempt.answers[node]?.lacking).isEmpty
+        }) {
+            attempt.obstacle = Interruption(description: "a replica went down while the data was being fetched")
         }
         let runs: [HealingProof.Run]? = table(file.table).map {
             plan.proof(fetched, $0.purge, nowSeconds: parts.host.time.wallSeconds)

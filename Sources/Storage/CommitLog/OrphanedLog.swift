@@ -1,24 +1,61 @@
 import Environment
 
-/// Commit log segments beside a new data directory: the data disk was lost, and the log was on another one.
+/// Commit log segments beside a new data directory: the data disk was lost or is not mounted, and the log is on another one.
 ///
-/// They must not be replayed. Which of their records were truncated or dropped was recorded in the lost manifests.
-enum OrphanedLog {
-    /// Moves the segments of a directory into a subdirectory.
+/// They must not be replayed, because only the former manifests say which of their records were truncated or dropped. They
+/// are moved to a subdirectory. A data directory knows the subdirectories that are older than itself, and so notices when
+/// another one has taken its log away.
+struct OrphanedLog {
+    private static let prefix = "orphaned-"
+    private static let magic: UInt32 = 0x4D52_4F4C  // MROL
+
+    private let directory: String
+    private let host: Host
+    /// The names of the known subdirectories, separated by newlines.
+    private let known: ManifestFile
+
+    init(_ options: StorageOptions, host: Host) {
+        self.directory = options.commitLogDirectory
+        self.host = host
+        self.known = ManifestFile(
+            path: options.dataDirectory + "/commitlog-orphans", magic: OrphanedLog.magic, disk: host.disk, hasCopy: true
+        )
+    }
+
+    /// Moves the segments away, for a data directory that is about to be created.
     ///
     /// - Returns: what to tell the operator; nil if there were none.
-    static func setAside(in directory: String, on host: Host) async throws(StorageError) -> String? {
-        let disk: any Disk = host.disk
-        let target: String = "\(directory)/orphaned-\(host.time.wallMicroseconds / 1_000)"
+    func setAside() async throws(StorageError) -> String? {
+        let names: [String] = try await list()
+        let segments: [String] = names.filter { LogFormat.segmentID($0) != nil }
+        let folder: String = "\(OrphanedLog.prefix)\(host.time.wallMicroseconds / 1_000)"
+        let folders: [String] = names.filter { $0.hasPrefix(OrphanedLog.prefix) } + (segments.isEmpty ? [] : [folder])
+        if !folders.isEmpty { try await known.write(Array(folders.joined(separator: "\n").utf8)) }
+        if segments.isEmpty { return nil }
+        let target: String = directory + "/" + folder
         do throws(DiskError) {
-            let names: [String] = try await disk.list(directory).filter { LogFormat.segmentID($0) != nil }
-            if names.isEmpty { return nil }
-            try await disk.createDirectory(target)
-            for name in names { try await disk.rename(directory + "/" + name, to: target + "/" + name) }
-            try await disk.syncDirectory(target)
-            try await disk.syncDirectory(directory)
+            try await host.disk.createDirectory(target)
+            for name in segments { try await host.disk.rename(directory + "/" + name, to: target + "/" + name) }
+            try await host.disk.syncDirectory(target)
+            try await host.disk.syncDirectory(directory)
         } catch { throw StorageError(error) }
         return "the data directory is new, so the segments of an earlier one were not replayed but moved to \(target); "
-            + "delete them, or move them back if the earlier data directory returns"
+            + "delete that folder unless the earlier data directory is going to return"
+    }
+
+    /// Refuses a log that another data directory has replaced since this one was created.
+    func requireOwnLog() async throws(StorageError) {
+        let folders: [String] = try await list().filter { $0.hasPrefix(OrphanedLog.prefix) }
+        if folders.isEmpty { return }
+        let names: [Substring] = String(decoding: try await known.read() ?? [], as: UTF8.self).split(separator: "\n")
+        guard let first = folders.sorted().first(where: { !names.contains($0[...]) }) else { return }
+        throw .damaged(
+            file: directory + "/" + first, offset: 0,
+            reason: "a start with another data directory moved this one's commit log there. Replace the segments in "
+                + "\(directory) with those in that folder, and remove the folder")
+    }
+
+    private func list() async throws(StorageError) -> [String] {
+        do throws(DiskError) { return try await host.disk.list(directory) } catch { throw StorageError(error) }
     }
 }

@@ -23,6 +23,13 @@ struct LiveSSTable: Sendable {
     var generation: UInt64 { entry.generation }
     var byteCount: Int { table.byteCount }
 
+    /// The same SSTable, of which nothing reached this node before a second.
+    func arriving(at seconds: Int64) -> LiveSSTable {
+        var entry: ShardManifest.File = entry
+        entry.firstWriteSeconds = seconds
+        return LiveSSTable(table, entry: entry)
+    }
+
     /// Opens a file that was just written.
     ///
     /// - Parameter tokens: those that it stands for; nil for all of the shard.

@@ -170,6 +170,8 @@ struct ShardFolders {
         try await makeFolders(of: layout)
         let slices = ShardSlices(count: shardCount)
         var next: [ShardManifest] = (0..<shardCount).map { ShardManifest(shard: $0) }
+        // Incremental backups are named by shard and generation, so no generation is used again.
+        for shard in next.indices { next[shard].nextGeneration = manifests.map(\.nextGeneration).max() ?? 1 }
         for manifest in manifests {
             let source: String = folder(of: manifest.shard, in: old)
             for table in manifest.tables {

@@ -11,6 +11,11 @@ struct DamagedFile: Sendable {
     var isReadable: Bool
     /// The tokens of which something cannot be read; nil until the whole file was looked at.
     var lost: TokenRanges?
+    /// Whether rows from an incomplete replica are live in those tokens. Some of them may be deleted ones.
+    var isTainted = false
+
+    /// The tokens in which all reads fail, and not only those that meet a corrupt block.
+    var refused: [ClosedRange<Token>] { !isReadable ? [entry.tokens] : isTainted ? lost?.runs ?? [entry.tokens] : [] }
 }
 
 /// Files whose bytes are not what was written.
@@ -97,6 +102,16 @@ extension ShardStore {
         // The others are merged without it.
         requestCompaction(table)
         lookAgain(at: [generation], of: table)
+    }
+
+    /// Sets aside again the readable SSTables whose healing had taken rows from an incomplete replica when the node stopped.
+    func resumeInterruptedHealing(of table: TableStore) {
+        for file in table.sstables where file.entry.deletions == .tainted {
+            damageFound(
+                in: file.generation, of: table,
+                .damaged(file: file.table.path, offset: 0, reason: "its healing was interrupted"))
+            table.damaged[file.generation]?.isTainted = true
+        }
     }
 
     /// Finds out in the background what files have lost that are set aside, and writes those anew that have lost

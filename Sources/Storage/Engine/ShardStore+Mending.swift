@@ -270,6 +270,7 @@ extension StorageEngine {
     /// Healing then removes the deleted ones among them even if the node restarts in between.
     package func noteIncompleteSource(for file: SetAsideFile) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
+            for generation in table.damaged.keys.sorted() { table.damaged[generation]?.isTainted = true }
             try await shard.editManifest { manifest in
                 manifest.change(table.id) { entry in
                     for index in entry.files.indices where table.damaged[entry.files[index].generation] != nil {

@@ -50,22 +50,8 @@ extension StorageEngine {
         await reserve.release()
         await ImportedFiles.removeAll(in: options.dataDirectory, on: host.disk)
         let origin: DataOrigin? = try await DataOrigin.read(in: options.dataDirectory, host.disk)
-        var skipped: Set<DirtyTable> = []
-        var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
-        folders.writesRecords = options.writesRecords
-        folders.origin = origin
-        var orphaned: String?
-        folders.willCreate = { () throws(StorageError) in
-            orphaned = try await OrphanedLog.setAside(in: options.commitLogDirectory, on: host)
-        }
-        folders.markLoss = { manifest, tokens, isNew in
-            manifest.addPlaceholders(for: tables.filter { logLoss($0.id) != .bearable }, in: tokens)
-            guard isNew else { return }
-            for table in tables { manifest.change(table.id) { $0.incarnation = table.incarnation } }
-            let emptied: [TableDefinition] = tables.filter { options.wasEmptied($0, since: origin?.openedSeconds) }
-            skipped.formUnion(emptied.map { DirtyTable(shard: manifest.shard, table: $0.id) })
-        }
-        let (layout, manifests) = try await folders.open(shardCount: host.loops.count)
+        let opened: OpenedFolders = try await openFolders(options, host, tables, origin, logLoss, health)
+        let (folders, layout, manifests) = (opened.folders, opened.layout, opened.manifests)
         let throttles = ShardStore.Throttles(options, host.time)
         let anchors: [ShardAnchor] = manifests.map { manifest in
             let shard = ShardStore(
@@ -78,7 +64,7 @@ extension StorageEngine {
         }
         let shards: [ShardStore] = anchors.map(\.shard)
         let recovery = Recovery(shards: shards, layout: layout, host: host)
-        recovery.skipped = skipped
+        recovery.skipped = opened.skipped
         recovery.logStartSeconds = origin?.openedSeconds ?? .min
         try await recovery.openFiles()
         for shard in shards { await shard.loadHashes() }
@@ -88,7 +74,7 @@ extension StorageEngine {
             shard.attach(log.shards[shard.index])
         }
         let engine = StorageEngine(
-            anchors, options: options, host: host, commitLog: log, openingNotes: notes + [orphaned].compactMap(\.self),
+            anchors, options: options, host: host, commitLog: log, openingNotes: notes + opened.notes,
             health: health, origin: origin,
             layoutNumber: layout.number, wasInterrupted: wasInterrupted)
         do throws(StorageError) {
@@ -98,6 +84,40 @@ extension StorageEngine {
             throw error
         }
         return engine
+    }
+
+    private struct OpenedFolders {
+        let folders: ShardFolders
+        let layout: ShardLayout
+        let manifests: [ShardManifest]
+        /// See `Recovery.skipped`.
+        let skipped: Set<DirtyTable>
+        let notes: [String]
+    }
+
+    /// Opens the shards' folders, marks what has been lost of them, and makes sure that the commit log is theirs.
+    private static func openFolders(
+        _ options: StorageOptions, _ host: Host, _ tables: [TableDefinition], _ origin: DataOrigin?,
+        _ logLoss: @escaping @Sendable (UUID) -> LogLoss, _ health: StorageHealth
+    ) async throws(StorageError) -> OpenedFolders {
+        let orphans = OrphanedLog(options, host: host)
+        var skipped: Set<DirtyTable> = []
+        var note: String?
+        var folders = ShardFolders(disk: host.disk, dataDirectory: options.dataDirectory, health: health)
+        folders.writesRecords = options.writesRecords
+        folders.origin = origin
+        folders.willCreate = { () throws(StorageError) in note = try await orphans.setAside() }
+        folders.markLoss = { manifest, tokens, isNew in
+            manifest.addPlaceholders(for: tables.filter { logLoss($0.id) != .bearable }, in: tokens)
+            guard isNew else { return }
+            for table in tables { manifest.change(table.id) { $0.incarnation = table.incarnation } }
+            let emptied: [TableDefinition] = tables.filter { options.wasEmptied($0, since: origin?.openedSeconds) }
+            skipped.formUnion(emptied.map { DirtyTable(shard: manifest.shard, table: $0.id) })
+        }
+        let (layout, manifests) = try await folders.open(shardCount: host.loops.count)
+        try await orphans.requireOwnLog()
+        return OpenedFolders(
+            folders: folders, layout: layout, manifests: manifests, skipped: skipped, notes: note.map { [$0] } ?? [])
     }
 
     /// Replaces the tables that were recreated while the node was down, and starts the work in the background.
@@ -224,6 +244,7 @@ extension StorageEngine {
                 guard let table = shard.table(id) else { continue }
                 shard.requestCompaction(table)
                 shard.lookAgain(at: table.lostFiles.map(\.entry.generation), of: table)
+                shard.resumeInterruptedHealing(of: table)
             }
             shard.waitForQuiet()
         }

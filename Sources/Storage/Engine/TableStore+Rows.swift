@@ -48,7 +48,7 @@ extension TableStore {
         // Each look at an unowned reference is counted: once is enough.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
-        guard frozen.count <= 1, lostFiles.isEmpty else { return .needsCursor }
+        guard frozen.count <= 1, refusingFiles.isEmpty else { return .needsCursor }
         readCount &+= 1
         if let sampler = shard.sampler { sampler.noteRead(id, wanted.key) }
         let weight: UInt64 = TableMeters.weight(of: readCount)

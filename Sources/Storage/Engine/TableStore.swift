@@ -27,11 +27,18 @@ public final class TableStore: @unchecked Sendable {
     var damaged: [UInt64: DamagedFile] = [:] {
         didSet {
             lostFiles = damaged.values.filter { !$0.isReadable }.sorted { $0.entry.generation < $1.entry.generation }
+            refusingFiles = damaged.values.filter { !$0.refused.isEmpty }.sorted {
+                $0.entry.generation < $1.entry.generation
+            }
             forgetPlans()
         }
     }
     /// Those that cannot be opened: nobody knows what was in them.
     private(set) var lostFiles: [DamagedFile] = []
+    /// Those that make all reads of some tokens fail.
+    private(set) var refusingFiles: [DamagedFile] = []
+    /// `TableDefinition.incarnation`. Hot: once per write.
+    public private(set) var incarnation: UInt64 = 0
     /// Generations of files that no merge may have while a damaged one is mended.
     var held: Set<UInt64> = []
     unowned let shard: ShardStore
@@ -124,6 +131,7 @@ public final class TableStore: @unchecked Sendable {
     }
 
     private func noteDefinition() {
+        incarnation = definition.incarnation
         strategy = CompactionStrategies.makeLeniently(definition.options.compaction)
         forgetPlans()
         noteIndexes()
@@ -215,13 +223,15 @@ public final class TableStore: @unchecked Sendable {
     /// Whether this shard has lost data of a token, or may have.
     package func isIncomplete(_ token: Token) -> Bool { !damaged.isEmpty && incompleteRanges.contains(token) }
 
-    /// Sources that fail for the files that cannot be opened and may have something that is wanted.
+    /// Sources that fail for the damaged files that refuse some of the wanted tokens.
     func lostSources(_ command: ReadCommand) -> [any SourceCursor] {
-        if lostFiles.isEmpty { return [] }
+        if refusingFiles.isEmpty { return [] }
         #if PLANTS
         if Plant.isOn(.countIncompleteReplica) { return [] }
         #endif
-        return lostFiles.filter { command.partitions.intersects($0.entry.tokens) }.map { LostSource($0.reason) }
+        return refusingFiles.filter { $0.refused.contains { command.partitions.intersects($0) } }.map {
+            LostSource($0.reason)
+        }
     }
 
     private func forgetDamage(of removed: [UInt64], isReplaced: Bool) {

@@ -26,6 +26,8 @@ extension ShardStore {
         if isClosed { throw .closed }
         let outcome: TableIngest.Outcome = ingest.outcome
         guard outcome == .live, !files.isEmpty else { return outcome }
+        // No earlier repair has seen imported rows, however old their timestamps are.
+        let files: [LiveSSTable] = origin == .import ? files.map { $0.arriving(at: host.time.wallSeconds) } : files
         try await table.change(files.compactMap(\.table.tokens)) { () throws(StorageError) in
             // From here on nothing is undone: the disk may have taken the edit even when it failed.
             try await editManifest { manifest in

@@ -69,6 +69,21 @@ import Testing
         }
     }
 
+    @Test func aBatchThatReachesItsKeeperAfterATruncationIsNotReplayed() throws {
+        try WriteFixture.started(settings: ["write_request_timeout": "500ms"]).run { cluster in
+            var slow = LinkBehavior()
+            slow.latency = SimulatedLatency(minimum: .milliseconds(1_500), maximum: .milliseconds(1_500))
+            cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[2].machine, slow)
+            await #expect(throws: (any Error).self) {
+                try await cluster.execute(
+                    "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
+            }
+            try await cluster.execute("TRUNCATE k.t", at: 1)
+            try await cluster.clients.sleep(for: .seconds(40))
+            #expect(try await cluster.execute(Self.select, at: 1, .all) == [])
+        }
+    }
+
     @Test func aHintDoesNotReachATableThatWasCreatedAgainWithItsID() throws {
         try WriteFixture.started().run { cluster in
             let ids: [String] = try await cluster.execute(

@@ -110,6 +110,26 @@ import Testing
             #expect(test.engine.openingNotes.contains { $0.contains("/var/log/orphaned-") })
         }
         #expect(node.machine.disk.files().contains { $0.hasPrefix("/var/log/orphaned-") })
+        try node.run { _ in }
+        node.options.dataDirectory = "/var/data"
+        let refusal = #expect(throws: StorageError.self) { try node.run { _ in } }
+        #expect("\(String(describing: refusal))".contains("/var/log/orphaned-"))
+    }
+
+    @Test func anotherNumberOfShardsReusesNoGeneration() throws {
+        let node = RestartedEngine()
+        try node.run { test in
+            for key in UInt8(0)..<3 {
+                try await test.write(key..<key + 1)
+                try await test.engine.flush()
+            }
+        }
+        let host: Host = node.machine.restart()
+        let generations: [UInt64] = try node.world.run(on: host.loops[0]) {
+            let folders = ShardFolders(disk: host.disk, dataDirectory: "/var/data", health: StorageHealth())
+            return try await folders.open(shardCount: 2).manifests.flatMap(\.tables).flatMap(\.files).map(\.generation)
+        }
+        #expect(!generations.isEmpty && generations.allSatisfy { $0 > 3 })
     }
 
     @Test func incrementalBackupsHaveWhatWasReplayed() throws {

@@ -58,10 +58,7 @@ extension LiveAdministration {
     private static func link(
         _ files: [String], into table: TableDefinition, verifies: Bool, _ parts: Node.Parts
     ) async throws {
-        // No other node receives anything.
-        let hold = ImportHold(
-            table.id, watermarks: parts.repair.watermarks, messenger: parts.messages.service, host: parts.host
-        ) { [] }
+        let hold: ImportHold = parts.importHold(of: table.id)
         try await hold.begin()
         do {
             try await parts.engine.importFiles(files, into: table.id, verifies: verifies).requireLive()
@@ -116,6 +113,19 @@ extension LiveAdministration {
             let named: [String] = tables[reason] ?? []
             let rest: String = named.count > 3 ? " and \(named.count - 3) more" : ""
             return "\(named.prefix(3).joined(separator: ", "))\(rest): \(reason)"
+        }
+    }
+}
+
+extension Node.Parts {
+    /// Other replicas take part even if they receive no row: their watermarks would claim that they have the imported ones.
+    fileprivate func importHold(of table: UUID) -> ImportHold {
+        let (metadata, liveness, local): (MetadataLog, Liveness, NodeID) = (
+            metadata, gossip.liveness, NodeID(local.hostID)
+        )
+        return ImportHold(table, watermarks: repair.watermarks, messenger: messages.service, host: host) {
+            guard let current = metadata.current, current.formats >= .checkedWrites else { return [] }
+            return current.members.filter { $0.state != .left && $0.id != local && liveness.isAlive($0.id) }.map(\.id)
         }
     }
 }
@@ -183,14 +193,7 @@ private final class LiveImportTarget: ImportTarget {
         guard let ingest = try await TableIngest.begin(table, in: parts.engine, origin: .import) else {
             return try TableIngest.Outcome.gone.requireLive()
         }
-        let (metadata, liveness): (MetadataLog, Liveness) = (parts.metadata, parts.gossip.liveness)
-        let local = NodeID(parts.local.hostID)
-        let hold = ImportHold(
-            table, watermarks: parts.repair.watermarks, messenger: parts.messages.service, host: parts.host
-        ) {
-            guard let current = metadata.current, current.formats >= .checkedWrites else { return [] }
-            return current.members.filter { $0.state != .left && $0.id != local && liveness.isAlive($0.id) }.map(\.id)
-        }
+        let hold: ImportHold = parts.importHold(of: table)
         try await hold.begin()
         begun.withLock { $0.append((ingest, hold)) }
     }
