@@ -40,9 +40,13 @@ package struct ChangePlan: Sendable {
     /// The replicas that fetch a range.
     ///
     /// When a change of replication takes replicas away, those that stay fetch too: a quorum of the old replicas need not
-    /// include a quorum of the new ones.
+    /// include a quorum of the new ones. So do they when a node leaves and no other takes its place.
     func receivers(of move: RangeMove) -> [NodeID] {
-        change.kind == .replication && !move.losers.isEmpty ? move.after : move.gainers
+        switch change.kind {
+        case .replication: move.losers.isEmpty ? move.gainers : move.after
+        case .leave: move.losers.count > move.gainers.count ? move.after : move.gainers
+        case .join, .replace, .remove, .move: move.gainers
+        }
     }
 
     /// Whether the change waits for a receiver. Only the change of a dead node passes over a lost one, whose own removal has
@@ -70,7 +74,6 @@ package struct ChangePlan: Sendable {
     ///
     /// - Parameter streamed: the nodes whose streams the handover has waited for.
     func noteMissed(_ ranges: RangeSet, streamed: Set<NodeID>, in metadata: inout ClusterMetadata) {
-        guard metadata.formats >= .replicationChanges else { return }
         for group in groups {
             var missed: [NodeID: [RingRange]] = [:]
             for move in group.moves where move.after.count > 1 {
@@ -78,14 +81,26 @@ package struct ChangePlan: Sendable {
                     missed[node, default: []].append(move.range)
                 }
             }
-            for keyspace in group.keyspaces where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
-                guard metadata.schema.keyspace(keyspace)?.tables.isEmpty == false else { continue }
-                for (node, moved) in missed {
-                    let known: RangeSet = metadata.missed[keyspace, node]
-                    metadata.missed[keyspace, node] = known.union(RangeSet(moved).intersection(ranges))
-                }
+            for (node, moved) in missed {
+                metadata.noteMissed(RangeSet(moved).intersection(ranges), by: node, of: group.keyspaces)
             }
         }
+    }
+
+    /// The keyspaces in which a live successor has taken over from a dead node that was the only replica in its
+    /// datacenter. That successor alone may have acknowledged writes.
+    var keyspacesHeldBySuccessors: [String] {
+        guard let dead = change.dead, let datacenter = topology.member(dead)?.datacenter else { return [] }
+        return groups.filter { group in
+            group.moves.contains { move in
+                var near: [NodeID] = move.before
+                if case .networkTopology = group.strategy {
+                    near = near.filter { topology.member($0)?.datacenter == datacenter }
+                }
+                return near == [dead] && move.gainers.contains(where: isAlive)
+                    && !change.handedOver.intersection(RangeSet([move.range])).isEmpty
+            }
+        }.flatMap(\.keyspaces)
     }
 
     /// The old replicas of a range that nobody waits for: the lost ones, and those of a dead datacenter that a change of
@@ -116,6 +131,8 @@ package struct ChangePlan: Sendable {
             // Each replica that goes is read by one that stays, for the writes that only it has.
             assigned = move.losers.indices.filter { move.after[$0 % move.after.count] == receiver }
                 .map { move.losers[$0] }.filter(isAlive)
+        } else if change.kind == .leave, !move.gainers.contains(receiver) {
+            return isAlive(change.node) ? ([change.node], []) : ([], [change.node])
         } else if let predecessor = predecessor(of: receiver, in: move, group.strategy) {
             return ([predecessor], [])
         }

@@ -113,7 +113,7 @@ extension RingOperations {
     /// Has the members that gain ranges delete what they still hold of them from an earlier ownership.
     ///
     /// - Returns: those that are down, and do it before they fetch.
-    private func clearGainers(
+    func clearGainers(
         of change: RingChange, in begun: ClusterMetadata, since present: ClusterMetadata
     ) async throws -> [NodeID] {
         guard present.formats >= .replicationChanges else { return [] }

@@ -202,8 +202,13 @@ extension RingOperations {
     package func abort(_ id: UUID) async throws {
         let local: NodeID = self.local
         let isDriven: Bool = parts.log.current?.change(id).map { parts.liveness.isAlive($0.driver) } ?? false
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
-            try before.aborting(id, by: isDriven ? nil : local)
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+            if let change = before.change(id), !change.isAborting {
+                let held: [String] = before.keyspacesWithData(
+                    among: ChangePlan(of: change, in: before, isAlive: isAlive).keyspacesHeldBySuccessors)
+                guard held.isEmpty else { throw RingChangeRefused.successorsAreOnlyReplicas(keyspaces: held) }
+            }
+            return try before.aborting(id, by: isDriven ? nil : local)
         }
         aborted.insert(id)
     }
@@ -212,6 +217,14 @@ extension RingOperations {
     package func assassinate(_ node: NodeID) async throws {
         try await recoverVotersIfNeeded(without: node)
         try await clearWay(forLossOf: node)
+        if let present = parts.log.current, let member = present.member(node), member.state == .normal {
+            let removal = RingChange(
+                id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: local)
+            // If it cannot begin, the edit below says why.
+            if let begun = try? present.beginning(removal, member) {
+                _ = try await clearGainers(of: removal, in: begun, since: present)
+            }
+        }
         _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             var after: ClusterMetadata = try before.assassinating(node)
             after.keepLiveVoters(of: before, isAlive: isAlive)

@@ -11,6 +11,8 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
     case onlyReplica(keyspaces: [String])
     /// The node keeps ranges of these keyspaces that their owners never got.
     case keepsUnstreamed(keyspaces: [String])
+    /// The successors of a dead node have acknowledged writes to these keyspaces in its place, and nobody else need have them.
+    case successorsAreOnlyReplicas(keyspaces: [String])
     case unknownNode(NodeID)
     /// The node is not one that this can be done with.
     case wrongState(NodeID, MemberState)
@@ -40,6 +42,9 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
         case .keepsUnstreamed(let keyspaces):
             "This node keeps ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new owners. "
                 + "Run 'nodetool rebuild' on those first, or use --force to give the ranges up"
+        case .successorsAreOnlyReplicas(let keyspaces):
+            "Ranges of \(keyspaces.joined(separator: ", ")) have been handed over, and an abort would lose what has been "
+                + "written to them since. Let the change finish; 'nodetool ringchanges' shows what it waits for"
         case .unknownNode(let node): "Host ID \(node) not found"
         case .wrongState(let node, .left): "The node \(node) is out of the ring"
         case .wrongState(let node, let state): "The node \(node) is \(state), and this needs one that is normal"
@@ -47,6 +52,8 @@ package enum RingChangeRefused: Error, Equatable, Sendable, CustomStringConverti
         case .tooFewNodes(let keyspace, let factor, let nodeCount):
             "Not enough live nodes to maintain replication factor in keyspace \(keyspace) (RF = \(factor), "
                 + "N = \(nodeCount)). Perform a forceful decommission to ignore."
+                + (nodeCount > 1
+                    ? "" : " This is the last node of its datacenter, so that loses whatever no other datacenter has.")
         case .tokenTaken(let token): "target token \(token.value) is already owned by another node."
         case .noTokens: "A node cannot have no tokens"
         case .noSuchChange: "No such change of the ring is in progress"
@@ -265,13 +272,22 @@ extension ClusterMetadata {
     }
 
     /// Gives back what was handed over by a change that is being taken back: those that had it have got every write
-    /// since, so there is nothing to bring them.
+    /// since, so there is nothing to bring them. A dead node has not, and fetches those ranges if it returns.
     package func givingBack(_ id: UUID, after step: UInt64) throws(RingChangeRefused) -> ClusterMetadata {
         guard var change = change(id) else { throw .noSuchChange }
         guard change.isAborting, change.stepEpoch == step else { throw .superseded }
+        var after: ClusterMetadata = self
+        if let dead = change.dead {
+            let topology = Topology(self, local: .none)
+            for (strategy, keyspaces) in keyspaces(movedBy: change) {
+                let moves: [RangeMove] = topology.moves(of: id, strategy).filter {
+                    $0.before.contains(dead) && $0.before.count > 1
+                }
+                after.noteMissed(RangeSet(moves.map(\.range)).intersection(change.handedOver), by: dead, of: keyspaces)
+            }
+        }
         change.handedOver = RangeSet()
         change.stepEpoch = epoch &+ 1
-        var after: ClusterMetadata = self
         after.set(change)
         return after
     }

@@ -1,6 +1,9 @@
+import DataModel
+
 /// The ranges that were handed to nodes which were down and had not streamed them.
 ///
-/// A forced change, and the change of a dead node, do not wait for such a node. When it returns, it marks these ranges as
+/// A forced change, and the change of a dead node, do not wait for such a node. A dead node whose change is aborted
+/// gets ranges back in the same state. When it returns, it marks these ranges as
 /// incomplete in its own storage and then removes its entries here.
 package struct MissedRanges: Hashable, Sendable {
     package private(set) var entries: [RetainedRanges.Key: RangeSet] = [:]
@@ -22,4 +25,19 @@ package struct MissedRanges: Hashable, Sendable {
     mutating func forget(keyspace: String) { entries = entries.filter { $0.key.keyspace != keyspace } }
 
     mutating func forget(_ node: NodeID) { entries = entries.filter { $0.key.node != node } }
+}
+
+extension ClusterMetadata {
+    /// Those of some keyspaces that users have made and that have tables.
+    package func keyspacesWithData(among keyspaces: [String]) -> [String] {
+        keyspaces.filter { !ClusterMetadata.ownKeyspaces.contains($0) && schema.keyspace($0)?.tables.isEmpty == false }
+    }
+
+    /// Records that a node lacks writes in ranges of some keyspaces.
+    package mutating func noteMissed(_ ranges: RangeSet, by node: NodeID, of keyspaces: [String]) {
+        guard formats >= .replicationChanges else { return }
+        for keyspace in keyspacesWithData(among: keyspaces) {
+            missed[keyspace, node] = missed[keyspace, node].union(ranges)
+        }
+    }
 }

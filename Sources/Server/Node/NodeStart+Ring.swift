@@ -64,7 +64,8 @@ extension NodeStart {
             name: { metadata.current?.member($0)?.internode.description ?? "\($0)" }, truncations: truncations,
             watermarks: repair.watermarks)
         return NodeStreams(
-            source: source, receiver: receiver, engine: engine, metadata: metadata, local: NodeID(local.hostID))
+            source: source, receiver: receiver, engine: engine, metadata: metadata, local: NodeID(local.hostID),
+            applied: applied, host: host)
     }
 
     /// Returns once this node owns its tokens, with their data.

@@ -2,6 +2,7 @@ import AntiEntropy
 import Cluster
 import Coordination
 import DataModel
+import Environment
 import Primitives
 import Storage
 
@@ -13,8 +14,17 @@ struct NodeStreams: RangeReceiver, RangeKeeper {
     let engine: StorageEngine
     let metadata: MetadataLog
     let local: NodeID
+    private let applied: AppliedEpoch
+    private let host: Host
 
-    init(source: StreamSource, receiver: StreamReceiver, engine: StorageEngine, metadata: MetadataLog, local: NodeID) {
+    private static let schemaPatience: Duration = .seconds(10)
+
+    init(
+        source: StreamSource, receiver: StreamReceiver, engine: StorageEngine, metadata: MetadataLog, local: NodeID,
+        applied: AppliedEpoch, host: Host
+    ) {
+        self.applied = applied
+        self.host = host
         self.source = source
         self.receiver = receiver
         self.engine = engine
@@ -27,6 +37,7 @@ struct NodeStreams: RangeReceiver, RangeKeeper {
         _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
     ) async throws {
         let schema: Schema = metadata.current?.schema ?? Schema()
+        try await waitForTables(of: schema)
         let parts: [StreamReceiver.Part] = pull.parts.map { part in
             StreamReceiver.Part(
                 tables: part.keyspaces.flatMap { tables(of: $0, schema) }, ranges: part.ranges.ranges,
@@ -38,6 +49,22 @@ struct NodeStreams: RangeReceiver, RangeKeeper {
         ) { part, ranges in
             await held(part, RangeSet(ranges))
         }
+    }
+
+    /// A stream takes a table that storage does not have for a dropped one, and skips it.
+    private func waitForTables(of schema: Schema) async throws {
+        if applied.epoch >= schema.epoch { return }
+        let work = LoopWork<Bool, any Error>("wait for the schema", on: host.loops[0], of: host) { [applied, host] in
+            await applied.wait(for: schema.epoch, within: NodeStreams.schemaPatience, on: host.loops[0])
+        }
+        guard try await work.value() else {
+            throw SchemaNotApplied(
+                description: "The schema is not applied here: \(applied.failure ?? "that takes long")")
+        }
+    }
+
+    private struct SchemaNotApplied: Error, CustomStringConvertible {
+        let description: String
     }
 
     func keepOnly(_ owned: [String: RangeSet]?) async {

@@ -82,6 +82,33 @@ import Testing
         }
     }
 
+    @Test func aForcedDecommissionStreamsToTheReplicasThatStay() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.kill(0)
+            try await nodes.fill(at: 1, .quorum)
+            try await nodes.restart(0)
+            for index in [2, 1] {
+                _ = try await nodes.ring(at: index) { try await $0.end(of: try await $0.decommission(isForced: true)) }
+                try await nodes.settle()
+            }
+            #expect(try await nodes.count(.one) == all)
+        }
+    }
+
+    @Test func anAbortedRemovalLeavesItsNodeTheRangesToFetch() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
+            let (dead, driver) = (try nodes.id(3), try nodes.id(0))
+            let present = try #require(nodes[0].running?.parts.metadata.current)
+            let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
+            let begun = try present.beginning(removal, try #require(present.member(dead)))
+            let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
+            let aborting = try #require(try handed.aborting(removal.id))
+            let back = try aborting.givingBack(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
+            let owned = try await nodes.ring(at: 3) { $0.owned(in: present) }
+            #expect(back.missed.of(dead) == ["k": owned["k"]])
+        }
+    }
+
     @Test func aDecommissionDoesNotEndWithoutItsData() throws {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
             try await nodes.kill(3)
