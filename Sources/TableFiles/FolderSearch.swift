@@ -148,6 +148,12 @@ package struct FolderSearch {
             }
             var isAside: Bool = FolderSearch.asideNames.contains(name)
             if isAside, folder.isEmpty, try await isKeyspace(inner) { isAside = false }
+            // Incremental backups that were copied to lie beside a snapshot belong to it.
+            if name == "backups", folder.isEmpty, CassandraFolderName(path) == nil,
+                !names.contains("layout"), !names.contains("snapshots")
+            {
+                isAside = false
+            }
             if holdsSnapshots {
                 snapshots.append(inner)
             } else if isAside {

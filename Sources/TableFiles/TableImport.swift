@@ -94,8 +94,9 @@ package struct TableImport: Sendable {
             }
             for table in tables where !table.isView || wanted != nil {
                 var outcome = Outcome(folder: folder.path)
-                do { try await take(table, &outcome, &begun) } catch let stop as CancellationError { throw stop } catch
-                {
+                do { try await take(table, in: folder, &outcome, &begun) } catch let stop as CancellationError {
+                    throw stop
+                } catch {
                     outcome.failure = "\(error)"
                 }
                 for file in table.files { await file.close() }
@@ -106,7 +107,9 @@ package struct TableImport: Sendable {
     }
 
     /// - Parameter begun: the ids of the tables that earlier folders were imported into, by name.
-    private func take(_ found: FolderTable, _ outcome: inout Outcome, _ begun: inout [String: UUID]) async throws {
+    private func take(
+        _ found: FolderTable, in folder: FileFolder, _ outcome: inout Outcome, _ begun: inout [String: UUID]
+    ) async throws {
         let name = "\(found.definition.keyspace).\(found.definition.name)"
         outcome.table = wanted.map { "\($0.keyspace).\($0.name)" } ?? name
         if SystemKeyspaceNames.isSystem(found.definition.keyspace) || FolderSearch.isSystem(found.definition.keyspace) {
@@ -117,6 +120,7 @@ package struct TableImport: Sendable {
         if let earlier = begun[name] { try await target.begin(earlier) }
         var table: TableDefinition = try wanted ?? own(found) ?? found.definition
         let isThere: Bool = try wanted != nil || own(found) != nil
+        if isThere { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
         if isThere { try await target.begin(table.id) } else { try checkCanBeMade(found) }
         progress.note(outcome.table ?? name)
         if verifies {

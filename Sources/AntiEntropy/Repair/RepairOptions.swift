@@ -148,7 +148,7 @@ package struct RepairPlan: Hashable, Sendable {
         let replicas: [NodeID] = positions.map { set.natural[$0] }
         return RepairTarget(
             table: table, range: range, replicas: replicas, shares: replicas.map { shares[$0] ?? 0 },
-            isComplete: positions.count == set.natural.count && set.pending.isEmpty && set.transition == nil,
+            isComplete: positions.count == set.natural.count && set.isSettled,
             datacenters: positions.map { set.datacenter(at: $0) })
     }
 
@@ -157,7 +157,7 @@ package struct RepairPlan: Hashable, Sendable {
         var owners: Set<NodeID>?
         for placed in placement.scanRanges where placed.range.tokens?.overlaps(tokens) == true {
             let found: Set<NodeID> = Set(placed.replicas.natural)
-            guard placed.replicas.pending.isEmpty, placed.replicas.transition == nil, owners == nil || owners == found
+            guard placed.replicas.isSettled, owners == nil || owners == found
             else { return nil }
             owners = found
         }

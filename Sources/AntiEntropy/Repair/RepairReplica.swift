@@ -265,6 +265,7 @@ package final class RepairReplica: Sendable {
             try await node.run(on: index) { [node] shard in
                 let table: TableStore = try RepairReplica.table(table, shard)
                 var last: LogPosition = .start
+                let madeAt: Int64? = shard.dateOfStoredRows(in: table.id)
                 for mutation in mutations {
                     do throws(ReplicaError) {
                         last = max(last, try await shard.applyWithPatience(mutation, to: table, ticket))
@@ -273,7 +274,7 @@ package final class RepairReplica: Sendable {
                         throw Refusal(
                             code: RepairReplica.refusesFailure, reason: "The table was truncated or dropped meanwhile")
                     }
-                    node.passOn(mutation, on: index)
+                    node.passOn(mutation, on: index, madeAt: madeAt)
                 }
                 try await shard.waitUntilDurable(last)
             }

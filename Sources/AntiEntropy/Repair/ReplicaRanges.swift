@@ -7,7 +7,8 @@ package import Storage
 package struct ReplicaRanges: Hashable, Sendable {
     /// The node is a replica, and there are others, natural or pending.
     package var shared: TokenRanges
-    /// Rows that the node's tombstones cover may still arrive: it is a pending replica, or a former replica has kept them.
+    /// Rows that the node's tombstones cover may still arrive: it is a pending replica, a former replica has kept them, or
+    /// the change of a dead replica can still be aborted.
     package var pending: TokenRanges
 
     /// Of a table that exists on this node alone.
@@ -24,7 +25,8 @@ package struct ReplicaRanges: Hashable, Sendable {
         let ranges: [PlacedRange] = placement.scanRanges
         let shared: [PlacedRange] = ranges.filter { $0.replicas.count > 1 && $0.replicas.containsNatural(node) }
         self.shared = TokenRanges(shared.map(\.range))
-        self.pending = TokenRanges(ranges.filter { $0.replicas.pending.contains(node) }.map(\.range))
+        self.pending = TokenRanges(
+            ranges.filter { $0.replicas.pending.contains(node) || $0.replicas.omitsDead }.map(\.range))
     }
 
     /// Adds the ranges that former replicas never streamed. A rebuild, or undoing the change, brings their rows back.

@@ -40,18 +40,21 @@ package struct ChangePlan: Sendable {
     /// The replicas that fetch a range.
     ///
     /// When a change of replication takes replicas away, those that stay fetch too: a quorum of the old replicas need not
-    /// include a quorum of the new ones. So do they when a node leaves and no other takes its place.
+    /// include a quorum of the new ones. So do they when a node leaves or is removed and no other takes its place.
     func receivers(of move: RangeMove) -> [NodeID] {
         switch change.kind {
         case .replication: move.losers.isEmpty ? move.gainers : move.after
-        case .leave: move.losers.count > move.gainers.count ? move.after : move.gainers
-        case .join, .replace, .remove, .move: move.gainers
+        case .leave, .remove: move.losers.count > move.gainers.count ? move.after : move.gainers
+        case .join, .replace, .move: move.gainers
         }
     }
 
     /// Whether the change waits for a receiver. Only the change of a dead node passes over a lost one, whose own removal has
     /// to wait for it; any other change would take the range from a live replica and give it to nobody.
-    func isAwaited(_ receiver: NodeID) -> Bool { change.dead == nil || !lost.contains(receiver) }
+    /// A removal does not wait for a replica that stays and is down either; that one fetches the range when it returns.
+    func isAwaited(_ receiver: NodeID, in move: RangeMove) -> Bool {
+        change.dead == nil || !lost.contains(receiver) && (isAlive(receiver) || move.gainers.contains(receiver))
+    }
 
     /// The nodes that still have to fetch something, ascending, and what. Nodes that are down and are not waited for are
     /// left out.
@@ -59,7 +62,7 @@ package struct ChangePlan: Sendable {
         var gains: [NodeID: [RingRange]] = [:]
         for group in groups {
             for move in group.moves {
-                for node in receivers(of: move) where isAwaited(node) {
+                for node in receivers(of: move) where isAwaited(node, in: move) {
                     guard isAlive(node) || !(group.isExpendable || change.isForced) else { continue }
                     gains[node, default: []].append(move.range)
                 }
@@ -165,7 +168,7 @@ package struct ChangePlan: Sendable {
         var obstacles: Set<NodeID> = Set(unfenced(despite: alive))
         for group in groups where !group.isExpendable && !change.isAborting {
             for move in group.moves where !change.handedOver.contains(RangeSet([move.range])) {
-                for node in receivers(of: move) where isAwaited(node) {
+                for node in receivers(of: move) where isAwaited(node, in: move) {
                     obstacles.formUnion(isAlive(node) ? sources(of: move, in: group, for: node).missing : [node])
                 }
             }

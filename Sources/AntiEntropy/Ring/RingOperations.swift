@@ -27,7 +27,7 @@ package actor RingOperations {
         package var takeLeave: @Sendable () async -> String?
         /// This node does not leave, or no longer.
         package var stay: @Sendable () async -> Void
-        /// Deletes what is kept for a node that is gone for good.
+        /// Passes on what is kept for a node that is gone for good.
         package var forget: @Sendable (NodeID) async -> Void
         /// Is told what a change that this node drives waits for, once for each reason.
         package var waits: @Sendable (RingChange, String) -> Void = { _, _ in }

@@ -34,6 +34,12 @@ public final class ReplicaSet: Sendable {
     /// The keyspace's other replication while it changes: the new one before the handover, the old one after it.
     package let transition: Transition?
 
+    /// Whether a dead node is left out that owns the range again if its removal or replacement is aborted.
+    package let omitsDead: Bool
+
+    /// Whether the replicas are not changing.
+    package var isSettled: Bool { pending.isEmpty && transition == nil && !omitsDead }
+
     /// The replicas of a range under a second replication. A consistency level has to be met under both.
     package struct Transition: Hashable, Sendable {
         package let strategy: ReplicationStrategy
@@ -49,8 +55,9 @@ public final class ReplicaSet: Sendable {
     package init(
         natural: [NodeID], pending: [NodeID], datacenters: [String], localDatacenter: String,
         strategy: ReplicationStrategy = .everywhere, isHandedOver: Bool = false, keyspace: String? = nil,
-        transition: Transition? = nil
+        transition: Transition? = nil, omitsDead: Bool = false
     ) {
+        self.omitsDead = omitsDead
         self.keyspace = keyspace
         self.transition = transition
         self.strategy = strategy

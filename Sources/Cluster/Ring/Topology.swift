@@ -182,7 +182,9 @@ package final class Topology: Sendable {
                         pending.append(node)
                     }
                 }
-                let nodes = PlacedNodes(natural: natural, pending: pending, isHandedOver: mask != 0 && !pending.isEmpty)
+                let nodes = PlacedNodes(
+                    natural: natural, pending: pending, isHandedOver: mask != 0 && !pending.isEmpty,
+                    omitsDead: !dead.isEmpty && coming.ring(0).replicas(of: token, rule).contains(where: dead.contains))
                 let set: ReplicaSet = known[nodes] ?? makeSet(nodes, strategy, key.keyspace)
                 known[nodes] = set
                 return set
@@ -225,6 +227,7 @@ package final class Topology: Sendable {
         let pending: [Int]
         let isHandedOver: Bool
         var transition: ReplicaSet.Transition?
+        var omitsDead = false
     }
 
     private func makeSet(_ nodes: PlacedNodes, _ strategy: ReplicationStrategy, _ keyspace: String?) -> ReplicaSet {
@@ -232,7 +235,7 @@ package final class Topology: Sendable {
             natural: nodes.natural.map { members[$0].id }, pending: nodes.pending.map { members[$0].id },
             datacenters: (nodes.natural + nodes.pending).map { members[$0].datacenter },
             localDatacenter: localDatacenter, strategy: strategy, isHandedOver: nodes.isHandedOver,
-            keyspace: keyspace, transition: nodes.transition)
+            keyspace: keyspace, transition: nodes.transition, omitsDead: nodes.omitsDead)
     }
 
     // MARK: What a change does

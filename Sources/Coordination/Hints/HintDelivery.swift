@@ -51,6 +51,8 @@ package final class HintDelivery: @unchecked Sendable {
     private var isPaused = false
     /// Who takes the hints for replicas that are down.
     private var successor: NodeID?
+    /// For each node that has left the ring, this node.
+    private var heirs: [NodeID: NodeID] = [:]
     private var throttleBytesPerSecond: Int
     private var otherNodeCount = 1
     /// When what was sent so far would have been sent at the rate.
@@ -130,6 +132,13 @@ package final class HintDelivery: @unchecked Sendable {
         }
     }
 
+    /// Delivers the hints for a node that has left the ring to this node, which applies them or keeps them for the present
+    /// owners. They may be the only copy of a write at ANY.
+    package func redirect(_ gone: NodeID, to local: NodeID) async {
+        await loop.value { [self] in heirs[gone] = local }
+        await store.flush()
+    }
+
     /// (`nodetool sethintedhandoffthrottlekb`) 0 for no limit.
     package func setThrottle(bytesPerSecond: Int) async {
         await loop.value { [self] in throttleBytesPerSecond = max(0, bytesPerSecond) }
@@ -168,6 +177,7 @@ package final class HintDelivery: @unchecked Sendable {
     /// Who is sent the hints for a replica now: nobody when it is nil.
     private func receiver(of id: NodeID) -> NodeID? {
         guard isRunning else { return nil }
+        if let heir = heirs[id] { return heir }
         if !isPaused, liveness.isAlive(id) { return id }
         guard let successor, successor != id, liveness.isAlive(successor) else { return nil }
         return successor
@@ -335,7 +345,7 @@ package final class HintDelivery: @unchecked Sendable {
             way.isAnswered = true
             return way
         }
-        let bytes: [UInt8] = HintBatch(target: id, hints: hints).bytes
+        let bytes: [UInt8] = HintBatch(target: heirs[id] ?? id, hints: hints).bytes
         let timeout: Duration = store.options.batchTimeout
         let receiver: NodeID = receiver(of: id) ?? id
         way.work = background.run("hint batch", on: loop) { [self] in

@@ -54,7 +54,10 @@ extension PaxosCoordinator {
             try followPlacement(run)
             let round: PrepareRound = await ask(nextBallot(run), run.request.read, try participants(run), run)
             run.highest = max(run.highest, round.highest)
-            if round.isPromised { return round }
+            if round.isPromised {
+                run.truncation = view.messages.checksWrites ? round.pages.values.map(\.truncation).min() : nil
+                return round
+            }
             run.received = run.rule.received(round.promised)
             if round.hasOtherPlacement {
                 // With the answers this node has heard that it is behind, or the others are about to hear it.
@@ -135,9 +138,10 @@ extension PaxosCoordinator {
         run.trace?.add("Proposing with ballot \(proposal.ballot.uuid)")
         for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount)
         where targets & 1 << UInt64(position) != 0 {
-            let message = PaxosPropose(
+            var message = PaxosPropose(
                 placement: stamp(run), table: run.request.table, key: run.request.key, proposal: proposal,
                 decision: promises.lacksLatestCommit(position) ? promises.latestCommit : nil)
+            message.truncation = run.truncation
             if position == plan.localPosition {
                 proposeHere(message, position, run, gather)
             } else {
@@ -205,8 +209,10 @@ extension PaxosCoordinator {
         // It belongs to those who hold the partition now, also when others have decided.
         let plan: ReplicaPlan = replica.placement?.plan(of: run.request.table, run.request.token) ?? run.plan
         run.trace?.add("Committing what was decided with ballot \(decision.ballot.uuid)")
+        var message = PaxosCommitMessage(table: run.request.table, key: run.request.key, decision: decision)
+        message.truncation = run.truncation
         let commit = PaxosCommit(
-            PaxosCommitMessage(table: run.request.table, key: run.request.key, decision: decision), plan,
+            message, plan,
             run.request.commit, hints: hints, local: view.local, run.trace)
         commit.start(
             alive: plan.writable(view.liveness), view, replica, host, loop,

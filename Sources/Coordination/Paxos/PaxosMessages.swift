@@ -109,6 +109,7 @@ package struct PrepareAnswer: Sendable, Hashable {
 /// A value is proposed for a partition, with the last decision for a replica that may have missed it:
 ///
 ///     propose := placement · table UUID · key (u16 length · bytes) · has decision u8 · proposal · [proposal]
+///                · [truncation i64]
 package struct PaxosPropose: Sendable, Hashable {
     package let placement: PlacementStamp
     package let table: UUID
@@ -116,6 +117,9 @@ package struct PaxosPropose: Sendable, Hashable {
     package let proposal: PaxosProposal
     /// Applied before the proposal is accepted.
     package let decision: PaxosProposal?
+    /// The oldest of the truncations that the replicas had finished which were read for the value; nil before
+    /// `Formats.checkedWrites`.
+    package var truncation: Int64?
 
     package init(
         placement: PlacementStamp = .none, table: UUID, key: [UInt8], proposal: PaxosProposal, decision: PaxosProposal?
@@ -135,6 +139,7 @@ package struct PaxosPropose: Sendable, Hashable {
         writer.write(UInt8(decision == nil ? 0 : 1))
         proposal.write(to: &writer)
         decision?.write(to: &writer)
+        if let truncation { writer.write(truncation) }
     }
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
@@ -144,6 +149,7 @@ package struct PaxosPropose: Sendable, Hashable {
         let hasDecision: Bool = try reader.readUInt8() != 0
         self.proposal = try PaxosProposal(from: &reader)
         self.decision = hasDecision ? try PaxosProposal(from: &reader) : nil
+        self.truncation = reader.remaining == 8 ? try reader.readInt64() : nil
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a proposal") }
         for value in [proposal, decision] {
             guard let value, !value.isEmpty else { continue }
@@ -167,13 +173,15 @@ package enum ProposeAnswer {
 
 /// A value has been decided, or, when it is empty, whoever began its ballot has no more to do with it:
 ///
-///     commit := table UUID · key (u16 length · bytes) · proposal
+///     commit := table UUID · key (u16 length · bytes) · proposal · [truncation i64]
 ///
 /// The answer is empty.
 package struct PaxosCommitMessage: Sendable, Hashable {
     package let table: UUID
     package let key: [UInt8]
     package let decision: PaxosProposal
+    /// As in `PaxosPropose`.
+    package var truncation: Int64?
 
     package init(table: UUID, key: [UInt8], decision: PaxosProposal) {
         self.table = table
@@ -186,12 +194,14 @@ package struct PaxosCommitMessage: Sendable, Hashable {
     package func write(to writer: inout ByteWriter) {
         writer.write(table, key)
         decision.write(to: &writer)
+        if let truncation { writer.write(truncation) }
     }
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
         var reader = ByteReader(bytes)
         (self.table, self.key) = try reader.readPartition()
         self.decision = try PaxosProposal(from: &reader)
+        self.truncation = reader.remaining == 8 ? try reader.readInt64() : nil
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a decision") }
         if !decision.isEmpty { try decision.check(isFor: table, key) }
     }

@@ -37,7 +37,10 @@ extension PaxosReplica {
         defer { locks.leave(token) }
         let stored: PaxosTable.Stored = try await read(request.table, request.key, token)
         if let placement, !placement.isCurrent(run.plan.set.fingerprint, request.table, token) { return nil }
-        let placementEpoch: UInt64? = shard.admission.view?.placementEpoch
+        var ticket = WriteTicket(
+            .paxos, placementEpoch: shard.admission.view?.placementEpoch,
+            truncation: shard.admission.truncations?.finished(request.table))
+        ticket.isSoleReplica = true
         let now: UInt64 = shard.host.time.monotonicNanoseconds
         guard stored.state.isFinished, !courtesy.mustWait(token, since: run.since, now: now) else { return nil }
         let pages: [MergedPage] = try await ownPages(run)
@@ -52,7 +55,7 @@ extension PaxosReplica {
         let next: PaxosState = acceptor.commit(decision, stored.state).0
         do throws(ReplicaError) {
             // After a truncation the condition has to be evaluated again.
-            guard try await applyRows(of: decision, to: target, plannedAt: placementEpoch, isSoleReplica: true) else {
+            guard try await applyRows(of: decision, to: target, ticket) else {
                 return nil
             }
         } catch {

@@ -49,6 +49,7 @@ package final class PaxosReplica: @unchecked Sendable {
     package func prepare(_ request: PaxosPrepare) async throws(ReplicaError) -> PrepareAnswer {
         let token: Token = request.token
         try await agree(on: request.placement, request.table, token)
+        let truncation: Int64 = shard.admission.truncations?.finished(request.table) ?? 0
         let (promise, position): (PaxosPromise, LogPosition) = try await inTurn(token) {
             () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
@@ -62,6 +63,7 @@ package final class PaxosReplica: @unchecked Sendable {
             try await shard.fill(writer, read)
             guard !writer.hasTooManyTombstones else { throw .tooManyTombstones }
             page = writer.page()
+            page?.truncation = truncation
         }
         try await waitUntilDurable(position)
         return PrepareAnswer(promise: promise, page: page)
@@ -90,8 +92,15 @@ package final class PaxosReplica: @unchecked Sendable {
         let (refusedBy, position): (Ballot?, LogPosition) = try await inTurn(token) { () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
             var stored: PaxosTable.Stored = try await read(request.table, request.key, token)
-            if let decision = request.decision {
-                _ = try await apply(decision, &stored, request.table, request.key, isCatchUp: true)
+            var isOvertaken: Bool { shard.admission.isOvertaken(request.truncation, in: request.table) }
+            if let decision = request.decision, !isOvertaken {
+                let ticket = WriteTicket(.paxos, truncation: request.truncation)
+                _ = try await apply(decision, &stored, request.table, request.key, ticket, isCatchUp: true)
+            }
+            // Its condition was evaluated on rows that a TRUNCATE is removing.
+            if isOvertaken {
+                courtesy.finished(token, request.proposal.ballot)
+                return (stored.state.floor, .start)
             }
             let (next, refusedBy): (PaxosState, Ballot?) = acceptor.propose(request.proposal, stored.state)
             if request.proposal.isEmpty || refusedBy != nil { courtesy.finished(token, request.proposal.ballot) }
@@ -111,8 +120,8 @@ package final class PaxosReplica: @unchecked Sendable {
         let position: LogPosition = try await inTurn(token) { () throws(ReplicaError) in
             var stored: PaxosTable.Stored = try await read(request.table, request.key, token)
             courtesy.finished(token, request.decision.ballot)
-            return try await apply(
-                request.decision, &stored, request.table, request.key, isCatchUp: false, plannedAt: epoch)
+            let ticket = WriteTicket(.paxos, placementEpoch: epoch, truncation: request.truncation)
+            return try await apply(request.decision, &stored, request.table, request.key, ticket, isCatchUp: false)
         }
         try await waitUntilDurable(position)
     }
@@ -127,8 +136,8 @@ package final class PaxosReplica: @unchecked Sendable {
     ///
     /// - Parameter isCatchUp: whether it is an earlier decision that comes with a proposal.
     private func apply(
-        _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8], isCatchUp: Bool,
-        plannedAt epoch: UInt64? = nil
+        _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8],
+        _ ticket: WriteTicket, isCatchUp: Bool
     ) async throws(ReplicaError) -> LogPosition {
         let (next, isToApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
         guard isToApply else { return shard.store.log.lastPosition }
@@ -137,7 +146,7 @@ package final class PaxosReplica: @unchecked Sendable {
             let bytes: [UInt8] = decision.mutation
             shard.missed?.note(bytes.span.bytes)
         } else if !decision.isEmpty {
-            guard try await applyRows(of: decision, to: target, plannedAt: epoch) else {
+            guard try await applyRows(of: decision, to: target, ticket) else {
                 return shard.store.log.lastPosition
             }
         }
@@ -146,12 +155,12 @@ package final class PaxosReplica: @unchecked Sendable {
         return position
     }
 
-    /// Applies the mutation of a decision; false when its table has been truncated since it was proposed.
-    func applyRows(
-        of decision: PaxosProposal, to target: TableStore, plannedAt epoch: UInt64?, isSoleReplica: Bool = false
-    ) async throws(ReplicaError) -> Bool {
-        var ticket = WriteTicket(.paxos, placementEpoch: epoch, madeAt: decision.origin.microseconds)
-        ticket.isSoleReplica = isSoleReplica
+    /// Applies the mutation of a decision; false when its table has been truncated since it was read for it.
+    func applyRows(of decision: PaxosProposal, to target: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
+        -> Bool
+    {
+        var ticket: WriteTicket = ticket
+        ticket.madeAt = decision.origin.microseconds
         do throws(ReplicaError) {
             _ = try await shard.applyWithPatience(decision.mutation, to: target, ticket)
             return true

@@ -23,6 +23,8 @@ final class PaxosRun: @unchecked Sendable {
     var attempts: [Ballot] = []
     /// How many have answered the last message as was wished.
     var received = 0
+    /// See `PaxosPropose.truncation`; of the present ballot.
+    var truncation: Int64?
     private let locks: PartitionLocks
     private var holdsLock = false
 

@@ -233,6 +233,13 @@ public final class ReplicaShard: @unchecked Sendable {
         } catch { return false }
     }
 
+    /// The time for hints of a mutation that is made of a table's stored rows; to be taken before it is applied. Nil where
+    /// the replica runs without a cluster.
+    package func dateOfStoredRows(in table: UUID) -> Int64? {
+        guard let now = admission.view?.clock.current else { return nil }
+        return admission.truncations?.dateOfStoredRows(in: table, now: now) ?? now
+    }
+
     // MARK: Reads
 
     /// Adds this shard's part to a page, and returns once what is in it is durable: a write that is shown to somebody and

@@ -122,12 +122,19 @@ final class WriteAdmission {
         if stamp > known { throw .truncated(stamp) }
     }
 
+    /// Whether a Paxos value was made of rows that a truncation has begun to remove here.
+    func isOvertaken(_ known: Int64?, in table: UUID) -> Bool {
+        guard let known, let truncations else { return false }
+        return truncations.isOvertaken(known, in: table, now: view?.clock.current ?? time.wallMicroseconds)
+    }
+
     /// Checks a mutation that was stored for a while.
     @inline(never)
     private func checkAge(_ table: TableStore, _ ticket: WriteTicket) throws(ReplicaError) {
         guard let madeAt = ticket.madeAt else { return }
         if ticket.origin == .paxos {
             if let cutoff = truncations?.paxosCutoff(of: table.definition), madeAt <= cutoff { throw .obsolete }
+            if isOvertaken(ticket.truncation, in: table.id) { throw .obsolete }
             return
         }
         guard madeAt >= graceStart(of: table) else { throw .obsolete }

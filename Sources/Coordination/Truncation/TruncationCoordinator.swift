@@ -216,8 +216,7 @@ package final class TruncationCoordinator: Sendable {
         await engine.reserve.release()
         do throws(MetadataError) {
             if let stamp {
-                times.announce(table, stamp: stamp)
-                if let known = try await times.begin(table, stamp: stamp, at: clock.next()) { return known }
+                if let known = try await times.begin(table, stamp: stamp, clock: clock) { return known }
             } else {
                 try await times.note(table, at: clock.next())
             }

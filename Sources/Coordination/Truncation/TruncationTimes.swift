@@ -30,8 +30,8 @@ package final class TruncationTimes: Sendable {
         var heard: [UUID: (stamp: Int64, sinceNanoseconds: UInt64)] = [:]
         /// The newest stamp of any table, whether this node has taken part or only heard of it.
         var newest: Int64 = 0
-        /// The truncations that this node is about to record.
-        var announced: [UUID: Int64] = [:]
+        /// The truncations that this node is recording right now.
+        var announced: [(table: UUID, stamp: Int64, microseconds: Int64)] = []
         var fences: [ShardFence] = []
     }
 
@@ -154,12 +154,38 @@ package final class TruncationTimes: Sendable {
 
     /// As `begun`, but including a truncation whose time has been taken and that is still being recorded.
     func announced(_ table: UUID) -> Int64 {
-        state.withLock { max($0.entries[table]?.begun ?? 0, $0.announced[table] ?? 0) }
+        state.withLock { state in
+            state.announced.reduce(state.entries[table]?.begun ?? 0) { $1.table == table ? max($0, $1.stamp) : $0 }
+        }
     }
 
-    /// To be called before the time is taken that `begin` is given.
-    func announce(_ table: UUID, stamp: Int64) {
-        state.withLock { $0.announced[table] = max(stamp, $0.announced[table] ?? 0) }
+    /// The time to give a mutation that is made of the rows which a table has now. While a truncation is being recorded,
+    /// those rows are from before it.
+    ///
+    /// - Parameter now: taken before the call.
+    func dateOfStoredRows(in table: UUID, now: Int64) -> Int64 {
+        state.withLock { state in state.announced.reduce(now) { $1.table == table ? min($0, $1.microseconds) : $0 } }
+    }
+
+    /// Whether rows that were read when a truncation was the last finished one may be gone here. That holds for a minute,
+    /// so that a replica which has missed a truncation does not stop the others for good.
+    func isOvertaken(_ known: Int64, in table: UUID, now: Int64) -> Bool {
+        state.withLock { state in
+            if state.announced.contains(where: { $0.table == table && $0.stamp > known }) { return true }
+            guard let entry = state.entries[table], entry.begun > known else { return false }
+            return entry.microseconds > now &- 60_000_000
+        }
+    }
+
+    /// As `begin`, at the present time, which counts from this call on and not only once it is durable. On loop 0.
+    func begin(_ table: UUID, stamp: Int64, clock: HybridClock) async throws(MetadataError) -> Int64? {
+        let microseconds: Int64 = state.withLock { state in
+            let now: Int64 = clock.next()
+            state.announced.append((table, stamp, now))
+            return now
+        }
+        defer { state.withLock { $0.announced.removeAll { $0 == (table, stamp, microseconds) } } }
+        return try await begin(table, stamp: stamp, at: microseconds)
     }
 
     /// Notes that a table is about to be emptied; durable when this returns. On loop 0.
@@ -253,7 +279,7 @@ package final class TruncationTimes: Sendable {
     /// Forgets tables that are gone. On loop 0.
     package func forget(_ tables: [UUID]) async throws(MetadataError) {
         let isKnown: Bool = state.withLock { state in
-            for table in tables { (state.heard[table], state.announced[table]) = (nil, nil) }
+            for table in tables { state.heard[table] = nil }
             return tables.contains { state.entries[$0] != nil }
         }
         guard isKnown else { return }

@@ -104,12 +104,14 @@ struct HealingPlan: Sendable {
             for run in HealingPlan.complete(tokens, answer.lacking) {
                 // A watermark in the future comes from a wrong clock.
                 for (part, seconds) in answer.watermarks.seconds(in: run) where seconds <= nowSeconds {
-                    best.raise(part, to: min(seconds, graceStart))
+                    best.raise(part, to: seconds)
                 }
             }
         }
         return best.seconds(in: .minimum ... .maximum).filter { $0.seconds > 0 }.map { tokens, seconds in
-            HealingProof.Run(tokens: tokens, purgedBeforeSeconds: seconds, delaySeconds: purge.propagationDelaySeconds)
+            let purged: Int64 = min(seconds, graceStart)
+            return HealingProof.Run(
+                tokens: tokens, purgedBeforeSeconds: purged, delaySeconds: purge.cut(ofWatermark: seconds) &- purged)
         }
     }
 

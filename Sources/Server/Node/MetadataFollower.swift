@@ -28,6 +28,7 @@ actor MetadataFollower {
         var seeds: SeedDirectory
         var access: NodeAccess
         var missed: MissedRangeMarker
+        var repair: NodeRepair
     }
 
     private let local: LocalNode
@@ -102,6 +103,7 @@ actor MetadataFollower {
             if let schema { try await parts.missed.mark(metadata, in: schema) }
             let effective: [String: [String: String]] = metadata.effectiveReplications
             if members != metadata.members || placementEpoch != metadata.placementEpoch || replications != effective {
+                parts.repair.followPlacement()
                 try await parts.coordination.take(Topology(metadata, local: NodeID(local.hostID)))
                 if members != metadata.members { await followMembers(metadata, parts) }
                 members = metadata.members

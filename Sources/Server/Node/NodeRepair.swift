@@ -105,6 +105,10 @@ final class NodeRepair: Sendable {
             id: table.id, keyspace: table.keyspace, name: table.name, replication: replication, purge: purge)
     }
 
+    /// Takes note of the present placement. Called for each one before the node acts by it: a replica that was never seen
+    /// pending would count as having joined without data.
+    func followPlacement() { _ = present }
+
     /// All tables that the cluster shares.
     func tables() -> [RepairTable] { present?.tables ?? [] }
 

@@ -22,7 +22,8 @@ extension NodeStart {
         var parts = RingOperations.Parts(
             host: host, local: NodeID(local.hostID), log: place.metadata, messenger: place.messages.service,
             liveness: data.gossip.liveness, keeper: data.coordination, receiver: streams, ranges: streams,
-            takeLeave: { await leave.takeLeave() }, stay: { await leave.stay() }, forget: { await hints.truncate($0) })
+            takeLeave: { await leave.takeLeave() }, stay: { await leave.stay() },
+            forget: { [delivery = data.delivery, id = NodeID(local.hostID)] in await delivery.redirect($0, to: id) })
         let log: Logger = self.log
         parts.waits = { change, words in
             log.info(
@@ -134,8 +135,9 @@ actor Departure {
     private let liveness: Liveness
     private let host: Host
     private var isLeaving = false
-    /// The fewest bytes of hints that have waited, and until when fewer are waited for.
+    /// The fewest bytes of hints that have waited, and until when progress is waited for.
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
+    private var deliveredCount = 0
 
     /// For how long the others are waited for while they take nothing of what is theirs.
     private static let patience: UInt64 = 30_000_000_000
@@ -164,7 +166,11 @@ actor Departure {
         let batchCount: Int = batches.batchCount
         if byteCount == 0, batchCount == 0 { return nil }
         let now: UInt64 = host.time.monotonicNanoseconds
-        if byteCount < wait.least { wait = (byteCount, now &+ Departure.patience) }
+        // The bytes fall only when a whole file is done, which can take much longer.
+        let delivered: Int = await delivery.currentCounters().delivered
+        if byteCount < wait.least || delivered > deliveredCount {
+            (wait, deliveredCount) = ((min(byteCount, wait.least), now &+ Departure.patience), delivered)
+        }
         guard now < wait.endNanoseconds else { return nil }
         return "\(byteCount) bytes of hints and \(batchCount) batches are to be brought to others"
     }

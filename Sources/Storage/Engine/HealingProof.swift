@@ -11,7 +11,7 @@ package struct HealingProof: Sendable {
         package var tokens: ClosedRange<Token>
         /// At most the watermark: other replicas may have purged tombstones from before this second.
         package var purgedBeforeSeconds: Int64
-        /// How long a write may take to reach a replica.
+        /// How much later the repair compared the replicas: it covers the writes that had arrived by then.
         package var delaySeconds: Int64
 
         package init(tokens: ClosedRange<Token>, purgedBeforeSeconds: Int64, delaySeconds: Int64 = 0) {

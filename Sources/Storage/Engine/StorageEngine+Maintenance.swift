@@ -174,12 +174,14 @@ extension StorageEngine {
 
     /// Takes files of a table in, such as those of a snapshot; they stay where they are.
     ///
-    /// - Parameter verifies: whether each is read as a whole first.
+    /// - Parameters:
+    ///   - tokens: for each file those that count; by default what its name says.
+    ///   - verifies: whether each is read as a whole first.
     /// - Returns: `.live`, or why the files were refused: the table was truncated or dropped during the import.
     /// - Throws: `.damaged` for a file that does not hold together or is of another table; then none is taken in.
     @discardableResult
     package func importFiles(
-        _ paths: [String], into id: UUID, verifies: Bool
+        _ paths: [String], tokens: [ClosedRange<Token>]? = nil, into id: UUID, verifies: Bool
     ) async throws(StorageError) -> TableIngest.Outcome {
         let ingest: TableIngest? = try await TableIngest.begin(id, in: self, origin: .import)
         for path in paths { try await check(path, of: id, verifies) }
@@ -187,7 +189,10 @@ extension StorageEngine {
         let name = "\(id)-\(host.time.monotonicNanoseconds)"
         let files: ImportedFiles = try await .gather(paths, for: name, in: options.dataDirectory, on: host.disk)
         do throws(StorageError) {
-            try await ingest.link(files.files)
+            try await ingest.link(
+                zip(files.files, tokens ?? files.files.map(\.tokens)).map {
+                    ImportedFiles.File(path: $0.path, tokens: $1)
+                })
             let outcome: TableIngest.Outcome = try await ingest.commit()
             await files.remove()
             return outcome

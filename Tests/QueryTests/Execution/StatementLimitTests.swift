@@ -47,13 +47,13 @@ import Testing
 
     @Test func tombstonesWarn() throws {
         let node = try node()
-        for row in 0..<1_001 { try node.run("DELETE FROM t WHERE k = 1 AND c = \(row)") }
-        try node.run("INSERT INTO t (k, c, v) VALUES (1, 2000, 'x')")
+        // The rows are alive: a read may skip a run of dead rows without counting them.
+        for row in 0..<1_001 { try node.run("INSERT INTO t (k, c, v) VALUES (1, \(row), null)") }
         let all = try node.run("SELECT c FROM t WHERE k = 1")
         #expect(all.warnings.count == 1)
         #expect(
             all.warnings.first?.hasPrefix(
-                "Read 1 live rows and 1001 tombstone cells for query SELECT c FROM t WHERE k = 1; token ") == true)
+                "Read 1001 live rows and 1001 tombstone cells for query SELECT c FROM t WHERE k = 1; token ") == true)
         #expect(try node.run("SELECT c FROM t WHERE k = 1 AND c > 0").warnings == [])
     }
 

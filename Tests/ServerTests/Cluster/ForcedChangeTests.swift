@@ -1,5 +1,6 @@
 import AntiEntropy
 import Cluster
+import Coordination
 import DataModel
 import Environment
 import Primitives
@@ -106,6 +107,34 @@ import Testing
             let back = try aborting.givingBack(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
             let owned = try await nodes.ring(at: 3) { $0.owned(in: present) }
             #expect(back.missed.of(dead) == ["k": owned["k"]])
+        }
+    }
+
+    @Test func replicasThatStayAfterARemovalExchangeTheirRows() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            let dead = try nodes.id(2)
+            try await nodes.kill(0)
+            try await nodes.fill(at: 1, .quorum)
+            try await nodes.restart(0)
+            try await nodes.kill(2)
+            #expect(try await nodes[0].carryOut { try await $0.remove(dead.uuid) })
+            try await nodes.settle()
+            try await nodes.kill(1)
+            #expect(try await nodes.count(.one) == all)
+        }
+    }
+
+    @Test func hintsForANodeThatHasLeftReachThePresentOwners() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "1", settings: ["hinted_handoff_enabled": "true"]) {
+            nodes in
+            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes.kill(3)
+            try await nodes.fill(.any)
+            try await nodes.restart(3)
+            _ = try await nodes.ring(at: 3) { try await $0.end(of: try await $0.decommission(isForced: false)) }
+            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes.wait(30)
+            #expect(try await nodes.count(.all) == all)
         }
     }
 

@@ -84,6 +84,29 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        ("v int", "v = 1", "UPDATE k.u SET v = 2 WHERE id = 1 IF EXISTS"),
+        ("v counter", "v = v + 1000000", "UPDATE k.u SET v = v + 1 WHERE id = 1"),
+    ])
+    func whatIsMadeOfRowsDuringATruncationDoesNotSurviveIt(column: String, first: String, update: String) throws {
+        try WriteFixture.started().run { cluster in
+            try await cluster.execute("CREATE TABLE k.u (id int PRIMARY KEY, \(column))")
+            for round in 0..<3 {
+                try await cluster.execute("UPDATE k.u SET \(first) WHERE id = 1", .all)
+                await withTaskGroup(of: Void.self) { group in
+                    for node in 0..<3 {
+                        group.addTask { for _ in 0..<30 { _ = try? await cluster.execute(update, at: node) } }
+                    }
+                    try? await cluster.clients.sleep(for: .milliseconds(10))
+                    await #expect(throws: Never.self) { try await cluster.execute("TRUNCATE k.u", at: round) }
+                }
+                try await cluster.clients.sleep(for: .seconds(90))
+                let values: [String] = try await cluster.execute("SELECT v FROM k.u", .all)
+                #expect(column == "v int" ? values.isEmpty : values.allSatisfy { $0.count < 3 })
+            }
+        }
+    }
+
     @Test func aHintDoesNotReachATableThatWasCreatedAgainWithItsID() throws {
         try WriteFixture.started().run { cluster in
             let ids: [String] = try await cluster.execute(

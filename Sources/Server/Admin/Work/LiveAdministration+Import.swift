@@ -26,7 +26,8 @@ extension LiveAdministration {
                 paths, on: parts.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.own.count }) files")
             if let wanted, folders.allSatisfy(\.cassandra.isEmpty) {
-                let files: [String] = folders.flatMap(\.own).map(\.path)
+                for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
+                let files: [FileFolder.OwnFile] = folders.flatMap(\.own)
                 try await LiveAdministration.link(files, into: wanted, verifies: verifies, parts)
                 return .record([
                     "files": .integer(files.count),
@@ -56,12 +57,14 @@ extension LiveAdministration {
 
     /// Adds SSTables to this node as they are.
     private static func link(
-        _ files: [String], into table: TableDefinition, verifies: Bool, _ parts: Node.Parts
+        _ files: [FileFolder.OwnFile], into table: TableDefinition, verifies: Bool, _ parts: Node.Parts
     ) async throws {
         let hold: ImportHold = parts.importHold(of: table.id)
         try await hold.begin()
         do {
-            try await parts.engine.importFiles(files, into: table.id, verifies: verifies).requireLive()
+            try await parts.engine.importFiles(
+                files.map(\.path), tokens: files.map(\.tokens), into: table.id, verifies: verifies
+            ).requireLive()
         } catch {
             await hold.end()
             throw error
