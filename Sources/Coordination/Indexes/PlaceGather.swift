@@ -21,6 +21,8 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
     private(set) var unready: [Int] = []
     /// Those of them in whose place others were asked.
     private var replaced: [Int] = []
+    /// Replicas that were asked and have neither answered nor failed.
+    private var awaited: UInt64 = 0
     var askAnother: (Int) -> Void = { _ in }
 
     init(_ rule: AnswerRule, _ plan: ReplicaPlan, spare: [Int], isInOrder: Bool) {
@@ -28,6 +30,16 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         self.plan = plan
         self.spare = spare
         self.isInOrder = isInOrder
+    }
+
+    func ask(_ position: Int) {
+        awaited |= 1 << UInt64(position)
+        askAnother(position)
+    }
+
+    /// Asks the replicas that are left, because one that was asked is silent.
+    func speculate() {
+        while end == nil, !spare.isEmpty { ask(spare.removeFirst()) }
     }
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
@@ -52,12 +64,13 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
 
     func answer(_ position: Int, _ answer: IndexAnswer) {
         guard end == nil else { return }
+        awaited &= ~(1 << UInt64(position))
         if answer == .notReady {
             unready.append(position)
             // Whoever has the index finds the same, and sooner. For a quorum of each data centre not everybody will do.
             if !spare.isEmpty, rule.others.isEmpty {
                 replaced.append(position)
-                return askAnother(spare.removeFirst())
+                return ask(spare.removeFirst())
             }
         }
         count(position, answer)
@@ -72,8 +85,10 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
     func fail(_ position: Int, _ reason: ReplicaFailure) {
         guard end == nil else { return }
         failures[plan.set.node(at: position)] = reason
+        awaited &= ~(1 << UInt64(position))
+        if rule.isMet(by: answered | awaited) { return }
         // Any that is left counts as well, but for levels that want a quorum of each data centre.
-        if !spare.isEmpty { return askAnother(spare.removeFirst()) }
+        if !spare.isEmpty { return ask(spare.removeFirst()) }
         // One without its index is still better than none: the table is read then.
         guard let position = replaced.popLast() else { return finish(.failed) }
         count(position, .notReady)

@@ -10,6 +10,9 @@ package import Storage
 /// reached, at least one has heard. The rows are then read at the level as any others, so that what is out of date on one
 /// replica costs a look and no more.
 extension ReadCoordinator {
+    /// After this the other replicas are asked too. A search takes far longer than a read, so the estimate of reads does not do.
+    private static let searchPatience: Duration = .milliseconds(300)
+
     /// - Parameter plan: nil for what this node has.
     /// - Throws: `CoordinationFailure`; `PlacementMoved` when replicas know of a newer placement, and this node does too.
     package func places(
@@ -26,11 +29,12 @@ extension ReadCoordinator {
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
         let gather = PlaceGather(
             rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.nearestTo == nil)
-        let ask: (Int) -> Void = { [unowned self, unowned gather] position in
+        gather.askAnother = { [unowned self, unowned gather] position in
             self.ask(position, request, plan, gather, timeoutMilliseconds, trace)
         }
-        gather.askAnother = ask
-        for position in chosen { ask(position) }
+        for position in chosen { gather.ask(position) }
+        let speculation: any LoopTimer = loop.schedule(after: ReadCoordinator.searchPatience) { gather.speculate() }
+        defer { speculation.cancel() }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
             gather.finish(.timedOut)
         }

@@ -83,6 +83,19 @@ import Testing
         }
     }
 
+    @Test(arguments: [1, 2]) func aSearchOfAnIndexDoesNotWaitForIt(paused: Int) throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.query("CREATE INDEX ON k.t (v)")
+            try await nodes.fill(.all)
+            let time = nodes.cluster.clients.host.time
+            nodes[paused].machine.suspend()
+            let start = time.monotonicNanoseconds
+            #expect(try await nodes.cluster.execute("SELECT id FROM k.t WHERE v = 1").count == OperatedCluster.rowCount)
+            #expect(time.monotonicNanoseconds - start < 2_000_000_000)
+            nodes[paused].machine.resume()
+        }
+    }
+
     @Test func itDoesNotCommitToFormerOwnersAlone() throws {
         try OperatedCluster.run(
             ["east", "west", "north"], replication: "'east': 1",
