@@ -21,11 +21,11 @@ extension MetadataLog {
     ///
     /// - Parameters:
     ///   - timeout: for how long to try; a vote that is under way at its end is waited for.
-    ///   - provesNoChange: whether, where there is nothing to do, it succeeds only once a majority has proved that nothing
-    ///     newer has been decided.
+    ///   - provesNoChange: whether, where there is nothing to do or `body` throws, it says so only once a majority has
+    ///     proved that nothing newer has been decided.
     ///   - body: makes the new value of the present one; nil or an equal one when there is nothing to do. It is called
-    ///     again when another change came first. What it throws is thrown, once a majority has confirmed that the value
-    ///     it was given is the newest.
+    ///     again when another change came first. What it throws is thrown once the voters that answer know no newer
+    ///     value.
     /// - Returns: the value with the change, which the listener has been told of.
     package func change(
         timeout: Duration, provesNoChange: Bool = false, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
@@ -46,11 +46,13 @@ extension MetadataLog {
                 await delivered(before.epoch)
                 return before
             }
-            let edit: MetadataEdit?
+            var edit: MetadataEdit?
+            var refusal: (any Error)?
             do { edit = try await self.edit(before, body) } catch {
                 // What is in the way may be this very change: a snapshot does not tell who has made it.
                 guard openEpochs.allSatisfy(isKnown) else { throw MetadataFailure.contended(isUncertain: true) }
-                throw error
+                guard provesNoChange, before.voters != [identity.id] else { throw error }
+                refusal = error
             }
             if edit == nil {
                 if metadata?.epoch != before.epoch { continue }
@@ -65,6 +67,7 @@ extension MetadataLog {
             // A voter holds the ballots of failed attempts against later ones, also those of the same node.
             round &+= 1
             if try await isOver(outcome, from: before) {
+                if let refusal { throw refusal }
                 await delivered(before.epoch)
                 return before
             }

@@ -96,6 +96,17 @@ import Testing
         }
     }
 
+    @Test func itDoesNotSayThatADroppedTableExists() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            nodes.cluster.world.network.split([nodes[2].machine], from: [nodes[0].machine, nodes[1].machine])
+            try await nodes.query("DROP TABLE k.t")
+            let refusal = await #expect(throws: CQLError.self) {
+                try await nodes.query("CREATE TABLE k.t (id int PRIMARY KEY)", at: 2)
+            }
+            #expect(refusal?.message.contains("The schema could not be changed") == true)
+        }
+    }
+
     @Test func itDoesNotCommitToFormerOwnersAlone() throws {
         try OperatedCluster.run(
             ["east", "west", "north"], replication: "'east': 1",
