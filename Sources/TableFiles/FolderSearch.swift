@@ -44,6 +44,8 @@ package struct FolderSearch {
     private let withEmptyTables: Bool
     private var folderCount = 0
     private var snapshots: [String] = []
+    /// Folders of snapshots or backups that were not searched, although no live files lie beside them.
+    private var skipped: [String] = []
 
     private init(_ disk: any Disk, withEmptyTables: Bool) {
         self.withEmptyTables = withEmptyTables
@@ -74,6 +76,10 @@ package struct FolderSearch {
         case .file: try await take(file: path)
         case .directory:
             try await visit(path, schemaPath: nil, depth: 0)
+            if withEmptyTables, !folders.isEmpty, let first = skipped.first {
+                throw FileProblem(
+                    "\(first) would be left out. Name each folder that is to be imported, or move that one away.")
+            }
             // Copies of a snapshot may have its folders around them.
             let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
             if folders.isEmpty, isOneSnapshot {
@@ -159,6 +165,9 @@ package struct FolderSearch {
             } else if isAside {
                 let kept: [String] = try await onDisk { () throws(DiskError) in try await disk.list(inner) }
                 snapshots += kept.map { "\(inner)/\($0)" }
+                let isBesideLive: Bool =
+                    names.contains("layout") || !folder.cassandra.isEmpty || CassandraFolderName(path) != nil
+                if !kept.isEmpty, !isBesideLive { skipped.append(inner) }
             } else if !FolderSearch.systemNames.contains(name) {
                 try await visit(inner, schemaPath: folder.schemaPath, depth: depth + 1)
             }

@@ -21,5 +21,9 @@ package enum SnapshotColumns {
                 "The snapshot in \(folder.path) has the column \(column.name), which \(table.keyspace).\(table.name) lacks or "
                     + "has added in another order. Drop the table, and create it from the snapshot's schema.cql.")
         }
+        guard hasIDs, snapshot.nextColumnID > table.nextColumnID else { return }
+        throw FileProblem(
+            "The snapshot in \(folder.path) has cells of a dropped column that \(table.keyspace).\(table.name) never had. "
+                + "Drop the table, and create it from the snapshot's schema.cql.")
     }
 }

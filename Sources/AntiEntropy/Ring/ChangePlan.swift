@@ -51,9 +51,13 @@ package struct ChangePlan: Sendable {
 
     /// Whether the change waits for a receiver. Only the change of a dead node passes over a lost one, whose own removal has
     /// to wait for it; any other change would take the range from a live replica and give it to nobody.
-    /// A removal does not wait for a replica that stays and is down either; that one fetches the range when it returns.
+    /// A removal does not wait for a replica that stays and is down either, as long as most of those that stay are up.
     func isAwaited(_ receiver: NodeID, in move: RangeMove) -> Bool {
-        change.dead == nil || !lost.contains(receiver) && (isAlive(receiver) || move.gainers.contains(receiver))
+        guard change.dead != nil else { return true }
+        if lost.contains(receiver) { return false }
+        if isAlive(receiver) || move.gainers.contains(receiver) { return true }
+        let staying: [NodeID] = move.after.filter { !lost.contains($0) }
+        return staying.count(where: isAlive) * 2 <= staying.count
     }
 
     /// The nodes that still have to fetch something, ascending, and what. Nodes that are down and are not waited for are
@@ -80,7 +84,8 @@ package struct ChangePlan: Sendable {
         for group in groups {
             var missed: [NodeID: [RingRange]] = [:]
             for move in group.moves where move.after.count > 1 {
-                for node in receivers(of: move) where !streamed.contains(node) {
+                // A replica that stays after a removal has missed no more than any node that is down.
+                for node in change.kind == .remove ? move.gainers : receivers(of: move) where !streamed.contains(node) {
                     missed[node, default: []].append(move.range)
                 }
             }
@@ -110,6 +115,7 @@ package struct ChangePlan: Sendable {
     /// replication removes, unless they are the only ones.
     func excused(of move: RangeMove) -> Set<NodeID> {
         guard let target = topology.targetStrategy(of: change) else { return lost }
+        if move.before.allSatisfy(lost.contains) { return [] }
         let removed: [NodeID] = move.before.filter { node in
             guard let datacenter = topology.member(node)?.datacenter, target.factor(in: datacenter) == 0 else {
                 return false

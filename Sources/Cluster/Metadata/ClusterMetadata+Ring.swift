@@ -277,15 +277,7 @@ extension ClusterMetadata {
         guard var change = change(id) else { throw .noSuchChange }
         guard change.isAborting, change.stepEpoch == step else { throw .superseded }
         var after: ClusterMetadata = self
-        if let dead = change.dead {
-            let topology = Topology(self, local: .none)
-            for (strategy, keyspaces) in keyspaces(movedBy: change) {
-                let moves: [RangeMove] = topology.moves(of: id, strategy).filter {
-                    $0.before.contains(dead) && $0.before.count > 1
-                }
-                after.noteMissed(RangeSet(moves.map(\.range)).intersection(change.handedOver), by: dead, of: keyspaces)
-            }
-        }
+        after.noteMissedByDeadNode(of: change, in: self)
         change.handedOver = RangeSet()
         change.stepEpoch = epoch &+ 1
         after.set(change)
@@ -316,6 +308,7 @@ extension ClusterMetadata {
         var after: ClusterMetadata = self
         for change in changes where change.node == node || change.replaced == node {
             guard change.node == node else { throw .busy(change.kind, change.node) }
+            if change.kind == .replace { after.noteMissedByDeadNode(of: change, in: self) }
             after.removeChange(change.id)
         }
         var removal = RingChange(id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: node)

@@ -21,14 +21,16 @@ extension MetadataLog {
     ///
     /// - Parameters:
     ///   - timeout: for how long to try; a vote that is under way at its end is waited for.
-    ///   - provesNoChange: whether, where there is nothing to do or `body` throws, it says so only once a majority has
-    ///     proved that nothing newer has been decided.
+    ///   - provesNoChange: whether, where there is nothing to do, it succeeds only once a majority has proved that nothing
+    ///     newer has been decided.
+    ///   - provesRefusal: whether that proof is also needed before what `body` throws is thrown.
     ///   - body: makes the new value of the present one; nil or an equal one when there is nothing to do. It is called
     ///     again when another change came first. What it throws is thrown once the voters that answer know no newer
     ///     value.
     /// - Returns: the value with the change, which the listener has been told of.
     package func change(
-        timeout: Duration, provesNoChange: Bool = false, _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
+        timeout: Duration, provesNoChange: Bool = false, provesRefusal: Bool = false,
+        _ body: @Sendable (ClusterMetadata) throws -> ClusterMetadata?
     ) async throws -> ClusterMetadata {
         await enter(.propose)
         defer { leave(.propose) }
@@ -51,7 +53,7 @@ extension MetadataLog {
             do { edit = try await self.edit(before, body) } catch {
                 // What is in the way may be this very change: a snapshot does not tell who has made it.
                 guard openEpochs.allSatisfy(isKnown) else { throw MetadataFailure.contended(isUncertain: true) }
-                guard provesNoChange, before.voters != [identity.id] else { throw error }
+                guard provesRefusal, provesNoChange, before.voters != [identity.id] else { throw error }
                 refusal = error
             }
             if edit == nil {

@@ -33,6 +33,20 @@ extension ClusterMetadata {
         keyspaces.filter { !ClusterMetadata.ownKeyspaces.contains($0) && schema.keyspace($0)?.tables.isEmpty == false }
     }
 
+    /// Records what the dead node of a change that is given up has missed: the ranges that were handed to its successors.
+    ///
+    /// - Parameter before: the metadata in which the change is under way.
+    mutating func noteMissedByDeadNode(of change: RingChange, in before: ClusterMetadata) {
+        guard let dead = change.dead else { return }
+        let topology = Topology(before, local: .none)
+        for (strategy, keyspaces) in before.keyspaces(movedBy: change) {
+            let moves: [RangeMove] = topology.moves(of: change.id, strategy).filter {
+                $0.before.contains(dead) && $0.before.count > 1
+            }
+            noteMissed(RangeSet(moves.map(\.range)).intersection(change.handedOver), by: dead, of: keyspaces)
+        }
+    }
+
     /// Records that a node lacks writes in ranges of some keyspaces.
     package mutating func noteMissed(_ ranges: RangeSet, by node: NodeID, of keyspaces: [String]) {
         guard formats >= .replicationChanges else { return }

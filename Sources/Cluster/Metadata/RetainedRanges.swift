@@ -56,7 +56,9 @@ extension ClusterMetadata {
         for move in moves {
             for node in move.gainers + move.losers { moved[node, default: []].append(move.range) }
             for node in move.losers {
-                if !isStreamed || move.after.allSatisfy(lostNodes.contains) {
+                if !isStreamed || move.after.allSatisfy(lostNodes.contains)
+                    || move.before.allSatisfy(lostNodes.contains)
+                {
                     unstreamed[node, default: []].append(move.range)
                 } else if bypassed.contains(node) {
                     unconfirmed[node, default: []].append(move.range)

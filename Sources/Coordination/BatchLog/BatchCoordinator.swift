@@ -96,7 +96,9 @@ package final class BatchCoordinator: @unchecked Sendable {
 
     private func candidates(_ level: Consistency) throws(CoordinationFailure) -> [NodeID] {
         let members: [Member] = view.topology.members(in: view.topology.localDatacenter)
-        guard let local = members.first(where: { $0.id == view.local }), members.count > 1 else { return [view.local] }
+        guard let local = members.first(where: { $0.id == view.local }),
+            members.contains(where: { $0.id != view.local && $0.state == .normal })
+        else { return [view.local] }
         let others = members.filter { $0.id != view.local && $0.state == .normal && view.liveness.takesWrites($0.id) }
         // One that does not answer this node would only hold the batch up.
         let answering: [Member] = others.filter { !view.isBetterAskedLast($0.id) }

@@ -136,7 +136,13 @@ package enum HintReceiver {
             let sound: [Hint] = batch.hints.filter(isWellFormed)
             do {
                 if batch.target == local {
-                    for hint in sound { try await apply(incoming.sender, hint) }
+                    func applyAll() async throws { for hint in sound { try await apply(incoming.sender, hint) } }
+                    // Some may be kept for other owners, and the sender deletes its copy once it is answered.
+                    if let succession {
+                        try await succession.store.syncing(after: applyAll)
+                    } else {
+                        try await applyAll()
+                    }
                 } else {
                     try await succession?.take(sound, for: batch.target)
                 }

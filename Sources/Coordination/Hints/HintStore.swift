@@ -358,6 +358,15 @@ package final class HintStore: @unchecked Sendable {
         await work.wait()
     }
 
+    /// Runs `body`, and returns once the hints that were kept meanwhile are as durable as the options ask.
+    func syncing(after body: () async throws -> Void) async rethrows {
+        let count: Int = createdCount.load(ordering: .relaxed)
+        try await body()
+        if createdCount.load(ordering: .relaxed) == count { return }
+        await onLoop { [self] in isSyncWanted = true }
+        await flush()
+    }
+
     /// Whether a hint that was kept before this is called waits for one of some nodes. Writes what is in memory to files.
     package func hasHints(for nodes: Set<NodeID>) async -> Bool {
         await flush()

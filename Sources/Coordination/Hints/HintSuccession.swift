@@ -3,7 +3,7 @@ package import Environment
 
 /// Takes over the hints that a node which is about to leave has for replicas that are down.
 package struct HintSuccession: Sendable {
-    private let store: HintStore
+    let store: HintStore
     private let missed: MissedWrites?
     /// Where hints are taken: loop 0.
     private let host: Host

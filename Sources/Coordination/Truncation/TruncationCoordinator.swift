@@ -187,11 +187,13 @@ package final class TruncationCoordinator: Sendable {
         case notNoted(MetadataError)
         case storage(StorageError)
         case notTold(String)
+        case wrongClock(String)
 
         var reason: String {
             switch self {
             case .unknownTable(let table): "this node has no table with id \(table)"
             case .notNoted(let failure): "\(failure)"
+            case .wrongClock(let reason): reason
             case .storage(let failure): "\(failure)"
             case .notTold(let reason): "what was streamed from here could not be emptied: \(reason)"
             }
@@ -212,6 +214,10 @@ package final class TruncationCoordinator: Sendable {
     /// - Returns: a stamp that this node knows and that is not older, when nothing was done.
     private func emptyHere(_ table: UUID, _ stamp: Int64?) async throws(LocalFailure) -> Int64? {
         guard engine.shards[0].table(table) != nil else { throw .unknownTable(table) }
+        // Hints and Paxos values up to this node's time are discarded, and a time in the future would take later ones too.
+        if stamp != nil, let fault = clock.data.standing.fault {
+            throw .wrongClock("its clock cannot be trusted: \(fault)")
+        }
         // On a full disk this is what makes room, so it must need none.
         await engine.reserve.release()
         do throws(MetadataError) {

@@ -138,6 +138,8 @@ actor Departure {
     /// The fewest bytes of hints that have waited, and until when progress is waited for.
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
+    /// When the node began to hand its hints over, in microseconds since 1970.
+    private var sinceMicroseconds: Int64 = 0
 
     /// For how long the others are waited for while they take nothing of what is theirs.
     private static let patience: UInt64 = 30_000_000_000
@@ -158,17 +160,20 @@ actor Departure {
     /// Goes on with it, and says what is still waited for; nil when that is nothing, or nobody takes it.
     func takeLeave() async -> String? {
         await batches.replay()
-        if !isLeaving { wait = (.max, 0) }
+        let isFirst: Bool = !isLeaving
         isLeaving = true
         await delivery.leave(to: successor)
         await hints.flush()
-        let byteCount: Int = await hints.backlog().reduce(0) { $0 + $1.byteCount }
+        if isFirst { (wait, sinceMicroseconds) = ((.max, 0), host.time.wallMicroseconds) }
+        let backlog: [HintStore.Backlog] = await hints.backlog()
+        let byteCount: Int = backlog.reduce(0) { $0 + $1.byteCount }
         let batchCount: Int = batches.batchCount
         if byteCount == 0, batchCount == 0 { return nil }
         let now: UInt64 = host.time.monotonicNanoseconds
-        // The bytes fall only when a whole file is done, which can take much longer.
+        // The bytes fall only when a whole file is done, which can take much longer. New hints come for as long as clients do.
+        let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
         let delivered: Int = await delivery.currentCounters().delivered
-        if byteCount < wait.least || delivered > deliveredCount {
+        if byteCount < wait.least || hasOldFiles && delivered > deliveredCount {
             (wait, deliveredCount) = ((min(byteCount, wait.least), now &+ Departure.patience), delivered)
         }
         guard now < wait.endNanoseconds else { return nil }

@@ -48,11 +48,15 @@ struct OrphanedLog {
         let folders: [String] = try await list().filter { $0.hasPrefix(OrphanedLog.prefix) }
         if folders.isEmpty { return }
         let names: [Substring] = String(decoding: try await known.read() ?? [], as: UTF8.self).split(separator: "\n")
-        guard let first = folders.sorted().first(where: { !names.contains($0[...]) }) else { return }
+        let unknown: [String] = folders.sorted().filter { !names.contains($0[...]) }
+        guard let first = unknown.first else { return }
+        let others: String = unknown.dropFirst().joined(separator: ", ")
         throw .damaged(
             file: directory + "/" + first, offset: 0,
             reason: "a start with another data directory moved this one's commit log there. Replace the segments in "
-                + "\(directory) with those in that folder, and remove the folder")
+                + "\(directory) with those in that folder, and remove the folder"
+                + (others.isEmpty
+                    ? "" : ". Remove \(others) too, without using its segments: they are of other data directories"))
     }
 
     private func list() async throws(StorageError) -> [String] {

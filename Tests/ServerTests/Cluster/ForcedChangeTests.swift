@@ -132,9 +132,25 @@ import Testing
             try await nodes.fill(.any)
             try await nodes.restart(3)
             _ = try await nodes.ring(at: 3) { try await $0.end(of: try await $0.decommission(isForced: false)) }
-            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes.wait(1)
+            nodes[0].kill()
+            try await nodes.restart(0)
             try await nodes.wait(30)
             #expect(try await nodes.count(.all) == all)
+        }
+    }
+
+    @Test func aChangeOfReplicationWaitsForAnOnlyReplicaThatWasDeclaredLost() throws {
+        try OperatedCluster.run(["a", "b"], replication: "'a': 1") { nodes in
+            try await nodes.fill(.all)
+            let voter = try nodes.id(0)
+            try await nodes.kill(0)
+            try await nodes.ring(at: 1) { try await $0.recoverVoters(without: [voter]) }
+            try await nodes.alter("'b': 1", at: 1)
+            try await nodes.wait(10)
+            try await nodes.restart(0)
+            try await nodes.settle(at: 1)
+            #expect(try await nodes.count(at: 1, .all) == all)
         }
     }
 

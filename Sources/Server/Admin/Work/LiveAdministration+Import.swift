@@ -25,10 +25,15 @@ extension LiveAdministration {
             let folders: [FileFolder] = try await FolderSearch.folders(
                 paths, on: parts.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.own.count }) files")
-            if let wanted, folders.allSatisfy(\.cassandra.isEmpty) {
+            // Linked files do not reach pending replicas, which may have streamed the table already.
+            if let wanted, folders.allSatisfy(\.cassandra.isEmpty), let replicas = parts.settledReplicas(of: wanted) {
                 for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
                 let files: [FileFolder.OwnFile] = folders.flatMap(\.own)
                 try await LiveAdministration.link(files, into: wanted, verifies: verifies, parts)
+                guard parts.settledReplicas(of: wanted) == replicas else {
+                    throw AdminFailure.unavailable(
+                        "The ring changed during the import, so new replicas may lack rows. Import again.")
+                }
                 return .record([
                     "files": .integer(files.count),
                     "warning": .optional(LiveAdministration.warning(for: wanted, parts)),
@@ -121,6 +126,14 @@ extension LiveAdministration {
 }
 
 extension Node.Parts {
+    /// The replicas of each range of a table; nil while they are changing.
+    fileprivate func settledReplicas(of table: TableDefinition) -> [[NodeID]]? {
+        guard let replication = metadata.current?.schema.keyspace(table.keyspace)?.replication,
+            let placement = try? repair.topology()?.placement(forKeyspace: table.keyspace, replication: replication)
+        else { return [] }
+        let sets: [ReplicaSet] = placement.scanRanges.map(\.replicas)
+        return sets.allSatisfy(\.isSettled) ? sets.map(\.natural) : nil
+    }
     /// Other replicas take part even if they receive no row: their watermarks would claim that they have the imported ones.
     fileprivate func importHold(of table: UUID) -> ImportHold {
         let (metadata, liveness, local): (MetadataLog, Liveness, NodeID) = (
