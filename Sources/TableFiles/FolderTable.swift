@@ -68,10 +68,12 @@ package struct FolderTable: Sendable {
 
     /// Opens the files of a folder.
     ///
-    /// - Parameter schema: statements to be taken instead of those beside the files.
+    /// - Parameters:
+    ///   - schema: statements to be taken instead of those beside the files.
+    ///   - fallback: the definition for files with its id, if nothing around them has one.
     /// - Returns: a table, or for a folder of a shard's files all that are in it.
     package static func tables(
-        in folder: FileFolder, schema: SchemaText? = nil, on disk: any Disk
+        in folder: FileFolder, schema: SchemaText? = nil, fallback: TableDefinition? = nil, on disk: any Disk
     ) async throws -> [FolderTable] {
         let place = CassandraFolderName(folder.path)
         var text: SchemaText? = schema
@@ -80,7 +82,7 @@ package struct FolderTable: Sendable {
         }
         var tables: [FolderTable] = []
         if !folder.cassandra.isEmpty { tables.append(try await cassandra(folder, place, text, disk)) }
-        if !folder.own.isEmpty { tables += try await own(folder, text, disk) }
+        if !folder.own.isEmpty { tables += try await own(folder, text, fallback, disk) }
         // A table without rows, if the statements make one: those of a materialized view do not.
         if folder.isEmpty, let definition = text?.table(of: place), !FolderSearch.isSystem(definition.keyspace) {
             tables.append(FolderTable(path: folder.path, files: [], definition: definition, isNamed: true))
@@ -109,7 +111,7 @@ package struct FolderTable: Sendable {
     }
 
     private static func own(
-        _ folder: FileFolder, _ text: SchemaText?, _ disk: any Disk
+        _ folder: FileFolder, _ text: SchemaText?, _ fallback: TableDefinition?, _ disk: any Disk
     ) async throws -> [FolderTable] {
         var files: [UUID: [TableFile]] = [:]
         for file in folder.own {
@@ -120,6 +122,7 @@ package struct FolderTable: Sendable {
         if !files.keys.allSatisfy({ id in known.contains { $0.id == id } }) {
             known += try await nodeSchema(around: folder.path, disk)
             known += SystemTables.keyspaces.flatMap(\.sortedTables)
+            if let fallback { known.append(fallback) }
         }
         return try files.sorted { $0.key.description < $1.key.description }.map { id, files in
             guard let definition = known.first(where: { $0.id == id }) else {

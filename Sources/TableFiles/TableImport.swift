@@ -89,7 +89,7 @@ package struct TableImport: Sendable {
         var begun: [String: UUID] = [:]
         for folder in folders {
             var tables: [FolderTable] = []
-            do { tables = try await FolderTable.tables(in: folder, on: disk) } catch {
+            do { tables = try await FolderTable.tables(in: folder, fallback: wanted, on: disk) } catch {
                 outcomes.append(Outcome(folder: folder.path, failure: "\(error)"))
             }
             for table in tables where !table.isView || wanted != nil {

@@ -112,17 +112,19 @@ package struct ChangePlan: Sendable {
     }
 
     /// The old replicas of a range that nobody waits for: the lost ones, and those of a dead datacenter that a change of
-    /// replication removes, unless they are the only ones.
+    /// replication removes. Only the change of a dead node excuses all of them.
     func excused(of move: RangeMove) -> Set<NodeID> {
-        guard let target = topology.targetStrategy(of: change) else { return lost }
+        if change.dead != nil { return lost }
         if move.before.allSatisfy(lost.contains) { return [] }
+        guard let target = topology.targetStrategy(of: change) else { return lost }
         let removed: [NodeID] = move.before.filter { node in
             guard let datacenter = topology.member(node)?.datacenter, target.factor(in: datacenter) == 0 else {
                 return false
             }
             return !topology.members(in: datacenter).contains { isAlive($0.id) }
         }
-        return removed.count == move.before.count ? lost : lost.union(removed)
+        let all: Set<NodeID> = lost.union(removed)
+        return move.before.allSatisfy(all.contains) ? lost : all
     }
 
     /// Where a node fetches a range from.

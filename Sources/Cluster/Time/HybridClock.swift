@@ -41,6 +41,16 @@ public final class HybridClock: Sendable {
     /// What the clock shows, without moving it.
     public var current: Int64 { max(time.wallMicroseconds, last.load(ordering: .relaxed)) }
 
+    /// Why this clock's times would be in the future for the other nodes, which follow it only so far; nil if they are not.
+    package var futureFault: String? {
+        let ahead: Int64 = data.standing.aheadMicroseconds
+        let lead: Int64 = current &- time.wallMicroseconds &+ ahead
+        guard lead > maximumDrift else { return nil }
+        return ahead > 0
+            ? "its clock is \(ClockStanding.words(lead)); correct the clock and restart the node"
+            : "its clock was set back, and its last timestamp is \(ClockStanding.words(lead)); restart the node"
+    }
+
     /// Takes note of another node's clock. One that is too far ahead is passed over, so that a broken clock does not
     /// move all others.
     ///

@@ -58,6 +58,7 @@ final class HintFolder: @unchecked Sendable {
             let failedPath: String = files.last.map { path($0.name.name) } ?? store.options.directory
             let lostCount: Int = hintCount - writtenCount
             store.counters.lost += lostCount
+            store.failureCount.add(1, ordering: .relaxed)
             store.report(.lost(path: failedPath, hintCount: lostCount, reason: "\(error)"))
             await abandon()
             recount()
@@ -152,6 +153,7 @@ final class HintFolder: @unchecked Sendable {
         } catch {
             let place: String = files.last.map { path($0.name.name) } ?? store.options.directory
             store.report(.failed(path: place, reason: "\(error)"))
+            store.failureCount.add(1, ordering: .relaxed)
             // What a failed sync has left nobody knows; what comes next goes elsewhere.
             await abandon()
         }

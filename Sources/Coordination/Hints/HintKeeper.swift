@@ -3,6 +3,7 @@ import DataModel
 import Environment
 import Primitives
 import Storage
+import Synchronization
 
 /// Hands what the writes of one shard could not bring to a replica to the hints. Confined to its loop.
 final class HintKeeper: HintSink {
@@ -25,6 +26,20 @@ final class HintKeeper: HintSink {
         } catch {
             // The store counts what it refuses; the replica needs a repair of the range.
             missed?.note(mutation)
+        }
+    }
+
+    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64) {
+        store.forwardedCount.add(1, ordering: .relaxed)
+        do throws(HintRefusal) {
+            try store.append(
+                for: node, created: madeAt, grace: grace(of: mutation), mutation: mutation,
+                on: replica.store.loop.index)
+        } catch {
+            switch error {
+            case .disabled, .overloaded, .closed, .disk: store.failureCount.add(1, ordering: .relaxed)
+            case .windowPassed, .targetFull, .tooLarge: missed?.note(mutation)
+            }
         }
     }
 

@@ -54,6 +54,10 @@ package final class HintStore: @unchecked Sendable {
     private let windowMicroseconds: Atomic<Int64>
     private let createdCount = Atomic<Int>(0)
     private let refusedCount = Atomic<Int>(0)
+    /// Hints from other nodes that were to be kept for the present owners of their partitions.
+    let forwardedCount: Atomic<Int> = Atomic(0)
+    /// Failures that may have cost such a hint, and that a later attempt need not meet.
+    let failureCount: Atomic<Int> = Atomic(0)
     /// Entered once for each loop, replica and flush.
     private let targets = Mutex<[NodeID: HintTarget]>([:])
 
@@ -359,12 +363,20 @@ package final class HintStore: @unchecked Sendable {
     }
 
     /// Runs `body`, and returns once the hints that were kept meanwhile are as durable as the options ask.
-    func syncing(after body: () async throws -> Void) async rethrows {
-        let count: Int = createdCount.load(ordering: .relaxed)
+    ///
+    /// - Throws: also when a forwarded hint may not have been kept.
+    func syncing(after body: () async throws -> Void) async throws {
+        let created: Int = createdCount.load(ordering: .relaxed)
+        let forwarded: Int = forwardedCount.load(ordering: .relaxed)
+        let failures: Int = failureCount.load(ordering: .relaxed)
         try await body()
-        if createdCount.load(ordering: .relaxed) == count { return }
-        await onLoop { [self] in isSyncWanted = true }
-        await flush()
+        if createdCount.load(ordering: .relaxed) != created {
+            await onLoop { [self] in isSyncWanted = true }
+            await flush()
+        }
+        if forwardedCount.load(ordering: .relaxed) != forwarded, failureCount.load(ordering: .relaxed) != failures {
+            throw HintRefusal.disk("hints for other nodes cannot be kept here; check statushandoff and the hints disk")
+        }
     }
 
     /// Whether a hint that was kept before this is called waits for one of some nodes. Writes what is in memory to files.

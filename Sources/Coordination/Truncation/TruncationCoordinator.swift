@@ -12,12 +12,12 @@ package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConverti
     /// This node's own storage could not.
     case storage(StorageError)
 
-    /// In Cassandra's words.
+    /// Begins with Cassandra's words.
     package var description: String {
         switch self {
         case .unavailable: "Cannot achieve consistency level ALL"
         case .timedOut(let received): "Truncate timed out - received only \(received) responses"
-        case .failed(let address, _): "Truncate failed on replica \(address)"
+        case .failed(let address, let reason): "Truncate failed on replica \(address): \(reason)"
         case .storage(let failure): "\(failure)"
         }
     }
@@ -66,6 +66,9 @@ package final class TruncationCoordinator: Sendable {
     package func register() {
         messenger.handle(.truncate) { [self] incoming in
             let (table, stamp): (UUID, Int64) = try TruncationCoordinator.request(incoming.body)
+            if let fault = clock.futureFault {
+                throw Refusal(code: TruncationCoordinator.refusesFailure, reason: fault)
+            }
             do throws(LocalFailure) {
                 guard let known = try await truncateHere(table, stamp) else { return [] }
                 var writer = ByteWriter(capacity: 8)
@@ -107,6 +110,10 @@ package final class TruncationCoordinator: Sendable {
         let members: [Member] = members.filter { $0.state != .left }
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
+        // Hints and Paxos values up to the stamp are discarded, and one in the future would take later ones too.
+        if members.count > 1, let fault = clock.futureFault, let own = members.first(where: { $0.id == local }) {
+            throw .failed(at: own.internode, reason: fault)
+        }
         // Newer than those of all tables, because a write names only the newest stamp that its coordinator knows.
         var newest: Int64 = times.newest
         for _ in 0..<TruncationCoordinator.attemptLimit {
@@ -187,13 +194,11 @@ package final class TruncationCoordinator: Sendable {
         case notNoted(MetadataError)
         case storage(StorageError)
         case notTold(String)
-        case wrongClock(String)
 
         var reason: String {
             switch self {
             case .unknownTable(let table): "this node has no table with id \(table)"
             case .notNoted(let failure): "\(failure)"
-            case .wrongClock(let reason): reason
             case .storage(let failure): "\(failure)"
             case .notTold(let reason): "what was streamed from here could not be emptied: \(reason)"
             }
@@ -214,10 +219,6 @@ package final class TruncationCoordinator: Sendable {
     /// - Returns: a stamp that this node knows and that is not older, when nothing was done.
     private func emptyHere(_ table: UUID, _ stamp: Int64?) async throws(LocalFailure) -> Int64? {
         guard engine.shards[0].table(table) != nil else { throw .unknownTable(table) }
-        // Hints and Paxos values up to this node's time are discarded, and a time in the future would take later ones too.
-        if stamp != nil, let fault = clock.data.standing.fault {
-            throw .wrongClock("its clock cannot be trusted: \(fault)")
-        }
         // On a full disk this is what makes room, so it must need none.
         await engine.reserve.release()
         do throws(MetadataError) {

@@ -31,7 +31,7 @@ package final class HandoverWrites: @unchecked Sendable {
     /// - Returns: whether it is for this node.
     func isForThisNode(_ hint: Hint) -> Bool {
         guard let set = replicas(of: hint.mutation), set.position(of: view.local) == nil else { return true }
-        for node in set.natural { keep(hint.mutation, for: node, hint.createdMicroseconds) }
+        for node in set.natural { hints.forward(hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds) }
         return false
     }
 
@@ -41,11 +41,7 @@ package final class HandoverWrites: @unchecked Sendable {
         let (losing, gaining): ([NodeID], [NodeID]) =
             set.isHandedOver ? (set.pending, set.natural) : (set.natural, set.pending)
         guard losing.contains(view.local) else { return }
-        for node in gaining { keep(mutation, for: node, madeAt ?? view.clock.current) }
-    }
-
-    private func keep(_ mutation: [UInt8], for node: NodeID, _ madeAt: Int64) {
-        hints.keep(mutation.span.bytes, for: node, madeAt: madeAt)
+        for node in gaining { hints.keep(mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.current) }
     }
 
     /// Nil where nobody owns it: its table is gone.

@@ -16,6 +16,15 @@ public protocol HintSink: AnyObject {
         _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void)
     /// This node itself, as a replica, could not take a mutation that others may have: it has to get it from them.
     func missedHere(_ mutation: RawSpan)
+    /// As `keep`, for a hint from another node that this node does not apply: its sender has to learn of a failure.
+    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64)
+}
+
+extension HintSink {
+    /// Keeps the hint like any other.
+    public func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64) {
+        keep(mutation, for: node, madeAt: madeAt)
+    }
 }
 
 /// Brings the writes of one shard to their replicas, at the level that each asks for.

@@ -138,7 +138,7 @@ actor Departure {
     /// The fewest bytes of hints that have waited, and until when progress is waited for.
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
-    /// When the node began to hand its hints over, in microseconds since 1970.
+    /// When that minimum was reached, in microseconds since 1970. Deliveries from files that existed then are progress.
     private var sinceMicroseconds: Int64 = 0
 
     /// For how long the others are waited for while they take nothing of what is theirs.
@@ -160,11 +160,10 @@ actor Departure {
     /// Goes on with it, and says what is still waited for; nil when that is nothing, or nobody takes it.
     func takeLeave() async -> String? {
         await batches.replay()
-        let isFirst: Bool = !isLeaving
+        if !isLeaving { wait = (.max, 0) }
         isLeaving = true
         await delivery.leave(to: successor)
         await hints.flush()
-        if isFirst { (wait, sinceMicroseconds) = ((.max, 0), host.time.wallMicroseconds) }
         let backlog: [HintStore.Backlog] = await hints.backlog()
         let byteCount: Int = backlog.reduce(0) { $0 + $1.byteCount }
         let batchCount: Int = batches.batchCount
@@ -173,6 +172,7 @@ actor Departure {
         // The bytes fall only when a whole file is done, which can take much longer. New hints come for as long as clients do.
         let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
         let delivered: Int = await delivery.currentCounters().delivered
+        if byteCount < wait.least { sinceMicroseconds = host.time.wallMicroseconds }
         if byteCount < wait.least || hasOldFiles && delivered > deliveredCount {
             (wait, deliveredCount) = ((min(byteCount, wait.least), now &+ Departure.patience), delivered)
         }

@@ -126,9 +126,12 @@ import Testing
         let cluster = try ClusterUnderTest(ClusterBatchTests.table)
         try cluster.change("CREATE TABLE ks.u (k int PRIMARY KEY)", except: 2)
         let address = "\(cluster.machines[2].address(port: 7_000))"
+        guard case .truncateError(let message) = cluster.refusal("TRUNCATE u") else {
+            Issue.record("The truncation did not fail.")
+            return
+        }
         #expect(
-            cluster.refusal("TRUNCATE u")
-                == .truncateError(message: "Error during truncate: Truncate failed on replica \(address)"))
+            message.hasPrefix("Error during truncate: Truncate failed on replica \(address): this node has no table"))
         try cluster.run("TRUNCATE t")
         cluster.world.network.split([cluster.machines[0]], from: [cluster.machines[1]])
         #expect(

@@ -154,6 +154,46 @@ import Testing
         }
     }
 
+    @Test func hintsThatCannotBeForwardedAreKept() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "1", settings: ["hinted_handoff_enabled": "true"]) {
+            nodes in
+            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            try await nodes.kill(3)
+            try await nodes.fill(.any)
+            try await nodes.restart(3)
+            _ = try await nodes.ring(at: 3) { try await $0.end(of: try await $0.decommission(isForced: false)) }
+            try await nodes[0].carryOut { await $0.parts.hints.setEnabled(false) }
+            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes.wait(30)
+            try await nodes[0].carryOut { await $0.parts.hints.setEnabled(true) }
+            try await nodes.wait(90)
+            #expect(try await nodes.count(.all) == all)
+        }
+    }
+
+    @Test func onlyAClockFarInTheFutureStopsATruncation() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.fill(.all)
+            nodes[2].machine.time.jump(byMicroseconds: -2_000_000)
+            try await nodes.wait(30)
+            try await nodes.query("TRUNCATE k.t", at: 2)
+            #expect(try await nodes.count(.all) == 0)
+
+            try await nodes.fill(.all)
+            for jump: Int64 in [3_602_000_000, -3_600_000_000] {
+                nodes[2].machine.time.jump(byMicroseconds: jump)
+                try await nodes.wait(30)
+                // Whatever takes a timestamp leaves the clock ahead after it is corrected.
+                _ = try await nodes[2].carryOut { $0.parts.messages.clock.next() }
+                await #expect(throws: (any Error).self) { try await nodes.query("TRUNCATE k.t", at: 2) }
+                #expect(try await nodes.count(.one) == all)
+            }
+            try await nodes.restart(2)
+            try await nodes.query("TRUNCATE k.t", at: 2)
+            #expect(try await nodes.count(.all) == 0)
+        }
+    }
+
     @Test func aDecommissionDoesNotEndWithoutItsData() throws {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
             try await nodes.kill(3)
