@@ -200,7 +200,7 @@ private final class CountingHashing: PasswordHashing {
             let certificate = PeerCertificate(commonName: commonName, uris: uris, beginSeconds: 0, endSeconds: 0)
             return try authenticator.authenticate(certificate, from: Self.here)
         }
-        #expect(try role("common", ["https://x/other", "spiffe://x/ann"]) == "ann")
+        #expect(try role("common", ["urn:x:other", "spiffe://x/ann"]) == "ann")
         #expect(try role("common", []) == "ops")
         #expect(throws: CQLError.self) { try role("ann", []) }
         #expect(throws: CQLError.self) { try authenticator.authenticate(nil, from: Self.here) }
@@ -219,7 +219,7 @@ private final class CountingHashing: PasswordHashing {
         func role(_ commonName: String?, _ uris: [String]) -> String? {
             authenticator.role(of: PeerCertificate(commonName: commonName, uris: uris, beginSeconds: 0, endSeconds: 0))
         }
-        #expect(role("Kafka", ["https://x/other"]) == "ops")
+        #expect(role("Kafka", ["urn:x:other"]) == "ops")
         #expect(role("\u{212A}afka", []) == nil)
         #expect(role("spiffe://x/ann", []) == nil)
         #expect(role("Kafka", ["spiffe://x/other"]) == nil)

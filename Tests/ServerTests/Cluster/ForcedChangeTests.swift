@@ -124,7 +124,9 @@ import Testing
         }
     }
 
-    @Test func hintsForANodeThatHasLeftReachThePresentOwners() throws {
+    /// Node 0 holds the only copy of some rows, as hints for node 3, and its hint delivery is paused.
+    private func withHintsForANodeThatHasLeft(_ body: @escaping @Sendable (OperatedCluster) async throws -> Void) throws
+    {
         try OperatedCluster.run(["a", "a", "a", "a"], replication: "1", settings: ["hinted_handoff_enabled": "true"]) {
             nodes in
             try await nodes[0].carryOut { await $0.parts.delivery.pause() }
@@ -132,6 +134,12 @@ import Testing
             try await nodes.fill(.any)
             try await nodes.restart(3)
             _ = try await nodes.ring(at: 3) { try await $0.end(of: try await $0.decommission(isForced: false)) }
+            try await body(nodes)
+        }
+    }
+
+    @Test func hintsForANodeThatHasLeftReachThePresentOwners() throws {
+        try withHintsForANodeThatHasLeft { nodes in
             try await nodes.wait(1)
             nodes[0].kill()
             try await nodes.restart(0)
@@ -155,13 +163,7 @@ import Testing
     }
 
     @Test func hintsThatCannotBeForwardedAreKept() throws {
-        try OperatedCluster.run(["a", "a", "a", "a"], replication: "1", settings: ["hinted_handoff_enabled": "true"]) {
-            nodes in
-            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
-            try await nodes.kill(3)
-            try await nodes.fill(.any)
-            try await nodes.restart(3)
-            _ = try await nodes.ring(at: 3) { try await $0.end(of: try await $0.decommission(isForced: false)) }
+        try withHintsForANodeThatHasLeft { nodes in
             try await nodes[0].carryOut { await $0.parts.hints.setEnabled(false) }
             try await nodes[0].carryOut { await $0.parts.delivery.resume() }
             try await nodes.wait(30)

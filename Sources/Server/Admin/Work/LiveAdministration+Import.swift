@@ -126,14 +126,19 @@ extension LiveAdministration {
 }
 
 extension Node.Parts {
-    /// The replicas of each range of a table; nil while they are changing.
+    /// The replicas of each range of a table; nil while they are changing, or if they cannot be determined.
     fileprivate func settledReplicas(of table: TableDefinition) -> [[NodeID]]? {
         guard let replication = metadata.current?.schema.keyspace(table.keyspace)?.replication,
-            let placement = try? repair.topology()?.placement(forKeyspace: table.keyspace, replication: replication)
+            let topology = repair.topology()
         else { return [] }
+        // The import then goes row by row, and reports the error.
+        guard let placement = try? topology.placement(forKeyspace: table.keyspace, replication: replication) else {
+            return nil
+        }
         let sets: [ReplicaSet] = placement.scanRanges.map(\.replicas)
         return sets.allSatisfy(\.isSettled) ? sets.map(\.natural) : nil
     }
+
     /// Other replicas take part even if they receive no row: their watermarks would claim that they have the imported ones.
     fileprivate func importHold(of table: UUID) -> ImportHold {
         let (metadata, liveness, local): (MetadataLog, Liveness, NodeID) = (
