@@ -14,7 +14,7 @@ import Storage
 ///     slices := u16 count · (start (u32 length · bytes) · end (u32 length · bytes)) *
 extension PageRequest {
     /// More than any statement means: an IN of that many rows is refused long before.
-    private static let maximumSliceCount = 65_535
+    static let maximumSliceCount: Int = 65_535
 
     package func write(to writer: inout ByteWriter) {
         writer.write(table.high)

@@ -41,6 +41,8 @@ package final class PageWriter: @unchecked Sendable {
     /// Where its key is in `bytes`.
     private var keyPlace: Range<Int> = 0..<0
     private var ranges: [RangeDeletion] = []
+    /// The row at which a limit has ended the partition, if it has ranges.
+    private var stopClustering: [UInt8]?
     private var hasLiveRow = false
     private var hasLiveStatic = false
     /// The live rows of the page that belong to earlier partitions.
@@ -107,6 +109,7 @@ package final class PageWriter: @unchecked Sendable {
             case .partition:
                 endPartition()
                 if !isFull { try beginPartition(cursor) }
+                self.stepCount &+= request.command.slices.seekStepCount
             case .row:
                 try add(cursor.clustering, cursor.row, at: cursor)
                 rowsUntilBatch &-= 1
@@ -173,7 +176,7 @@ package final class PageWriter: @unchecked Sendable {
         hashed.write(key)
         hashedHeadByteCount = hashed.count
         (hasLiveRow, hasLiveStatic, earlierRowCount) = (false, false, liveRowCount)
-        if !ranges.isEmpty { ranges = [] }
+        if !ranges.isEmpty { (ranges, stopClustering) = ([], nil) }
         fragment = (start, mutation, token)
         return mutation
     }
@@ -229,6 +232,7 @@ package final class PageWriter: @unchecked Sendable {
             hasLiveRow = true
             liveRowCount += 1
         }
+        if !ranges.isEmpty, isAtLimit || roomInPartition <= 0 { stopClustering = [UInt8](clustering) }
         if isAtLimit, let open = fragment {
             covered = ReadMark(token: open.token, key: openKey, clustering: [UInt8](clustering))
             isFull = true
@@ -302,7 +306,7 @@ package final class PageWriter: @unchecked Sendable {
             open.mutation.range(
                 start: range.start.span.bytes, end: range.end.span.bytes, range.deletion, to: &bytes)
             guard range.deletion.localSeconds >= request.graceStart else { continue }
-            rangeCount += 1
+            if isReached(range) { rangeCount += 1 }
             hashed.write(range.start)
             hashed.write(range.end)
             hash(range.deletion)
@@ -330,6 +334,12 @@ package final class PageWriter: @unchecked Sendable {
             covered = ReadMark(token: open.token, key: leftOutKey ?? openKey, clustering: nil)
             isFull = true
         }
+    }
+
+    /// Whether a range counts as a tombstone of the page. Those beyond its last row are still sent and hashed.
+    private func isReached(_ range: RangeDeletion) -> Bool {
+        let isReversed: Bool = request.command.isReversed
+        return stopClustering?.withUnsafeBytes { range.isReached(at: $0, isReversed: isReversed) } ?? true
     }
 
     /// Hashes a row, counts its tombstones, and says whether anything of it is alive.

@@ -28,6 +28,8 @@ extension ReadCoordinator {
             if try await merge(unread, rule, whole, policy, alive) == nil { return nil }
         }
         let parts: [[ClusteringSlice]] = round.request.command.parts(at: first.leftOut.edges, upTo: first.covered)
+        // An edge inside a slice splits it in two.
+        guard parts.joined().count <= PageRequest.maximumSliceCount else { return nil }
         guard let agreed = await compare(parts, answers.map(\.position), round) else { return nil }
         var pages: [ReadPage] = agreed.compactMap(\.self)
         var covered: ReadMark? = first.covered

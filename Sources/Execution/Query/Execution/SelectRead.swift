@@ -67,6 +67,7 @@ final class SelectRead: @unchecked Sendable {
             pageSize: plan.sortsRows ? -1 : context.pageSize, resuming: resuming, tombstones: tombstones)
         self.isResuming = resuming != nil
         let slices: [ClusteringSlice] = try plan.restrictions.slices(plan.table, bindings)
+        run.partitionStepCount = slices.seekStepCount
         for filter in plan.restrictions.filters { try filter.checkValues(bindings) }
         try plan.grouping.function?.checkMonotonic(with: bindings)
         if plan.restrictions.namesPartitions {

@@ -19,7 +19,9 @@ extension SelectRun {
         let part = SelectRun(
             plan: plan, bindings: bindings, nearest: nearest, limit: remaining, perPartitionLimit: perPartitionLimit,
             pageSize: pageSize == .max ? -1 : max(1, pageSize - rowCount), resuming: nil, tombstones: tombstones,
-            pageByteCount: SelectRun.partByteCount, analyzedFilters: analyzedFilters)
+            pageByteCount: SelectRun.partByteCount, analyzedFilters: analyzedFilters,
+            membershipFilters: membershipFilters)
+        part.partitionStepCount = partitionStepCount
         part.innerPageSize = innerPageSize
         return part
     }

@@ -53,12 +53,17 @@ package final class SelectRun: @unchecked Sendable {
     private(set) lazy var sieve: RowSieve? = RowSieve(plan.restrictions.filters, bindings)
     /// Not lazy: several shards read it at once, for their parts.
     let analyzedFilters: [AnalyzedFilter?]
+    let membershipFilters: [MembershipFilter?]
     /// Of the last partition that the sieve has passed over as a whole.
     var sievedToken: Token = .minimum
     /// Steps until the cursor is asked for a batch again, and how many they will be when that brings none.
     var stepsUntilBatch = 4
     var batchPause = 1
     package internal(set) var tombstoneCount = 0
+    /// The range tombstones of the partition that the read has not reached, the next one last.
+    var rangesAhead: [RangeDeletion] = []
+    /// Steps that each partition costs besides its rows.
+    var partitionStepCount: Int = 0
     let tombstones: TombstoneLimit
     /// An aggregate reads as many rows as there are, in pages that only it sees, and the limit is one of pages: how many
     /// tombstones there were before the present one, and how many rows it has.
@@ -80,8 +85,10 @@ package final class SelectRun: @unchecked Sendable {
     init(
         plan: SelectPlan, bindings: Bindings, nearest: NearVector? = nil, limit: Int, perPartitionLimit: Int,
         pageSize: Int, resuming: PagingState?,
-        tombstones: TombstoneLimit, pageByteCount: Int = .max, analyzedFilters: [AnalyzedFilter?]? = nil
+        tombstones: TombstoneLimit, pageByteCount: Int = .max, analyzedFilters: [AnalyzedFilter?]? = nil,
+        membershipFilters: [MembershipFilter?]? = nil
     ) {
+        self.membershipFilters = membershipFilters ?? MembershipFilter.all(of: plan.restrictions.filters, bindings)
         self.analyzedFilters = analyzedFilters ?? AnalyzedFilter.all(of: plan.restrictions.filters, bindings)
         self.tombstones = tombstones
         self.pageByteCount = pageByteCount
@@ -115,6 +122,7 @@ package final class SelectRun: @unchecked Sendable {
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
         held.hold(key: nothing, staticRow: nothing)
         position.statics.clear()
+        rangesAhead = []
         position.leaveRow()
     }
 
@@ -152,8 +160,8 @@ package final class SelectRun: @unchecked Sendable {
                 if isFull { return .pageIsFull }
                 if isDone { return .finished }
                 try enterPartition(key: cursor.key, staticRow: cursor.staticRow)
-                for range in cursor.rangeDeletions
-                where range.deletion.localSeconds >= position.regulars.graceStart(at: now) { tombstoneCount += 1 }
+                noteRanges(of: cursor)
+                stepCount &+= partitionStepCount
             case .row:
                 let start: Int = rows.count
                 if try !takeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
@@ -213,11 +221,12 @@ package final class SelectRun: @unchecked Sendable {
     /// Goes on with the partition in which the last cursor ended.
     private func resume(_ cursor: ReadCursor) {
         isSuspended = false
-        if hasPassedPartition { cursor.skipPartition() }
+        if hasPassedPartition { cursor.skipPartition() } else { noteRanges(of: cursor) }
     }
 
     private func passPartition(_ cursor: ReadCursor) {
         hasPassedPartition = true
+        rangesAhead = []
         cursor.skipPartition()
     }
 
@@ -247,6 +256,7 @@ package final class SelectRun: @unchecked Sendable {
         -> Bool
     {
         try position.enterRow(clustering: clustering, row: row, now: now)
+        if !rangesAhead.isEmpty { countRanges(upTo: clustering) }
         let deadCount: Int = position.regulars.tombstoneCount
         tombstoneCount += deadCount
         if deadCount > 0 || !position.regulars.isLive {
@@ -299,6 +309,7 @@ package final class SelectRun: @unchecked Sendable {
     /// Ends the current partition: one without rows still shows its static columns.
     func leavePartition() throws {
         guard isInPartition else { return }
+        if !rangesAhead.isEmpty { countRemainingRanges() }
         isInPartition = false
         isSuspended = false
         if let group, plan.groupColumnCount > 0, group.isOpen, !isFull { try emitGroup(group) }
@@ -321,6 +332,8 @@ package final class SelectRun: @unchecked Sendable {
             let value: [UInt8]? = try position.array(filter.column)
             if let value, place < analyzedFilters.count, let analyzed = analyzedFilters[place] {
                 guard try analyzed.admits(value) else { return false }
+            } else if let value, place < membershipFilters.count, let membership = membershipFilters[place] {
+                guard membership.admits(value) else { return false }
             } else {
                 guard try filter.admits(value, bindings) else { return false }
             }

@@ -149,6 +149,8 @@ final class ShardReader: @unchecked Sendable {
                 let endsInside: Bool = read.endsInside && next == read.commands.count - 1
                 if try await readInOrder(read, read.commands[next], context, endsInside: endsInside) { return }
                 next += 1
+                // A small partition is read without a pause, however many of them an IN names.
+                if next % ShardReader.partitionWindow == 0 { await Task.yield() }
             }
         }
         read.isComplete = true

@@ -1,15 +1,15 @@
 import DataModel
 
 /// Values that are looked up by the order of their type, in which equal values can have different bytes.
-/// Decimals are the exception: as in Cassandra, removing 1.0 from a list leaves 1.00.
 struct ValueSet {
     private let form: ComparableForm
     private let sorted: [[UInt8]]
     private let exact: Set<[UInt8]>?
 
-    init(_ values: [[UInt8]], _ form: ComparableForm) {
+    /// - Parameter comparesScales: whether decimals are the exception. As in Cassandra, removing 1.0 from a list leaves 1.00.
+    init(_ values: [[UInt8]], _ form: ComparableForm, comparesScales: Bool = true) {
         self.form = form
-        self.exact = form.kind == .decimal ? Set(values) : nil
+        self.exact = comparesScales && form.kind == .decimal ? Set(values) : nil
         self.sorted = Restrictions.sortedUnique(values, form)
     }
 

@@ -19,8 +19,13 @@ extension Restrictions {
             let choices: [[[UInt8]]] = try Restrictions.choices(part, columns, bindings)
             try Restrictions.checkCombinations(prefixes.count, choices.count)
             var extended: [ClusteringPrefix] = []
+            var byteCount: Int = 0
             for prefix in prefixes {
-                for choice in choices { extended.append(try prefix.appending(choice, columns)) }
+                for choice in choices {
+                    let longer: ClusteringPrefix = try prefix.appending(choice, columns)
+                    try Restrictions.addKeyBytes(longer.key.count, to: &byteCount)
+                    extended.append(longer)
+                }
             }
             prefixes = extended
             position += part.columnCount
@@ -32,7 +37,13 @@ extension Restrictions {
             return keys.map { areRows ? .row($0) : ClusteringSlice(start: $0, end: ClusteringBound.after($0)) }
         }
         var slices: [ClusteringSlice] = []
-        for key in keys { slices += try ranges(range, below: key, table, bindings) }
+        var byteCount: Int = 0
+        for key in keys {
+            for slice in try ranges(range, below: key, table, bindings) {
+                try Restrictions.addKeyBytes(max(slice.start.count, slice.end.count), to: &byteCount)
+                slices.append(slice)
+            }
+        }
         try Restrictions.checkCombinations(1, slices.count)
         return slices
     }

@@ -158,7 +158,12 @@ extension Restrictions {
             keys = keys.flatMap { prefix in values.map { prefix + [$0] } }
         }
         var encoded: [[UInt8]] = []
-        for key in keys { encoded.append(try Restrictions.partitionKey(key, table)) }
+        var byteCount: Int = 0
+        for key in keys {
+            let bytes: [UInt8] = try Restrictions.partitionKey(key, table)
+            try Restrictions.addKeyBytes(bytes.count, to: &byteCount)
+            encoded.append(bytes)
+        }
         return encoded
     }
 
@@ -170,6 +175,17 @@ extension Restrictions {
             throw .invalid(
                 message: "The IN restrictions have \(prefixes * values) combinations of values; at most "
                     + "\(combinationLimit) are allowed")
+        }
+    }
+
+    /// Bytes that all combinations may have together. Each one repeats the values of the other key columns.
+    private static let combinationByteLimit: Int = 128 << 20
+
+    static func addKeyBytes(_ byteCount: Int, to total: inout Int) throws(CQLError) {
+        total += byteCount
+        guard total <= combinationByteLimit else {
+            throw .invalid(
+                message: "The keys of the IN restrictions are larger than \(combinationByteLimit) bytes in total")
         }
     }
 

@@ -12,6 +12,12 @@ public struct RangeDeletion: Equatable, Sendable {
         self.end = end
         self.deletion = deletion
     }
+
+    /// Whether a read that has come to a row has entered or passed the range.
+    package func isReached(at clustering: UnsafeRawBufferPointer, isReversed: Bool) -> Bool {
+        if isReversed { return end.withUnsafeBytes { ByteOrder.compare(clustering, $0) < 0 } }
+        return start.withUnsafeBytes { ByteOrder.compare($0, clustering) <= 0 }
+    }
 }
 
 /// The range deletions of one partition, as a list that is sorted and does not overlap: of two that met, the stronger

@@ -96,9 +96,7 @@ final class DeadPartition {
         comparison: DeadComparison?
     ) -> DeadPassage? {
         guard let first = index(of: clustering) else { return nil }
-        let slice: ClusteringSlice? = comparison?.slices.last { slice in
-            slice.start.withUnsafeBytes { ByteOrder.compare($0, clustering) <= 0 }
-        }
+        let slice: ClusteringSlice? = comparison?.slices.firstEnding(after: clustering) ?? comparison?.slices.last
         let near: [UInt8] = isReversed ? stretches[first].end : stretches[first].start
         var passage = DeadPassage(near: near, bound: near, position: .start)
         var index: Int = first

@@ -29,6 +29,22 @@ public struct ClusteringSlice: Sendable, Hashable {
     }
 }
 
+extension [ClusteringSlice] {
+    /// The first slice that ends after a clustering key, by binary search. The slices ascend and do not overlap.
+    func firstEnding(after clustering: UnsafeRawBufferPointer) -> ClusteringSlice? {
+        var (low, high): (Int, Int) = (0, count)
+        while low < high {
+            let middle: Int = (low + high) / 2
+            let endsAfter: Bool = self[middle].end.withUnsafeBytes { ByteOrder.compare(clustering, $0) < 0 }
+            if endsAfter { high = middle } else { low = middle + 1 }
+        }
+        return low < count ? self[low] : nil
+    }
+
+    /// How many cursor steps take about as long as seeking every slice in one partition.
+    package var seekStepCount: Int { count / 16 }
+}
+
 /// What a local read wants: which partitions, which rows of them, in which direction.
 public struct ReadCommand: Sendable, Hashable {
     public var partitions: PartitionRange

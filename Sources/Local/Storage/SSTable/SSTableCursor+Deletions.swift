@@ -71,12 +71,8 @@ extension SSTableCursor {
     }
 
     private func meetsSlice(_ start: UnsafeRawBufferPointer, _ end: UnsafeRawBufferPointer) -> Bool {
-        for slice in slices {
-            let isBeforeEnd: Bool = slice.end.withUnsafeBytes { ByteOrder.compare(start, $0) < 0 }
-            let isAfterStart: Bool = slice.start.withUnsafeBytes { ByteOrder.compare(end, $0) > 0 }
-            if isBeforeEnd && isAfterStart { return true }
-        }
-        return false
+        guard let slice = slices.firstEnding(after: start) else { return false }
+        return slice.start.withUnsafeBytes { ByteOrder.compare(end, $0) > 0 }
     }
 
     private func lostDeletions() -> StorageError {

@@ -57,4 +57,18 @@ import Testing
         try insertNulls(cluster, key: 39, rows: 2..<11)
         #expect(failsForTombstones(text, cluster))
     }
+
+    @Test(arguments: [1, 3]) func rangeTombstonesBeyondThePageDoNotCount(nodes: Int) throws {
+        let cluster = try cluster(nodes)
+        for row in stride(from: 0, to: 200, by: 10) {
+            try cluster.run("INSERT INTO t (k, c, v) VALUES (1, \(row), \(row % 190 == 0 ? "null" : "1"))", .all)
+            try cluster.run("DELETE FROM t WHERE k = 1 AND c > \(row + 1) AND c < \(row + 5)", .all)
+        }
+        #expect(try cluster.rows("SELECT c FROM t WHERE k = 1 LIMIT 1") == ["0"])
+        #expect(try cluster.rows("SELECT c FROM t WHERE k = 1 ORDER BY c DESC LIMIT 1") == ["190"])
+        #expect(try cluster.rows("SELECT c FROM t PER PARTITION LIMIT 1") == ["0"])
+        #expect(try cluster.rows("SELECT DISTINCT k FROM t") == ["1"])
+        #expect(try cluster.pages("SELECT c FROM t WHERE k = 1", size: 3).joined().count == 20)
+        #expect(failsForTombstones("SELECT c FROM t WHERE k = 1", cluster))
+    }
 }
