@@ -32,8 +32,11 @@ import Testing
             entry.phrases.map { (words: $0.split(separator: " "), term: entry.term) }
         }, by: { $0.words[0] })
 
-    @Test func theManualUsesStandardTerms() {
-        let pages = SourceTree.all.filter { $0.path == "README.md" || $0.path.hasPrefix("docs/") }
+    @Test func theManualAndTheWebPagesUseStandardTerms() {
+        let prefixes: [String] = [
+            "README.md", "docs/", "conf/martlet.yaml", "conf/monitoring/", "Sources/C/CWebAssets/Pages/",
+        ]
+        let pages = SourceTree.all.filter { file in prefixes.contains { file.path.hasPrefix($0) } }
         let findings = pages.flatMap(Self.findings)
         #expect(findings.isEmpty, Comment(rawValue: report(findings)))
     }
