@@ -26,6 +26,12 @@ package final class AdminRoles: Sendable {
         self.catchUp.set(catchUp)
     }
 
+    /// The role that a caller's certificate is bound to. It takes precedence over a username.
+    func certifiedRole(of caller: AdminCaller) -> String? {
+        guard let certificate = caller.certificate else { return nil }
+        return held.withLock { $0 }?.role(of: certificate)
+    }
+
     /// Why a request is not answered; nil when it is.
     func refusal(of request: HTTPRequest, from caller: AdminCaller, changes: Bool) async -> AdminAnswer? {
         guard let authenticator = held.withLock({ $0 }), let address = caller.address else {
@@ -39,6 +45,11 @@ package final class AdminRoles: Sendable {
         do throws(CQLError) {
             if let certificate = caller.certificate, authenticator.role(of: certificate) != nil {
                 role = try authenticator.authenticate(certificate, from: address)
+            } else if !authenticator.options.methods.contains(.password) {
+                return .failure(
+                    status: 401,
+                    reason: "Passwords are disabled: a client certificate that is bound to a role is required "
+                        + "(admin_tls_require_client_auth, ADD IDENTITY).")
             } else if let given = request.header("authorization").flatMap({ BasicCredentials.parse($0) }) {
                 role = try await authenticator.authenticate(given.user, given.password, from: address)
             } else {

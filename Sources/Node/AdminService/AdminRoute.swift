@@ -95,6 +95,19 @@ extension HTTPRequest {
         }
         return value
     }
+
+    /// A parameter that is `true` or `false`; nil when it is not given.
+    func boolean(_ name: String) throws(AdminFailure) -> Bool? {
+        guard let text = parameter(name) else { return nil }
+        guard let value = Bool(text.lowercased()) else { throw .invalid("\(name) must be true or false, not \(text).") }
+        return value
+    }
+
+    /// Refuses empty filters of a deletion, such as an unset variable of a script: they would select everything.
+    func refuseEmpty(_ names: String...) throws(AdminFailure) {
+        guard let empty = query.first(where: { $0.value.isEmpty && names.contains($0.name) }) else { return }
+        throw .invalid("The parameter \(empty.name) is empty: give it a value, or omit it.")
+    }
 }
 
 /// Carries something out, with what goes wrong in words.

@@ -56,9 +56,10 @@ package struct AdminRoutes: Sendable {
                 status: 421,
                 reason: "The admin port accepts IP addresses and localhost as the host, not the name \(name).")
         }
+        let named: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
         if let access, !AdminRoutes.open.contains(request.path), !access.admits(request) {
             let isAsked: Bool = request.header("authorization") == nil
-            if !isAsked { node.auditor?.hasRefused(request, from: caller.address) }
+            if !isAsked { node.auditor?.hasRefused(named, from: caller.address) }
             return .failure(
                 status: 401,
                 reason: isAsked ? "A username and a password are required." : "The username or password is incorrect.")
@@ -66,9 +67,10 @@ package struct AdminRoutes: Sendable {
         if let roles, !AdminRoutes.open.contains(request.path),
             let refusal = await roles.refusal(of: request, from: caller, changes: request.method == "POST")
         {
-            if case .failure(403, _) = refusal { node.auditor?.hasForbidden(request, from: caller.address) }
-            if case .failure(401, _) = refusal, request.header("authorization") != nil {
-                node.auditor?.hasRefused(request, from: caller.address)
+            let user: String? = roles.certifiedRole(of: caller) ?? named
+            if case .failure(403, _) = refusal { node.auditor?.hasForbidden(request, by: user, from: caller.address) }
+            if case .failure(401, _) = refusal, user != nil || request.header("authorization") != nil {
+                node.auditor?.hasRefused(user, from: caller.address)
             }
             return refusal
         }
@@ -79,7 +81,9 @@ package struct AdminRoutes: Sendable {
             let methods: String = known.flatMap(AdminRoutes.methods).joined(separator: " and ")
             return .failure(status: 405, reason: "\(request.path) accepts only \(methods).")
         }
-        if route.method == .post { node.auditor?.willChange(request, from: caller.address) }
+        if route.method == .post {
+            node.auditor?.willChange(request, by: roles?.certifiedRole(of: caller) ?? named, from: caller.address)
+        }
         do throws(AdminFailure) {
             return try await route.answer(request, caller)
         } catch {
@@ -186,6 +190,7 @@ package struct AdminRoutes: Sendable {
                 try await node.handoffControl.setHandoff(enabled: false)
             },
             .change("/hints/truncate") { (request) throws(AdminFailure) in
+                try request.refuseEmpty("node")
                 try await node.handoffControl.truncateHints(of: request.parameter("node"))
             },
         ]

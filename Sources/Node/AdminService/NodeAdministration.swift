@@ -70,9 +70,9 @@ package protocol HandoffControl: Sendable {
 /// Records changes and refused requests at the admin port.
 package protocol AdminAuditing: Sendable {
     /// Is told of each request that changes something, before it does.
-    func willChange(_ request: HTTPRequest, from address: SocketAddress?)
+    func willChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
     /// Is told of somebody whose name or password is wrong.
-    func hasRefused(_ request: HTTPRequest, from address: SocketAddress?)
+    func hasRefused(_ user: String?, from address: SocketAddress?)
     /// Is told of an authenticated user who lacks the permission for a request.
-    func hasForbidden(_ request: HTTPRequest, from address: SocketAddress?)
+    func hasForbidden(_ request: HTTPRequest, by user: String?, from address: SocketAddress?)
 }

@@ -37,6 +37,8 @@ struct AuditRoutes: AdminAuditing {
         _ change: (inout NodeConfiguration) throws(ConfigurationError) -> Void
     ) async throws(AdminFailure) -> JSONValue {
         let parts: any AuditParts = try source.current().parts
+        await settings.changes.enter()
+        defer { settings.changes.leave() }
         var next: NodeConfiguration = settings.now
         do throws(ConfigurationError) {
             for setting in Settings.audit { try next.set(setting.name, parts.configuration.text(setting.name)) }
@@ -69,21 +71,19 @@ struct AuditRoutes: AdminAuditing {
         return .object(members)
     }
 
-    func willChange(_ request: HTTPRequest, from address: SocketAddress?) {
-        (try? source.current())?.parts.audit.audit?.noteChange(request, from: address)
+    func willChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
+        (try? source.current())?.parts.audit.audit?.noteChange(request, by: user, from: address)
     }
 
-    func hasRefused(_ request: HTTPRequest, from address: SocketAddress?) {
-        let name: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
+    func hasRefused(_ user: String?, from address: SocketAddress?) {
         (try? source.current())?.parts.audit.audit?.noteLogin(
-            role: name ?? AuditEntry.anonymous, address: address, succeeded: false,
+            role: user ?? AuditEntry.anonymous, address: address, succeeded: false,
             reason: "The admin port username or password is incorrect.")
     }
 
-    func hasForbidden(_ request: HTTPRequest, from address: SocketAddress?) {
-        let name: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
+    func hasForbidden(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
         (try? source.current())?.parts.audit.audit?.noteUnauthorizedAttempt(
-            role: name, address: address, operation: request.path)
+            role: user, address: address, operation: request.path)
     }
 }
 

@@ -11,6 +11,8 @@ import Synchronization
 /// Changes last until the node stops; the file is what it was.
 final class LiveSettings: Sendable {
     private let configuration: Mutex<NodeConfiguration>
+    /// Held on loop 0 from reading `now` until `take`, so that concurrent changes do not undo each other.
+    let changes: SerialGate = SerialGate()
 
     init(_ configuration: NodeConfiguration) {
         self.configuration = Mutex(configuration)

@@ -86,6 +86,8 @@ struct SettingRoutes: Sendable {
             )
         }
         let parts: Node.Parts = try source.current().parts
+        await settings.changes.enter()
+        defer { settings.changes.leave() }
         var next: NodeConfiguration = settings.now
         do throws(ConfigurationError) {
             try next.set(name, value)

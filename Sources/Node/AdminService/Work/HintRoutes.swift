@@ -27,13 +27,13 @@ struct HintRoutes: HandoffControl {
             },
             .change("/hints/datacenter") { (request) throws(AdminFailure) in
                 let (parts, metadata) = try self.source.current()
-                guard let name = request.parameter("name"), let value = request.parameter("enabled") else {
+                guard let name = request.parameter("name"), let isEnabled = try request.boolean("enabled") else {
                     throw .invalid("The parameters name and enabled are required.")
                 }
                 guard metadata.members.contains(where: { $0.datacenter == name }) else {
                     throw .invalid("There is no datacenter \(name).")
                 }
-                await parts.hints.setEnabled(value == "true", datacenter: name)
+                await parts.hints.setEnabled(isEnabled, datacenter: name)
             },
         ]
     }

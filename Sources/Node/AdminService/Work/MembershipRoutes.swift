@@ -143,6 +143,7 @@ struct MembershipRoutes: Sendable {
                 }
             },
             .work("/cleanup") { (request) throws(AdminFailure) in
+                try request.refuseEmpty("keyspace")
                 let (parts, metadata) = try self.source.current()
                 let names: [String] = request.parameters("keyspace")
                 for name in names where metadata.schema.keyspace(name) == nil {

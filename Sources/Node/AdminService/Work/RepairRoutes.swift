@@ -41,7 +41,8 @@ struct RepairRoutes: Sendable {
                 else { throw .invalid("There is no running repair \(request.parameter("id") ?? "without an id").") }
             },
             .change("/repair/continuous") { (request) throws(AdminFailure) in
-                try self.repairs().continuous.setEnabled(request.parameter("enabled") != "false")
+                let isEnabled: Bool? = try request.boolean("enabled")
+                try self.repairs().continuous.setEnabled(isEnabled ?? true)
             },
         ]
     }

@@ -92,6 +92,7 @@ struct SnapshotRoutes: Sendable {
 
     private func clearSnapshots(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
+        try request.refuseEmpty("tag", "keyspace", "older_than", "older_than_timestamp")
         let name: String? = request.parameter("tag")
         guard name != nil || request.flag("all") else {
             throw .invalid("Specify snapshot name or --all.")
@@ -106,11 +107,12 @@ struct SnapshotRoutes: Sendable {
                 throw .invalid("\(text) is not a duration such as 1d.")
             }
             latest = time.wallMicroseconds / 1_000 - nanoseconds / 1_000_000
-        } else if let text = request.parameter("older_than_timestamp") {
+        }
+        if let text = request.parameter("older_than_timestamp") {
             guard let milliseconds = try? TimestampText.milliseconds(text) else {
                 throw .invalid("\(text) is not a timestamp such as 2026-01-31T12:00:00Z.")
             }
-            latest = milliseconds
+            latest = min(latest ?? .max, milliseconds)
         }
         let chosen: [Snapshot] = try await snapshots().filter { snapshot in
             (name == nil || snapshot.name == name) && (keyspaces.isEmpty || keyspaces.contains(snapshot.keyspace))

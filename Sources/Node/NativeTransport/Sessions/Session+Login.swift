@@ -89,14 +89,13 @@ extension Session {
             var refusal: CQLError?
             do throws(CQLError) {
                 let role: String = try await authenticator.authenticate(given.user, given.password, from: address)
-                refusal = enter(as: role)
+                if !isClosed { refusal = enter(as: role) }
             } catch { refusal = error }
             end(0)
             isCheckingPassword = false
-            guard !isClosed else { return }
             statements.audit?.noteLogin(
                 role: given.user, address: address, succeeded: refusal == nil, reason: refusal?.message)
-            finishLogin(header.stream, refusal)
+            if !isClosed { finishLogin(header.stream, refusal) }
         }
     }
 

@@ -69,10 +69,10 @@ package final class AuditLog: Sendable {
             if request.kind == .batch {
                 entry.operation = ([request.text] + request.statements.map(\.text)).joined(separator: "; ")
             }
-            entry.fail(
-                failure,
-                request.statements.first.map { AuditedStatement($0) }
-                    ?? AuditedStatement(text: request.text, keyspace: keyspace))
+            let audited: [AuditedStatement] = request.statements.map { AuditedStatement($0) }
+            entry.fail(failure, audited.first ?? AuditedStatement(text: request.text, keyspace: keyspace))
+            // A filter on the first keyspace of a batch must not hide the others.
+            if Set(audited.map(\.keyspace)).count > 1 { (entry.keyspace, entry.scope) = (nil, nil) }
             return await write(entry)
         }
         if request.kind == .batch {
@@ -115,8 +115,7 @@ package final class AuditLog: Sendable {
 
     /// Notes what somebody has the node do through the admin port, before it is done: it may be that nothing is to be
     /// audited any more.
-    package func noteChange(_ request: HTTPRequest, from address: SocketAddress?) {
-        let user: String? = request.header("authorization").flatMap { BasicCredentials.parse($0) }?.user
+    package func noteChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
         let parameters: String = request.query.map { "\($0.name)=\($0.value)" }.joined(separator: "&")
         writeAtOnce(makeEntry(.jmx, user, address, request.path + (parameters.isEmpty ? "" : "?" + parameters)))
     }
