@@ -160,10 +160,11 @@ uint32_t martlet_crc32(uint32_t seed, const void *bytes, size_t count) {
     if (count < 16 || !__builtin_cpu_supports("pclmul")) return martlet_crc32_portable(seed, bytes, count);
     return ~(__builtin_cpu_supports("avx") ? crc32_folded_avx(~seed, bytes, count) : crc32_folded(~seed, bytes, count));
 }
-#elif defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__) && defined(__linux__)
 #include <arm_acle.h>
+#include <sys/auxv.h>
 
-uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
+__attribute__((target("crc"))) static uint32_t crc32c_hardware(uint32_t seed, const void *bytes, size_t count) {
     const uint8_t *at = bytes;
     uint32_t state = ~seed;
     for (; count >= 8; at += 8, count -= 8) {
@@ -175,7 +176,7 @@ uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
     return ~state;
 }
 
-uint32_t martlet_crc32(uint32_t seed, const void *bytes, size_t count) {
+__attribute__((target("crc"))) static uint32_t crc32_hardware(uint32_t seed, const void *bytes, size_t count) {
     const uint8_t *at = bytes;
     uint32_t state = ~seed;
     for (; count >= 8; at += 8, count -= 8) {
@@ -185,6 +186,17 @@ uint32_t martlet_crc32(uint32_t seed, const void *bytes, size_t count) {
     }
     while (count--) state = __crc32b(state, *at++);
     return ~state;
+}
+
+// The instructions are optional in ARMv8.0.
+static inline int has_crc(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
+
+uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
+    return has_crc() ? crc32c_hardware(seed, bytes, count) : martlet_crc32c_portable(seed, bytes, count);
+}
+
+uint32_t martlet_crc32(uint32_t seed, const void *bytes, size_t count) {
+    return has_crc() ? crc32_hardware(seed, bytes, count) : martlet_crc32_portable(seed, bytes, count);
 }
 #else
 uint32_t martlet_crc32c(uint32_t seed, const void *bytes, size_t count) {
