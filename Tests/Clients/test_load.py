@@ -90,6 +90,17 @@ def test_tables_have_the_rows_that_were_asked_for(node, session):
     assert len(row) == 11 and all(len(value) == 100 for value in row[1:])
 
 
+def test_the_report_says_why_a_statement_cannot_be_prepared_again(node, session):
+    command = [binary(), "bench", "write", f"127.0.0.1:{node.port}", "--keyspace", "dropped", "--rate", "50",
+               "--duration", "8s", "--warmup", "0s"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as load:
+        for query in ("system_schema.tables WHERE keyspace_name = 'dropped'", "dropped.kv5"):
+            while load.poll() is None and not session.execute(f"SELECT * FROM {query} LIMIT 1").one():
+                time.sleep(0.1)
+        session.execute("DROP TABLE dropped.kv5")
+        assert "A statement could not be prepared again: " in load.communicate(timeout=60)[0]
+
+
 def test_what_is_wrong_old_or_lost_is_found(node, session):
     load = (*QUICK, "--keyspace", "checked", "--verify")
     done = bench(node, "mixed", *load)

@@ -144,9 +144,14 @@ extension ClusterSession {
     }
 
     /// Waits until all nodes that are not known to be down have the schema that was changed, or the time is over.
-    func awaitSchemaAgreement() async {
-        guard let control = state.withLock({ $0.control }) else { return }
-        await control.connection.awaitSchemaAgreement(within: options.schemaAgreementLimit, host.time) { address in
+    ///
+    /// - Returns: a warning if agreement was not confirmed.
+    func awaitSchemaAgreement() async -> String? {
+        guard let control = state.withLock({ $0.control }) else {
+            return "Schema agreement could not be checked: there is no control connection"
+        }
+        return await control.connection.awaitSchemaAgreement(within: options.schemaAgreementLimit, host.time) {
+            address in
             state.withLock { $0.pools[address] }?.isUp ?? true
         }
     }

@@ -26,7 +26,7 @@ extension ClusterSession {
             place = statement.markers.columns.first?.keyspace ?? place
         }
         let nodes = NodeQueue(try plan(token: token, keyspace: place))
-        let result: QueryResult
+        var result: QueryResult
         if request.isIdempotent, let speculation = options.speculativeExecution {
             result = try await race(request, on: nodes, speculation)
         } else {
@@ -34,7 +34,7 @@ extension ClusterSession {
         }
         switch result.outcome {
         case .setKeyspace(let name): state.withLock { $0.keyspace = name }
-        case .schemaChange: await awaitSchemaAgreement()
+        case .schemaChange: if let warning = await awaitSchemaAgreement() { result.warnings.append(warning) }
         default: break
         }
         return result

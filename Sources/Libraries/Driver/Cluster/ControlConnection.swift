@@ -124,16 +124,23 @@ extension CQLConnection {
     /// Waits until this node and its peers have the same schema, the limit has passed, or the node cannot be asked.
     ///
     /// - Parameter isAwaited: false for a peer that does not count. One that is down keeps its old version.
+    /// - Returns: a warning if agreement was not confirmed.
     package func awaitSchemaAgreement(
         within limit: Duration = ClusterOptions().schemaAgreementLimit, _ time: any TimeSource,
         isAwaited: (SocketAddress) -> Bool
-    ) async {
+    ) async -> String? {
         let control = ControlConnection(asking: self)
         let start: UInt64 = time.monotonicNanoseconds
-        while (try? await control.hasSchemaAgreement(isAwaited: isAwaited)) == false {
-            let passed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
-            guard passed < limit, (try? await time.sleep(for: .milliseconds(200))) != nil else { return }
-        }
+        do {
+            while try await !control.hasSchemaAgreement(isAwaited: isAwaited) {
+                let passed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
+                guard passed < limit else {
+                    return "Schema agreement was not reached within \(limit); some nodes may have the old schema."
+                }
+                try await time.sleep(for: .milliseconds(200))
+            }
+            return nil
+        } catch { return "Schema agreement could not be checked: \(error)" }
     }
 }
 

@@ -20,8 +20,8 @@ public struct QueryResult: Sendable {
     public let outcome: Outcome
     /// The session under which the server recorded what it did, when that was asked for.
     public let tracingID: UUID?
-    /// What the server has to say although it did what was asked.
-    public let warnings: [String]
+    /// The server's warnings, and the driver's if a schema change did not reach schema agreement.
+    public internal(set) var warnings: [String]
     /// The node that carried the request out.
     public let coordinator: SocketAddress
 

@@ -62,12 +62,13 @@ final class HostRotation: Sendable, RequestCarrier {
 
     func send(_ request: SessionRequest) async throws -> QueryResult {
         let connection = try await nextConnection()
-        let result = try await connection.send(request)
+        var result: QueryResult = try await connection.send(request)
         // The next statement may go to another host.
         if case .schemaChange = result.outcome, openConnections.contains(where: { $0.address != connection.address }) {
-            await connection.awaitSchemaAgreement(host.time) { address in
+            let warning: String? = await connection.awaitSchemaAgreement(host.time) { address in
                 openConnections.contains { $0.address == address }
             }
+            if let warning { result.warnings.append(warning) }
         }
         if case .setKeyspace(let name) = result.outcome { state.withLock { $0.keyspace = name } }
         return result

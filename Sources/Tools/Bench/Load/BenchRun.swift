@@ -40,7 +40,7 @@ package struct BenchRun: Sendable {
 
     private func carryOut() async throws -> BenchReport {
         try plan.validate()
-        let site: LoadSite = try await .open(plan, on: host)
+        let site: LoadSite = try await .open(plan, on: host, tell: tell)
         if plan.isTokenAware { tell(try await site.group.routing(host.time)) }
         let phase = LoadPhase(site: site, plan: plan, host: host, clocks: clocks, stop: stop, tell: tell)
         let checkers: [RowChecker] = phase.makeCheckers()

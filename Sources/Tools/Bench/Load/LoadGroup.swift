@@ -75,6 +75,12 @@ struct LoadGroup: Sendable {
         return found
     }
 
+    /// Counts a failed request that no worker has sent, so that the report shows its reason.
+    func noteError(_ words: String) async {
+        guard let worker = workers.first else { return }
+        await worker.loop.value { worker.noteError(words) }
+    }
+
     /// The nodes that have answered UNPREPARED since the last time.
     func takeForgetfulTargets() async -> Set<Int> {
         var found: Set<Int> = []

@@ -20,7 +20,7 @@ struct LoadSite: Sendable {
     /// Every statement, to teach nodes that come back.
     private let texts: [String]
 
-    static func open(_ plan: BenchPlan, on host: Host) async throws -> LoadSite {
+    static func open(_ plan: BenchPlan, on host: Host, tell: (String) -> Void) async throws -> LoadSite {
         var options = ConnectionOptions()
         options.version = plan.version
         options.credentials = plan.credentials
@@ -49,7 +49,9 @@ struct LoadSite: Sendable {
         // The statements are about to be prepared on the other nodes, which must know a table that was just created.
         if targets.count > 1 {
             let addresses: [SocketAddress] = targets.map(\.address)
-            await control.awaitSchemaAgreement(host.time) { addresses.contains($0) }
+            if let warning = await control.awaitSchemaAgreement(host.time, isAwaited: addresses.contains) {
+                tell(warning)
+            }
         }
         let binder = StatementBinder(plan: plan, control: control, shape: workload.shape)
         let operations: [LoadOperation] = try await binder.operations(workload.operations)
@@ -99,8 +101,13 @@ struct LoadSite: Sendable {
     /// Prepares the statements again on nodes that have forgotten them.
     func mend() async {
         for place in await group.takeForgetfulTargets().sorted() {
-            // If this fails, the node answers UNPREPARED again.
-            try? await LoadSite.prepare(texts, at: targets[place], self.options, host)
+            do {
+                try await LoadSite.prepare(texts, at: targets[place], self.options, host)
+            } catch {
+                // The node answers UNPREPARED again, which leads to another attempt.
+                let reason: String = (error as? CQLError)?.message ?? "\(error)"
+                await group.noteError("A statement could not be prepared again: \(reason)")
+            }
         }
         let broken: [Int: Int] = await group.brokenTargets()
         guard !broken.isEmpty else { return }

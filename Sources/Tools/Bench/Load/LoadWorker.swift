@@ -149,6 +149,8 @@ final class LoadWorker: @unchecked Sendable {
         return counts
     }
 
+    func noteError(_ words: String) { counts.noteError(words) }
+
     /// Hands over the nodes that have answered UNPREPARED since the last time.
     func takeForgetfulTargets() -> Set<Int> {
         defer { forgetfulTargets = [] }

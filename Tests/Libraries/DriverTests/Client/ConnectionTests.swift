@@ -76,7 +76,10 @@ import Testing
             var seconds: [UInt64] = []
             for isAwaited in [false, true] {
                 let start: UInt64 = host.time.monotonicNanoseconds
-                await connection.awaitSchemaAgreement(within: .seconds(3), host.time) { _ in isAwaited }
+                let warning: String? = await connection.awaitSchemaAgreement(within: .seconds(3), host.time) { _ in
+                    isAwaited
+                }
+                #expect(warning?.hasPrefix("Schema agreement was not reached") == (isAwaited ? true : nil))
                 seconds.append((host.time.monotonicNanoseconds - start) / 1_000_000_000)
             }
             return seconds
