@@ -1,9 +1,11 @@
 """COPY FROM and COPY TO of cqlsh, with enough rows to keep several of its processes busy."""
 
 import csv
+import subprocess
 
 import pytest
 
+from martlet_node import binary
 from shell import cqlsh
 
 ROWS = 100_000
@@ -39,3 +41,15 @@ def test_a_hundred_thousand_rows_go_in_and_come_out(node, session, new_table, tm
         lines = list(csv.reader(file, escapechar="\\", doublequote=False))
     assert lines[0] == list(COLUMNS)
     assert sorted(lines[1:]) == sorted(row(number) for number in range(ROWS))
+
+
+def test_the_shell_of_martlet_skips_or_names_each_of_skipcols(node, session, new_table, tmp_path):
+    name = "tests." + new_table('k int PRIMARY KEY, "first name" text')
+    source = tmp_path / "in.csv"
+    source.write_text("1,Anna\n")
+    statement = f"COPY {name} FROM '{source}' WITH SKIPCOLS = 'first name, other'"
+    done = subprocess.run(
+        [binary(), "cql", f"127.0.0.1:{node.port}", "-e", statement], capture_output=True, text=True, timeout=30
+    )
+    assert tuple(session.execute(f"SELECT * FROM {name}").one()) == (1, None)
+    assert "match no column of the file: other" in done.stderr

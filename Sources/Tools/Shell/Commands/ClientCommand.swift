@@ -140,17 +140,17 @@ enum CommandWords {
     static func split(_ text: String) -> [String] {
         var words: [String] = []
         var word = ""
-        var quote: Character?
-        for character in text {
+        var quote: Unicode.Scalar?
+        for character in text.unicodeScalars {
             if let open = quote {
-                word.append(character)
+                word.unicodeScalars.append(character)
                 if character == open { quote = nil }
-            } else if character.isWhitespace {
+            } else if character.properties.isWhitespace {
                 if !word.isEmpty { words.append(word) }
                 word = ""
             } else {
                 if character == "'" || character == "\"" { quote = character }
-                word.append(character)
+                word.unicodeScalars.append(character)
             }
         }
         if !word.isEmpty { words.append(word) }
@@ -159,14 +159,15 @@ enum CommandWords {
 
     /// The text inside of single or double quotes, doubled ones made single; other words as they are.
     static func unquoted(_ word: String) -> String {
-        guard let quote = word.first, quote == "'" || quote == "\"", word.count > 1, word.last == quote else {
+        let scalars: String.UnicodeScalarView = word.unicodeScalars
+        guard let quote = scalars.first, quote == "'" || quote == "\"", scalars.dropFirst().last == quote else {
             return word
         }
         var text = ""
         var isSecond = false
-        for character in word.dropFirst().dropLast() {
+        for character in scalars.dropFirst().dropLast() {
             isSecond = character == quote && !isSecond
-            if !isSecond { text.append(character) }
+            if !isSecond { text.unicodeScalars.append(character) }
         }
         return text
     }

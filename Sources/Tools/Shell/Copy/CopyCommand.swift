@@ -46,19 +46,19 @@ private enum CopyWord: Equatable {
     case name(String)
     case quotedName(String)
     case string(String)
-    case symbol(Character)
+    case symbol(Unicode.Scalar)
 
     static func split(_ text: String) -> [CopyWord] {
         var words: [CopyWord] = []
-        var rest = Substring(text)
+        var rest: Substring.UnicodeScalarView = text.unicodeScalars[...]
         while let first = rest.first {
-            if first.isWhitespace {
+            if first.properties.isWhitespace {
                 rest = rest.dropFirst()
             } else if first == "'" || first == "\"" {
                 let inner: String = takeQuoted(&rest, first)
                 words.append(first == "'" ? .string(inner) : .quotedName(inner))
-            } else if first.isLetter || first.isNumber || first == "_" || first == "-" {
-                let word: Substring = rest.prefix { $0.isLetter || $0.isNumber || "_-".contains($0) }
+            } else if first.properties.isXIDContinue || first == "-" {
+                let word: Substring.UnicodeScalarView = rest.prefix { $0.properties.isXIDContinue || $0 == "-" }
                 words.append(.name(String(word)))
                 rest = rest.dropFirst(word.count)
             } else {
@@ -69,7 +69,7 @@ private enum CopyWord: Equatable {
         return words
     }
 
-    private static func takeQuoted(_ rest: inout Substring, _ quote: Character) -> String {
+    private static func takeQuoted(_ rest: inout Substring.UnicodeScalarView, _ quote: Unicode.Scalar) -> String {
         var inner = ""
         rest = rest.dropFirst()
         while let character = rest.first {
@@ -78,7 +78,7 @@ private enum CopyWord: Equatable {
                 guard rest.first == quote else { break }
                 rest = rest.dropFirst()
             }
-            inner.append(character)
+            inner.unicodeScalars.append(character)
         }
         return inner
     }

@@ -40,9 +40,10 @@ struct CopyHeader {
         if let same = known.first(where: { $0.name == name }) { return same }
         let alike: [CopyColumn] = known.filter { $0.name.lowercased() == name.lowercased() }
         if alike.count == 1 { return alike[0] }
-        // SKIPCOLS is kept without blanks.
+        // Blanks do not count in a name that is not a column.
         let bare: String = text.filter { !$0.isWhitespace }
-        return skipped.contains(bare) ? CopyColumn(name: bare, kind: .plain, position: -1, isCounter: false) : nil
+        let match: String? = skipped.sorted().first { $0.filter { !$0.isWhitespace } == bare }
+        return match.map { CopyColumn(name: $0, kind: .plain, position: -1, isCounter: false) }
     }
 
     /// For each of the first file's columns, its index in another one; nil when they are the same in the same order.

@@ -123,7 +123,7 @@ package struct CopyOptions: Equatable, Sendable {
         case "maxrows": rowLimit = try number(name, value)
         case "skiprows": skippedRows = try number(name, value) ?? 0
         case "skipcols":
-            skippedColumns = Set(value.split(separator: ",").map { String($0.filter { !$0.isWhitespace }) })
+            skippedColumns = Set(value.unicodeScalars.split(separator: ",").map { String(CopyValues.trimmed($0)) })
         case "maxparseerrors": parseErrorLimit = try number(name, value)
         case "maxinserterrors": insertErrorLimit = try number(name, value)
         case "errfile": errorPath = value

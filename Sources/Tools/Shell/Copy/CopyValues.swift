@@ -113,8 +113,11 @@ package struct CopyValues: Sendable {
         }
         func partOrNull(_ text: Scalars, _ type: CQLType) throws -> [UInt8]? {
             let bare = String(CopyValues.trimmed(text))
-            if bare.isEmpty || bare.lowercased() == "null" || bare == options.null { return nil }
-            return try part(text, type)
+            if bare.isEmpty || bare.lowercased() == "null" { return nil }
+            guard bare.utf8.elementsEqual(options.null.utf8) else { return try part(text, type) }
+            // cqlsh writes the null marker here too. It is a value only if COPY TO spells one that way.
+            guard let bytes = try? part(text, type) else { return nil }
+            return painter.text(of: bytes.span.bytes, type: type, isNested: true).plain == bare ? bytes : nil
         }
         switch type {
         case .list(let element, _):
@@ -157,6 +160,8 @@ package struct CopyValues: Sendable {
     private func scalar(_ text: String, _ type: CQLType) throws -> [UInt8] {
         switch type {
         case .boolean:
+            // The two words may differ only in case.
+            if text == options.falseText { return [0] }
             if text.lowercased() == options.trueText.lowercased() { return [1] }
             if text.lowercased() == options.falseText.lowercased() { return [0] }
             throw Fault(
@@ -221,9 +226,9 @@ package struct CopyValues: Sendable {
     // MARK: Nested text
 
     /// Nested text is split by code points: a `Character` would join a quote with a combining mark after it.
-    private typealias Scalars = Substring.UnicodeScalarView
+    typealias Scalars = Substring.UnicodeScalarView
 
-    private static func trimmed(_ text: Scalars) -> Scalars {
+    static func trimmed(_ text: Scalars) -> Scalars {
         var text: Scalars = text.drop { $0.properties.isWhitespace }
         while text.last?.properties.isWhitespace == true { text = text.dropLast() }
         return text

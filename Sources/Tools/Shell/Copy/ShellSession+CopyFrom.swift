@@ -129,11 +129,17 @@ extension ShellSession {
     func copy(
         _ input: inout CopyInput, into table: CopyTable, _ options: CopyOptions, _ client: CQLSession
     ) async throws {
-        let columns: [CopyColumn] = table.columns.filter { !options.skippedColumns.contains($0.name) }.sorted()
+        let names: [String] = table.columns.map(\.name)
+        let skipped: Set<String> = options.skippedColumns
+        let unmatched: String = skipped.subtracting(names).sorted().joined(separator: ", ")
+        if !unmatched.isEmpty {
+            terminal.writeError("Warning: these names in SKIPCOLS match no column of the file: \(unmatched).\n")
+        }
+        let columns: [CopyColumn] = table.columns.filter { !skipped.contains($0.name) }.sorted()
         let statement = try await client.prepare(table.insertion(options, columns))
         say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
         var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isTyped)
-        var counts = CopyCounts(options, header: options.hasHeader ? table.columns.map(\.name) : nil)
+        var counts = CopyCounts(options, header: options.hasHeader ? names : nil)
         let source = CopyRows(table: table, columns: columns, statement: statement, options: options)
         let writing = RowWriting(
             client: client, statement: statement, options: copyQueryOptions, isCounter: source.isCounter,

@@ -106,6 +106,11 @@ package struct ValuePainter: Sendable {
         case .timestamp:
             let milliseconds = Int64(bitPattern: ValuePainter.load(bytes))
             return timeFormat?.text(milliseconds: milliseconds) ?? ClockText.timestamp(milliseconds: milliseconds)
+        case .decimal where isExact:
+            // 1E+3 and 1000 are different partition keys.
+            let scale: Int32 = Int32(truncatingIfNeeded: ValuePainter.load(bytes.extracting(0..<4)))
+            guard scale < 0 else { return type.plainText(of: bytes) }
+            return BigInteger(twosComplement: bytes.extracting(4..<bytes.byteCount)).text + "E+\(scale.magnitude)"
         case .inet: return AddressText.text([UInt8](copying: bytes))
         case .duration:
             // The text of a duration of nothing is empty, which looks like an empty text, and is read again as null.

@@ -12,7 +12,7 @@ import Testing
     @Test(arguments: [
         "HEADER = false", "ESCAPE = '\"'", "NULL = 'null' AND DELIMITER = '\\t' AND QUOTE = '\\x27'",
         "DELIMITER = ';' AND DECIMALSEP = ',' AND THOUSANDSSEP = '.' AND BOOLSTYLE = 'ja,nein'",
-        "DATETIMEFORMAT = '%s.%f'", "ESCAPEFORMULAS = true AND NULL = '-'",
+        "DATETIMEFORMAT = '%s.%f'", "ESCAPEFORMULAS = true AND NULL = '-'", "NULL = 'NaN' AND BOOLSTYLE = 'Y,y'",
     ])
     func everyValueComesBack(optionsText: String) throws {
         let options: CopyOptions = try Self.options(optionsText)
@@ -44,6 +44,18 @@ import Testing
         #expect(values.field(of: Array(text.utf8), type: .text) == field)
         #expect(values.field(of: [0xFF], type: .tinyint) == "-1")
         #expect(CopyValues(CopyOptions()).field(of: Array(text.utf8), type: .text) == text)
+    }
+
+    @Test func aTupleFieldThatEqualsTheNullMarkerIsAValue() throws {
+        let values = CopyValues(try Self.options("NULL = '0'"))
+        let read: [UInt8]? = try values.value(of: "(0, '0', 0)", type: .tuple([.tinyint, .text, .text]))
+        #expect(read == CollectionValue.tuple([[0], [0x30], nil]))
+    }
+
+    @Test func aQuoteBeforeACombiningMarkIsAQuote() throws {
+        let command = try #require(CopyCommand.parse("COPY t (\"\u{301}a\") TO '\u{301}''\u{301}'")).get()
+        #expect(command.columns == ["\u{301}a"])
+        #expect(command.path == "\u{301}'\u{301}")
     }
 
     @Test func numbersAreRoundedOnlyOnRequest() throws {
@@ -120,7 +132,7 @@ private struct RandomValues {
             let double = Double(bitPattern: UInt64(bitPattern: number))
             return double.isFinite && count > 0 ? double.description : pick(["NaN", "Infinity", "-0.0", "1234.5"])
         case .varint: return "\(number)\(generator.next())"
-        case .decimal: return "\(number).\(generator.next())"
+        case .decimal: return "\(number).\(generator.next())E\(count * 15)"
         case .duration:
             return (number < 0 ? "-" : "") + "\(1 + count)mo\(generator.below(400))d\(number.magnitude >> 8)ns"
         case .time: return String(number.magnitude % 86_400_000_000_000)
