@@ -71,6 +71,28 @@ def test_the_documented_configuration_is_accepted(make_node, admin_port):
     assert node.stop() == 0
 
 
+def test_empty_and_nested_values_of_the_file_are_applied_or_named(make_node, tmp_path):
+    node, file = make_node(), tmp_path / "martlet.yaml"
+    file.write_text(
+        "rack: ''\n"
+        "audit_logging_options: {excluded_keyspaces: ''}\n"
+        "seed_provider: [{class_name: SimpleSeedProvider, parameters: [{seeds: 127.0.0.1, seed: 127.0.0.2}]}]\n"
+        "default_compaction: {class_name: SizeTieredCompactionStrategy, parameters: [{min_threshold: 7}]}\n"
+    )
+    node.process = subprocess.Popen(
+        [binary(), "node", "--config", str(file), "--data-dir", str(node.folder / "data"), "--set", "seeds=",
+         "--native-port", str(node.port), "--internode-port", "0", "--admin-port", "0"],
+        stdin=subprocess.DEVNULL, stdout=open(node.log, "ab"), stderr=subprocess.STDOUT,
+    )
+    node.wait_until_open()
+    with wire.WireClient(node.port) as client:
+        settings = dict(wire.cells(client.query("SELECT name, value FROM system_views.settings")))
+    assert not settings[b"audit_logging_options.excluded_keyspaces"]
+    assert b"min_threshold=7" in settings[b"default_compaction"]
+    assert "The empty value of rack has no effect" in node.log.read_text()
+    assert "The key seed below seed_provider has no effect" in node.log.read_text()
+
+
 def test_the_environment_is_read_and_the_service_manager_is_told(make_node, monkeypatch, tmp_path):
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     manager.bind(str(tmp_path / "notify"))

@@ -34,8 +34,52 @@ enum ConfigurationFile {
         if !faults.isEmpty { throw ConfigurationError(faults.joined(separator: "\n")) }
         let providers: [String] = entries.filter { $0.key.text == "seed_provider" }
             .flatMap { values(of: "class_name", below: $0.value) }
-        return providers.filter { !$0.hasSuffix("SimpleSeedProvider") }.map { name in
-            "The seed provider \(name) has no effect: only its list of seeds is used."
+        return ignored(entries, prefix: "")
+            + providers.filter { !$0.hasSuffix("SimpleSeedProvider") }.map { name in
+                "The seed provider \(name) has no effect: only its list of seeds is used."
+            }
+    }
+
+    /// The one setting whose default an empty value replaces.
+    private static let clearable: String = "audit_logging_options.excluded_keyspaces"
+
+    /// The keys that are read below the settings that name a class.
+    private static let classKeys: [String: Set<String>] = [
+        "seed_provider": ["class_name", "seeds"], "default_compaction": ["class_name", "parameters"],
+        "audit_logging_options.logger": ["class_name"],
+    ]
+
+    /// Names the entries that `take` accepts and does not apply.
+    private static func ignored(_ entries: [YAMLValue.Entry], prefix: String) -> [String] {
+        entries.flatMap { (entry: YAMLValue.Entry) -> [String] in
+            let name: String = prefix + (entry.key.text ?? "")
+            if let known = classKeys[name] {
+                return keys(below: entry.value, except: known).map { "The key \($0) below \(name) has no effect." }
+            }
+            if case .mapping(let inner) = entry.value { return ignored(inner, prefix: name + ".") }
+            guard isEmpty(entry.value), name != clearable, Settings.named(name)?.standard != "" else { return [] }
+            return ["The empty value of \(name) has no effect."]
+        }
+    }
+
+    /// Whether a value is `""` or `[]`. A key without a value asks for the default instead.
+    private static func isEmpty(_ value: YAMLValue) -> Bool {
+        switch value {
+        case .scalar(let text, let isPlain): text.isEmpty && !isPlain
+        case .list(let list): list.isEmpty
+        case .mapping: false
+        }
+    }
+
+    private static func keys(below value: YAMLValue, except known: Set<String>) -> [String] {
+        switch value {
+        case .scalar: []
+        case .list(let list): list.flatMap { keys(below: $0, except: known) }
+        case .mapping(let entries):
+            entries.flatMap { (entry: YAMLValue.Entry) -> [String] in
+                guard let key = entry.key.text, !known.contains(key) else { return [] }
+                return key == "parameters" ? keys(below: entry.value, except: known) : [key]
+            }
         }
     }
 
@@ -65,6 +109,7 @@ enum ConfigurationFile {
                     try configuration.set(name, list: classes)
                     continue
                 }
+                if name == clearable, isEmpty(entry.value) { try configuration.set(name, "") }
                 switch entry.value {
                 case .mapping(let inner):
                     guard prefix.isEmpty else {
@@ -90,9 +135,14 @@ enum ConfigurationFile {
     private static func compaction(_ classes: [String], _ entries: [YAMLValue.Entry]) -> String {
         var parts: [String] = classes
         for entry in entries where entry.key.text == "parameters" {
-            guard case .mapping(let parameters) = entry.value else { continue }
-            for parameter in parameters {
-                if case .scalar(let name, _) = parameter.key { parts.append("\(name)=\(parameter.value.text ?? "")") }
+            // The mapping may be inside a list, as that of seed_provider is.
+            let values: [YAMLValue] = if case .list(let list) = entry.value { list } else { [entry.value] }
+            for case .mapping(let parameters) in values {
+                for parameter in parameters {
+                    if case .scalar(let name, _) = parameter.key {
+                        parts.append("\(name)=\(parameter.value.text ?? "")")
+                    }
+                }
             }
         }
         return parts.joined(separator: "; ")

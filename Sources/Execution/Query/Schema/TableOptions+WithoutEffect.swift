@@ -12,18 +12,28 @@ extension TableOptions {
     }
 
     private var withoutEffect: [String: String] {
-        [
+        var options: [String: String] = [
             "additional_write_policy": additionalWritePolicy,
             "caching": "\(caching["keys"] ?? "") \(caching["rows_per_partition"] ?? "")",
             "cdc": String(cdc),
             "crc_check_chance": String(crcCheckChance),
+            "expired_sstable_check_frequency_seconds": compaction["expired_sstable_check_frequency_seconds"] ?? "600",
             "incremental_backups": String(incrementalBackups),
             "log_all": compaction["log_all"]?.lowercased() ?? "false",
             "max_index_interval": String(maxIndexInterval),
             "memtable": memtable,
             "min_index_interval": String(minIndexInterval),
             "only_purge_repaired_tombstones": compaction["only_purge_repaired_tombstones"]?.lowercased() ?? "false",
+            "overlap_inclusion_method": compaction["overlap_inclusion_method"]?.uppercased() ?? "TRANSITIVE",
             "provide_overlapping_tombstones": compaction["provide_overlapping_tombstones"]?.uppercased() ?? "NONE",
+            "single_sstable_uplevel": compaction["single_sstable_uplevel"]?.lowercased() ?? "true",
         ]
+        if compaction["class"]?.hasSuffix("LeveledCompactionStrategy") == true {
+            for name in ["bucket_high", "bucket_low", "min_sstable_size"] { options[name] = compaction[name] }
+        }
+        for name in ["DeflateCompressor", "SnappyCompressor"] where compression["class"]?.hasSuffix(name) == true {
+            options["\(name) (LZ4 is used)"] = name
+        }
+        return options
     }
 }
