@@ -251,8 +251,8 @@ package final class BatchLog: Sendable {
         // get the age of the batch.
         let admission: WriteAdmission = node.shards[0].admission
         let ticket = WriteTicket(
-            .batchLog, schemaEpoch: admission.schemaEpoch, truncation: admission.newestTruncation, madeAt: kept.storedAt
-        )
+            .batchLog, schemaEpoch: admission.schemaEpoch,
+            truncation: truncation(before: kept.storedAt, of: kept.mutations), madeAt: kept.storedAt)
         let failures: [CoordinationFailure?] = await self.writes.write(
             wanted(kept.mutations, storedAt: kept.storedAt), .any, .batch, ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
@@ -261,6 +261,18 @@ package final class BatchLog: Sendable {
             if isDone { shared.counters.replayed += 1 } else { shared.counters.failedReplays += 1 }
         }
         return isDone
+    }
+
+    /// The stamp up to which truncations came before a batch. The newest one that this node has heard of may be later, and
+    /// may have ended on the replicas before it begins here.
+    private func truncation(before storedAt: Int64, of mutations: [[UInt8]]) -> Int64 {
+        var known: Int64 = min(truncations?.newest ?? 0, storedAt)
+        for mutation in mutations {
+            // A stamp from a clock that was ahead can be greater than the time of a later batch.
+            guard let id = UUID(mutation.span.bytes), let stamp = truncations?.begun(id) else { continue }
+            if storedAt > truncatedAt(id) ?? .min { known = max(known, stamp) }
+        }
+        return known
     }
 
     /// The mutations that are still to be written: those of tables that exist, that were not truncated after the batch

@@ -1,3 +1,4 @@
+import Administration
 import CQL
 import DataModel
 import Driver
@@ -79,6 +80,29 @@ import Testing
                     "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
             }
             try await cluster.execute("TRUNCATE k.t", at: 1)
+            try await cluster.clients.sleep(for: .seconds(40))
+            #expect(try await cluster.execute(Self.select, at: 1, .all) == [])
+        }
+    }
+
+    @Test func aKeeperThatHasOnlyHeardOfATruncationDoesNotReplayAnOlderBatch() throws {
+        try WriteFixture.started(settings: ["write_request_timeout": "200ms"]).run { cluster in
+            var slow = LinkBehavior()
+            slow.latency = SimulatedLatency(minimum: .milliseconds(1_500), maximum: .milliseconds(1_500))
+            cluster.world.network.setLink(from: cluster.nodes[0].machine, to: cluster.nodes[2].machine, slow)
+            await #expect(throws: (any Error).self) {
+                try await cluster.execute(
+                    "BEGIN BATCH \(Self.insert); INSERT INTO k.t (id, c) VALUES (2, 2); APPLY BATCH")
+            }
+            try await cluster.clients.sleep(for: .milliseconds(1_800))
+            async let truncated: [String] = cluster.execute("TRUNCATE k.t")
+            try await cluster.clients.sleep(for: .milliseconds(400))
+            // The last node hears of the truncation from a replica that refuses this write.
+            try await cluster.execute("DELETE FROM k.t WHERE id = 3", at: 2, .one)
+            try await cluster.clients.sleep(for: .milliseconds(100))
+            _ = try await AdminClient("127.0.0.1", port: 7_199, host: cluster.nodes[2].machine.host)
+                .operate("/replaybatchlog", []) { _ in }
+            _ = try await truncated
             try await cluster.clients.sleep(for: .seconds(40))
             #expect(try await cluster.execute(Self.select, at: 1, .all) == [])
         }
