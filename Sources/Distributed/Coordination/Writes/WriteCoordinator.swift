@@ -336,6 +336,9 @@ public final class WriteCoordinator: @unchecked Sendable {
         #endif
         let age: UInt64 = (replica.host.time.monotonicNanoseconds &- operation.startNanoseconds) / 1_000
         let madeAt: Int64 = operation.ticket.madeAt ?? view.clock.current &- Int64(clamping: age)
+        if operation.ticket.origin == .import {
+            return hintTombstones(of: operation.mutation.array(), for: node, madeAt: madeAt)
+        }
         guard operation.level == .any else {
             operation.mutation.withUnsafeBytes {
                 hints.keep(unsafe RawSpan(_unsafeBytes: $0), for: node, madeAt: madeAt)
@@ -350,6 +353,14 @@ public final class WriteCoordinator: @unchecked Sendable {
                 box.operation.hintIsStored()
             }
         }
+    }
+
+    /// Leaves imported rows to repair. They are older than their hint would be, so it could outlive the tombstones that cover them.
+    private func hintTombstones(of mutation: [UInt8], for node: NodeID, madeAt: Int64) {
+        replica.missed?.note(mutation.span.bytes)
+        // No replica takes a mutation that cannot be decoded.
+        guard let deletions = (try? DecisionOutline(mutation))?.deletions else { return }
+        hints.keep(deletions.span.bytes, for: node, madeAt: madeAt)
     }
 
     // MARK: The pool

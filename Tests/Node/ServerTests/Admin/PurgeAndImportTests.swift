@@ -120,6 +120,29 @@ import Testing
         }
     }
 
+    @Test func aHintOfAnImportDoesNotOutliveTheTombstoneOfItsRow() throws {
+        let options =
+            " WITH gc_grace_seconds = 300 AND tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '1'}"
+        try WriteFixture.started(options: options).run { cluster in
+            for id in 1...2 { try await cluster.execute("INSERT INTO k.t (id, c) VALUES (\(id), 1)", .all) }
+            let folder: String = try await Self.snapshot(cluster)
+            try await cluster.execute("DELETE FROM k.t WHERE id = 1", .all)
+            try await cluster.clients.sleep(for: .seconds(240))
+            for node in 0..<3 { try await Self.operate(cluster, node, "/repair") }
+            await cluster.nodes[2].stop()
+            try await cluster.clients.sleep(for: .seconds(3))
+            #expect(try await Self.operate(cluster, 0, "/import", [("directory", folder)]).reason == nil)
+            // The last node purges the tombstone while the node with the hints is down.
+            await cluster.nodes[0].stop()
+            try await cluster.nodes[2].restart()
+            try await cluster.clients.sleep(for: .seconds(70))
+            try await Self.operate(cluster, 2, "/compact")
+            try await cluster.nodes[0].restart()
+            try await cluster.clients.sleep(for: .seconds(60))
+            #expect(try await cluster.execute("SELECT id FROM k.t", at: 2, .nodeLocal) == ["2"])
+        }
+    }
+
     @Test func aSnapshotOfATableWithoutRowsRestoresTheTable() throws {
         try PurgeAndImportTests.start(nodes: 1).run { cluster in
             try await PurgeAndImportTests.run(
