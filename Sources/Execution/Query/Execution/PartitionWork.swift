@@ -97,11 +97,13 @@ struct PartitionWork: Sendable {
         }
     }
 
+    /// Whether a step deletes a range of rows or the whole partition.
+    var deletesRanges: Bool {
+        steps.contains { $0.plan.kind == .delete && !$0.plan.namesRows && $0.plan.staticChanges.isEmpty }
+    }
+
     /// What the steps write over: the rows that they name, or all when there is a step that names none.
     func writtenOver() throws(CQLError) -> ReadCommand {
-        let deletesRanges: Bool = steps.contains { step in
-            step.plan.kind == .delete && !step.plan.namesRows && step.plan.staticChanges.isEmpty
-        }
         if deletesRanges { return ReadCommand(partitions: .one(token: token, key: key)) }
         var keys: [[UInt8]] = []
         for step in steps where step.plan.namesRows { keys += try step.clusteringKeys() }

@@ -56,6 +56,7 @@ extension ShardWriter {
         guard store.table(id) != nil else {
             throw CQLError.invalid(message: "table \(work.table.name) does not exist")
         }
+        let afterRanges: Int64 = try await timeAfterRanges(work, levels, trace)
         let now: Int64 = host.time.wallSeconds
         let keys: [[UInt8]] = try work.clusteringKeys()
         // Where only static columns matter, the first row is what a client is shown of the partition.
@@ -83,7 +84,7 @@ extension ShardWriter {
                 // Later than what it writes over, so that it wins; and no later than that, so that it costs other rows
                 // nothing when somebody's clock was wrong.
                 let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics)
-                let time: Int64 = max(dataClock.next(), next)
+                let time: Int64 = max(dataClock.next(), next, afterRanges)
                 let mutation: [UInt8] = try work.written(
                     at: time, tie: ballot.tie, host.entropy, isDecided: true
                 ).encoded(after: found)

@@ -38,6 +38,17 @@ extension ShardWriter {
         return written
     }
 
+    /// The first time after the rows that a lightweight transaction deletes without reading them; `.min` while no clock is
+    /// known to be or to have been wrong. On the partition's shard.
+    func timeAfterRanges(_ work: PartitionWork, _ levels: DecisionLevels, _ trace: RequestTrace?) async throws -> Int64
+    {
+        guard work.deletesRanges else { return .min }
+        // The clock notices that it was set back only when it is read.
+        _ = dataClock.current
+        guard dataClock.givenAhead != nil || !dataClock.standing.others.isEmpty else { return .min }
+        return try await timeAfter(work, levels.serial == .localSerial ? .localQuorum : .quorum, levels.timeout, trace)
+    }
+
     /// The first time after all that a request writes over, read at the level of the write. On the partition's shard.
     private func timeAfter(
         _ work: PartitionWork, _ level: Consistency, _ timeout: Duration?, _ trace: RequestTrace?

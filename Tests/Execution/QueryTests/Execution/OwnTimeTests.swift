@@ -32,6 +32,18 @@ import Testing
         #expect(try node.rows("SELECT v, s FROM t WHERE k = 5") == [])
     }
 
+    @Test(arguments: ["k = 1", "k = 1 AND c > 0"])
+    func aConditionalBatchDeletesRowsFromBeforeTheClockWasSetBack(range: String) throws {
+        let node = try NodeUnderTest(Self.table)
+        let clock = try Self.clock(of: node)
+        clock.jump(byMicroseconds: 3_600_000_000)
+        try node.run("INSERT INTO t (k, c, v) VALUES (1, 1, 'old') IF NOT EXISTS")
+        clock.jump(byMicroseconds: -3_600_000_000)
+        let insert = "INSERT INTO t (k, c) VALUES (1, 0) IF NOT EXISTS"
+        #expect(try node.row("BEGIN BATCH \(insert); DELETE FROM t WHERE \(range); APPLY BATCH") == "true")
+        #expect(try node.rows("SELECT v FROM t WHERE k = 1 AND c = 1") == [])
+    }
+
     @Test func aClockThatWasPutBackCostsOtherRowsNothing() throws {
         let node = try NodeUnderTest(Self.table)
         let clock = try Self.clock(of: node)
