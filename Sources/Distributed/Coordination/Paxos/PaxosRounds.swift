@@ -28,6 +28,8 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     package private(set) var latestCommit: PaxosProposal?
     private var commitBallots: [Int: Ballot] = [:]
     private var lastAccepted: PaxosProposal?
+    /// The same among the proposals that write something.
+    private var lastAcceptedWrite: PaxosProposal?
     private var refused: UInt64 = 0
     private var failedPositions: UInt64 = 0
 
@@ -71,6 +73,9 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
             promised |= bit
             if let page { pages[position] = page }
             if let accepted, accepted.ballot > lastAccepted?.ballot ?? .none { lastAccepted = accepted }
+            if let accepted, !accepted.isEmpty, accepted.ballot > lastAcceptedWrite?.ballot ?? .none {
+                lastAcceptedWrite = accepted
+            }
             if let committed {
                 commitBallots[position] = committed.ballot
                 let latest: Ballot = latestCommit?.ballot ?? .none
@@ -86,8 +91,10 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     // MARK: What follows
 
     /// A value that was proposed before and may have been decided, so that nothing else may be proposed first.
-    package var unfinished: PaxosProposal? {
-        guard let last = lastAccepted, !last.isEmpty else { return nil }
+    package var unfinished: PaxosProposal? { ifUndecided(lastAccepted) }
+
+    private func ifUndecided(_ accepted: PaxosProposal?) -> PaxosProposal? {
+        guard let last = accepted, !last.isEmpty else { return nil }
         guard let commit = latestCommit else { return last }
         return last.ballot > commit.ballot && last.origin != commit.origin ? last : nil
     }
@@ -110,8 +117,9 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     }
 
     /// Whether every participant there is has promised and nobody knows of anything unfinished: then no older proposal
-    /// can be decided any more, and nothing needs to be proposed to make sure of it.
-    package var isClean: Bool { promised & rule.members == rule.members && unfinished == nil }
+    /// can be decided any more, and nothing needs to be proposed to make sure of it. A later empty proposal does not
+    /// settle a write, because it may have reached only a minority.
+    package var isClean: Bool { promised & rule.members == rule.members && ifUndecided(lastAcceptedWrite) == nil }
 
     /// What a new value has for ancestors.
     package var lineage: [Ballot] { latestCommit?.lineage ?? [.none] }

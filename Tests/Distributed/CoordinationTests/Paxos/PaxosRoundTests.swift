@@ -74,6 +74,12 @@ import Testing
         #expect(!round([(nil, nil), (nil, nil), (value(2), nil)]).isClean)
     }
 
+    @Test func anEmptyProposalOnAMinorityDoesNotSettleAnEarlierWrite() {
+        let empty = PaxosProposal(ballot: ballot(4), mutation: [])
+        #expect(!round([(value(2), nil), (empty, nil), (nil, nil)]).isClean)
+        #expect(round([(value(2), nil), (empty, value(3)), (nil, value(3))]).isClean)
+    }
+
     @Test func theFateOfAValueFollowsFromWhatWasDecidedSince() {
         #expect(PaxosProposal?.none.fate(of: ballot(5)) == .undecided)
         #expect(PaxosProposal?.some(value(4)).fate(of: ballot(5)) == .undecided)
