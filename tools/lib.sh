@@ -34,12 +34,15 @@ say() { printf '%s==>%s %s\n' "$bold" "$plain" "$*" >&2; }
 warn() { printf '%s==>%s %s\n' "$yellow" "$plain" "$*" >&2; }
 die() { printf '%s==>%s %s\n' "$red" "$plain" "$*" >&2; exit 1; }
 
+# Huge pages and a larger thread cache in malloc save the compiler and the simulator about a quarter of their CPU time.
+fast_malloc=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864:glibc.malloc.tcache_count=4096
+
 # tidied COMMAND…: runs a command of the Swift package manager, which leaves an empty folder behind for every process that
 # it starts, with a folder for temporary files that is removed afterwards.
 tidied() {
     local folder status=0
     folder=$(mktemp -d)
-    TMPDIR="$folder" "$@" || status=$?
+    GLIBC_TUNABLES="$fast_malloc" TMPDIR="$folder" "$@" || status=$?
     rm -rf "$folder"
     return "$status"
 }
@@ -133,7 +136,7 @@ checked_binaries="$checked_folder/debug"
 build_checked() {
     need_build_tools
     (cd "$root" && MARTLET_TEST_GATE=1 tidied swift build --scratch-path "$checked_folder" -debug-info-format none \
-        -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
+        --disable-index-store -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
 }
 
 # is_open PORT [ADDRESS]: whether something accepts connections there, by default at 127.0.0.1.
