@@ -102,11 +102,12 @@ struct MemtableIndexes {
             .sorted { $0.column < $1.column }
     }
 
-    /// Goes on with the present targets of the table's indexes. New indexes are not added, and dropped ones stay.
+    /// Goes on with the present targets of the table's indexes. New indexes are not added. Dropped ones are removed:
+    /// their targets could not decode a user-defined type that gains a field.
     mutating func takeTargets(of indexes: [TableIndex]) {
         self = MemtableIndexes(
-            all: all.map { old in
-                guard let index = indexes.first(where: { $0.id == old.id }) else { return old }
+            all: all.compactMap { old -> MemtableIndex? in
+                guard let index = indexes.first(where: { $0.id == old.id }) else { return nil }
                 let renewed = MemtableIndex(index)
                 renewed.takeEntries(of: old)
                 return renewed

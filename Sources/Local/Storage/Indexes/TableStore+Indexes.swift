@@ -9,11 +9,13 @@ extension TableStore {
         if wanted.isEmpty, indexes.isEmpty { return }
         let known: [TableIndex] = indexes
         indexes = wanted.map { column in
-            guard let index = known.first(where: { $0.definition.id == column.index.id }) else {
+            // A new field can change the version of the terms, and with it the ID. The index is then rebuilt.
+            let target: IndexTarget = IndexTarget(column.index, on: column.column, of: definition)
+            guard let index = known.first(where: { $0.id == target.id }) else {
                 return TableIndex(column, of: definition)
             }
             // Existing entries stay valid: terms leave out trailing null fields.
-            index.target = IndexTarget(column.index, on: column.column, of: definition)
+            index.target = target
             return index
         }
         memtable?.indexes.takeTargets(of: indexes)
