@@ -18,6 +18,8 @@ struct NearestSearch {
     private static let mostKept = 32_768
     /// The absolute rounding error that is allowed for in a cosine.
     private static let cosineError: Float = 1e-6
+    /// The relative rounding error that is allowed for in any distance.
+    private static let roundingError: Float = 1e-5
 
     private let index: TableIndex
     private let table: TableStore
@@ -28,8 +30,10 @@ struct NearestSearch {
     private let placeLimit: Int
     private let entryLimit: Int
     private var seenCount = 0
+    /// The largest quantisation step of the vectors that were kept; zero if all are exact.
+    private var largestStep: Float = 0
 
-    /// The relative error that is allowed for in a distance that a file gives, since its vectors are quantised. Dot
+    /// The largest relative error that is allowed for in a distance that a file gives, since its vectors are quantised. Dot
     /// products do not approach zero for near vectors, and differ much less than other distances do.
     private var tolerance: Float { sought.similarity == .dotProduct ? 0.0005 : 0.01 }
 
@@ -83,7 +87,7 @@ struct NearestSearch {
             }
             // No row behind this entry is nearer than the entry says.
             let isLast: Bool = number == entries.count - 1
-            let bound: Float = entry.distance + (isLast ? abs(entry.distance) * tolerance : 0)
+            let bound: Float = entry.distance + (isLast ? allowance(at: entry.distance) : 0)
             if current.count >= count, current[count - 1].distance <= bound {
                 return answer(current, count, isCut: found.isCut || !isLast)
             }
@@ -103,9 +107,16 @@ struct NearestSearch {
     /// The horizon of an answer whose last place has this distance in the index, with an allowance for quantisation.
     private func horizon(at last: Float?) -> Float {
         guard let last, last.isFinite else { return .infinity }
-        let distance: Float = last + abs(last) * tolerance
+        let distance: Float = last + allowance(at: last)
         // For the cosine, the index measures 2(1 − cos) and `NearVector` 1 − cos.
         return sought.similarity == .cosine ? distance / 2 + NearestSearch.cosineError : distance
+    }
+
+    /// By how much a true distance may exceed the one in the index. A fixed share would be too much for a query that is
+    /// far from all vectors: their distances differ by less, so overwritten vectors would pass for current ones.
+    private func allowance(at distance: Float) -> Float {
+        let quantisation: Float = sought.quantisationError(at: distance, step: largestStep)
+        return min(abs(distance) * tolerance, abs(distance) * NearestSearch.roundingError + quantisation)
     }
 
     /// The distance of the vector that a row has now; nil when it has none.
@@ -217,6 +228,7 @@ struct NearestSearch {
             if found.wants(distance) { nearer.append((index, distance)) }
         }
         if nearer.isEmpty { return false }
+        if group.form == .steps { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
         var isNearer = false
         var next = 0
         group.visitPlaces(nearer.map(\.index)) { _, place in

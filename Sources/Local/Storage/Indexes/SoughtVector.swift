@@ -24,6 +24,17 @@ struct SoughtVector {
         return distance.isNaN ? .infinity : distance
     }
 
+    /// By how much `SoughtDifference` may understate a distance: its own allowance, and 2.5 deviations of the rounding.
+    func quantisationError(at distance: Float, step: Float) -> Float {
+        guard step > 0 else { return 0 }
+        if similarity == .dotProduct {
+            let squaredLength: Float = numbers.reduce(0) { $0 + $1 * $1 }
+            return 1.44 * squaredLength.squareRoot() * step
+        }
+        let allowance: Float = Float(numbers.count) / 6 * step * step
+        return allowance + 1.44 * distance.squareRoot() * step
+    }
+
     /// What is needed for the vectors of a list, which say how they differ from its centre.
     func from(_ centre: [Float]) -> SoughtDifference {
         SoughtDifference(self, centre)

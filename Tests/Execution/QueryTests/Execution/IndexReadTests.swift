@@ -300,6 +300,8 @@ import Testing
         for row in 0..<50 { try node.run("UPDATE t SET v = [\(1_000 + row), 1] WHERE k = 1 AND c = \(row)") }
         if flushes { try node.flush() }
         #expect(try node.rows("SELECT c FROM t ORDER BY v ANN OF [0, 1] LIMIT 3") == ["50", "51", "52"])
+        // From here, all squared distances differ by less than 1%.
+        #expect(try node.rows("SELECT c FROM t ORDER BY v ANN OF [0, 12000] LIMIT 3") == ["50", "51", "52"])
     }
 
     @Test(arguments: ["k, v", "(k, v)"]) func vectorsInThePrimaryKeyAreFound(key: String) throws {
