@@ -207,7 +207,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private func search(_ body: RawSpan, _ reply: ReplyPlace) {
         let request: PlaceRequest
         do throws(DecodingError) {
-            request = try PlaceRequest(decoding: body)
+            var decoded: PlaceRequest = try PlaceRequest(decoding: body)
+            decoded.command.deadlineNanoseconds = reply.deadlineNanoseconds
+            request = decoded
         } catch {
             return messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
         }

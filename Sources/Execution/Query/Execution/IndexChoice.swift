@@ -19,6 +19,8 @@ extension SelectPlan {
 extension ShardReader {
     /// Up to how many rows are counted for each condition.
     private static var countLimit: Int { 500 }
+    /// How long the rows of one condition are counted at most.
+    private static var countNanoseconds: UInt64 { 500_000_000 }
 
     /// Of several conditions that indexes find the rows of, the one with the fewest, by what this shard has.
     ///
@@ -36,9 +38,10 @@ extension ShardReader {
             table.memtableCount + table.sstableCount > 0
         else { return choices }
         for place in choices.indices {
-            let search = IndexCommand(
+            var search: IndexCommand = IndexCommand(
                 index: choices[place].use.index.target.id, terms: choices[place].terms, partitions: partitions,
                 placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
+            search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countNanoseconds
             // Only an estimate: if the local data is corrupt, other replicas can still answer.
             if case .places(let places, isComplete: true, _)? = try? await table.findPlaces(search) {
                 choices[place].rowCount = places.count

@@ -139,13 +139,16 @@ final class ReadProxy: @unchecked Sendable {
         _ context: RequestContext
     ) async throws -> IndexAnswer {
         let left: UInt32 = read.deadline.leftMilliseconds(host.time)
-        guard left > 0 else {
-            throw CQLError.readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
-        }
+        let timeout: CQLError = .readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
+        guard left > 0 else { throw timeout }
+        var search: IndexCommand = search
+        search.deadlineNanoseconds = read.deadline.nanoseconds
         do {
-            return try await coordination.reads.places(
+            let answer: IndexAnswer = try await coordination.reads.places(
                 PlaceRequest(table: table.definition.id, command: search), replicas, context.consistency,
                 timeoutMilliseconds: left, trace: context.trace)
+            if read.deadline.hasPassed(host.time) { throw timeout }
+            return answer
         } catch let failure as CoordinationFailure { throw coordination.view.cqlError(failure) }
     }
 }

@@ -95,6 +95,8 @@ public struct IndexCommand: Hashable, Sendable {
     public var nearestTo: [UInt8]?
     /// How many entries are looked at before it is said that there are too many.
     public var entryLimit: Int
+    /// When a search for terms gives up, on this node's monotonic clock. It is not sent to replicas.
+    public var deadlineNanoseconds: UInt64 = .max
 
     public init(
         index: UInt64, terms: [IndexTerms], partitions: PartitionRange, after: IndexPlace? = nil, placeLimit: Int,

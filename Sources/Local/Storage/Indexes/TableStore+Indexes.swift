@@ -100,6 +100,7 @@ struct PlaceSearch {
     let command: IndexCommand
     let index: TableIndex
     private let cache: BlockCache
+    private let time: any TimeSource
     private let view: IndexView
     private var found: FoundPlaces
     private let slice: ClusteringSlice
@@ -108,6 +109,7 @@ struct PlaceSearch {
         self.command = command
         self.index = index
         self.cache = table.shard.cache
+        self.time = table.shard.host.time
         var partitions: PartitionRange = command.partitions
         if let after = command.after, case .range(_, let end) = partitions {
             partitions = .range(start: .before(after.token, after.key), end: end)
@@ -126,13 +128,22 @@ struct PlaceSearch {
 
     mutating func run() async throws(StorageError) -> IndexAnswer {
         guard ByteOrder.precedes(slice.start, slice.end) else { return .places([], isComplete: true) }
-        for terms in command.terms {
-            guard try await searchEntries(terms) else { return .tooMany }
+        for (number, terms) in command.terms.enumerated() {
+            guard !isOverdue, try await searchEntries(terms) else { return .tooMany }
+            if (number + 1) % PlaceSearch.stepsInATurn == 0 { await Task.yield() }
         }
         guard try await searchRows() else { return .notReady }
         do throws(DecodingError) {
             return try found.answer()
         } catch { throw .decoding(error) }
+    }
+
+    private var isOverdue: Bool { time.monotonicNanoseconds >= command.deadlineNanoseconds }
+
+    /// Lets others on the loop work; false when the deadline has passed.
+    private func takeTurns() async -> Bool {
+        await Task.yield()
+        return !isOverdue
     }
 
     /// False when there are too many entries.
@@ -164,7 +175,7 @@ struct PlaceSearch {
                 if !isOne, placeCount > command.entryLimit { return false }
             }
             stepCount += 1
-            if stepCount % PlaceSearch.stepsInATurn == 0 { await Task.yield() }
+            if stepCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
         }
     }
 
@@ -180,7 +191,7 @@ struct PlaceSearch {
             guard term.withTerm({ terms.admits($0) }) else {
                 next = run.end(from: next)
                 skippedCount += 1
-                if skippedCount % PlaceSearch.stepsInATurn == 0 { await Task.yield() }
+                if skippedCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
                 continue
             }
             if term.compare(start) < 0 { next = run.index(of: start, from: next) }
@@ -203,7 +214,7 @@ struct PlaceSearch {
                 // Places of one term are in order.
                 if placeCount > found.limit, case .one = terms { return true }
                 if placeCount > command.entryLimit { return false }
-                if placeCount % PlaceSearch.stepsInATurn == 0 { await Task.yield() }
+                if placeCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
             }
         }
         return true
@@ -227,7 +238,7 @@ struct PlaceSearch {
             if placeCount > found.limit { return true }
             stepCount += 1
             if stepCount > command.entryLimit { return false }
-            if stepCount % PlaceSearch.stepsInATurn == 0 { await Task.yield() }
+            if stepCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
         }
     }
 }

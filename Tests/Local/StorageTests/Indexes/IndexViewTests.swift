@@ -45,6 +45,21 @@ import Testing
         #expect(counts == [0, 3])
     }
 
+    @Test func aSearchGivesUpAtItsDeadline() throws {
+        let world = SimulatedWorld(seed: 1)
+        let machine = world.makeHost(name: "a", loopCount: 1)
+        let answers: [IndexAnswer] = try world.run(on: machine.host.loops[0]) {
+            let options = StorageOptions(dataDirectory: "/data", commitLogDirectory: "/log")
+            let engine = try await StorageEngine.open(options, host: machine.host, tables: [Self.table])
+            let table = try #require(engine.shards[0].table(EngineChange.table))
+            var command = IndexCommand(index: 7, terms: [.range(start: [], end: nil)], partitions: .all, placeLimit: 10)
+            let timely: IndexAnswer = try await table.findPlaces(command)
+            command.deadlineNanoseconds = machine.host.time.monotonicNanoseconds
+            return [timely, try await table.findPlaces(command)]
+        }
+        #expect(answers == [.places([], isComplete: true), .tooMany])
+    }
+
     @Test func aCorruptFileDoesNotHoldUpTheIndexesOfOthers() throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a", loopCount: 1)
