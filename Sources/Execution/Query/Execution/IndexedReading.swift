@@ -114,11 +114,12 @@ final class IndexedReading: @unchecked Sendable {
 
     /// Takes what the index has for a part; whether nothing more is wanted.
     private func take(_ command: ReadCommand, _ replicas: ReplicaPlan?) async throws -> Bool {
+        let start: IndexPlace? = namesPartitions ? nil : command.placeBeforeRows
         var after: IndexPlace?
         while true {
             let limit: Int = placeLimit(read.run.wantedRowCount)
             let search = IndexCommand(
-                index: index, terms: terms, partitions: command.partitions, after: after, placeLimit: limit)
+                index: index, terms: terms, partitions: command.partitions, after: after ?? start, placeLimit: limit)
             let answer: IndexAnswer
             do {
                 answer = try await reader.proxy.places(search, replicas, plan.table, read, context)
@@ -131,8 +132,9 @@ final class IndexedReading: @unchecked Sendable {
             }
             context.trace?.add("The index matched \(places.count) rows\(isComplete ? "" : " and more")")
             let commands: [ReadCommand] = command.rows(at: places, namesPartitions: namesPartitions)
-            if try await takeRows(commands, isComplete: isComplete) { return true }
-            if isComplete { return false }
+            let isLast: Bool = isComplete || places.last.map { command.ends(before: $0) } ?? false
+            if try await takeRows(commands, isComplete: isLast) { return true }
+            if isLast { return false }
             after = places.last
         }
     }
@@ -151,6 +153,25 @@ final class IndexedReading: @unchecked Sendable {
 }
 
 extension ReadCommand {
+    /// A place shortly before the first wanted row, if the read begins inside a partition.
+    var placeBeforeRows: IndexPlace? {
+        let first: PartitionPosition
+        switch partitions {
+        case .one(let token, let key): first = .before(token, key)
+        case .range(let start, _): first = start
+        }
+        guard let key = first.key, !first.isAfter else { return nil }
+        let wanted: [ClusteringSlice] = key.withUnsafeBytes { self.slices(of: first.token, $0) }
+        guard let start = wanted.first?.start, start.count > 1 else { return nil }
+        return IndexPlace(token: first.token, key: key, clustering: Array(start.dropLast()))
+    }
+
+    /// Whether this reads one partition, and wants none of its rows from a place on.
+    func ends(before place: IndexPlace) -> Bool {
+        guard case .one = partitions, let end = slices.last?.end else { return false }
+        return !ByteOrder.precedes(place.clustering, end)
+    }
+
     /// Reads of the partitions of some places, in order, and of their rows that were found.
     func rows(at places: [IndexPlace], namesPartitions: Bool) -> [ReadCommand] {
         var commands: [ReadCommand] = []

@@ -103,6 +103,16 @@ import Testing
         #expect(try node.rows("SELECT count(*) FROM t WHERE v = 1 AND k = 1") == ["300"])
     }
 
+    @Test func aSearchCoversOnlyTheWantedRowsOfAPartition() {
+        func place(_ row: [UInt8]) -> IndexPlace { IndexPlace(token: .minimum, key: [1], clustering: row) }
+        let command = ReadCommand(
+            partitions: .one(token: .minimum, key: [1]), slices: [ClusteringSlice(start: [3, 5, 0], end: [3, 9])])
+        #expect(command.placeBeforeRows == place([3, 5]))
+        #expect(!command.ends(before: place([3, 8])))
+        #expect(command.ends(before: place([3, 9])))
+        #expect(ReadCommand(partitions: .all).placeBeforeRows == nil)
+    }
+
     @Test func anIndexOfRowsThatAreThereFindsThem() throws {
         let node = try NodeUnderTest("CREATE TABLE t (k int PRIMARY KEY, v int)")
         for key in 0..<50 { try node.run("INSERT INTO t (k, v) VALUES (\(key), \(key % 5))") }
