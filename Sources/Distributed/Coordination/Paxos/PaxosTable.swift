@@ -45,10 +45,10 @@ package struct PaxosTable: Sendable {
 
     // MARK: Reading
 
-    /// A state as it is stored, and the timestamp that the next version of the row has to be written after.
+    /// A state as it is stored, and the timestamps that the next versions of its cells have to be written after.
     package struct Stored: Sendable, Equatable {
         package var state = PaxosState()
-        package var timestamp: Int64 = 0
+        fileprivate var timestamps: [UInt16: Int64] = [:]
         /// Says which node has recorded the decision: streaming brings the rows of other nodes. Nil from release 1.5.
         package var receipt: UInt32?
 
@@ -60,7 +60,7 @@ package struct PaxosTable: Sendable {
         var stored = Stored()
         var reader = try RowReader(row)
         while let cell = try reader.next() {
-            stored.timestamp = max(stored.timestamp, cell.timestamp)
+            stored.timestamps[cell.column] = cell.timestamp
             guard cell.isLive(at: now) else { continue }
             let value = row.extracting(cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount))
             switch cell.column {
@@ -112,15 +112,16 @@ package struct PaxosTable: Sendable {
         receipt: UInt32? = nil
     ) throws(InvalidValue) -> [UInt8] {
         let clustering: [UInt8] = try self.clustering(of: table)
-        let timestamp: Int64 = max(stored.timestamp &+ 1, state.floor.microseconds)
         var writer = ByteWriter(capacity: 256 + (state.accepted?.mutation.count ?? 0))
         var mutation = MutationWriter(
             table: id, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
         mutation.beginRows(&writer)
         let start: Int = mutation.beginRow(clustering: clustering.span.bytes, to: &writer)
-        var row = RowWriter(marker: nil, baseTimestamp: timestamp, deletion: .none, to: &writer)
+        var row = RowWriter(marker: nil, baseTimestamp: state.floor.microseconds, deletion: .none, to: &writer)
         for column in columns {
             guard let change = change(of: column, from: stored.state, to: state, receipt, lifetime) else { continue }
+            let previous: Int64 = stored.timestamps[column] ?? 0
+            let timestamp: Int64 = max(previous &+ 1, ballot(of: column, in: state).microseconds)
             if let value = change.value {
                 row.live(
                     column: column, timestamp: timestamp, ttl: lifetime.seconds, expiresSeconds: change.expiry,
@@ -134,6 +135,16 @@ package struct PaxosTable: Sendable {
         mutation.beginRanges(&writer)
         mutation.finish(&writer)
         return writer.array()
+    }
+
+    /// The ballot that dates a cell. Streaming merges the rows of several replicas by timestamp, so a late commit must not
+    /// be dated by a newer promise: it would hide what another replica has accepted or committed in between.
+    private func ballot(of column: UInt16, in state: PaxosState) -> Ballot {
+        switch column {
+        case promised: state.promised
+        case accepted, acceptedBallot: (state.accepted ?? state.committed)?.ballot ?? .none
+        default: state.committed?.ballot ?? .none
+        }
     }
 
     private func change(

@@ -224,10 +224,27 @@ import Testing
                     rows, try PaxosReplicaTests.row(table, from: stored, to: next, graceSeconds: 864_000))
                 let read = try table.read(rows.span.bytes, now: PaxosReplicaTests.now)
                 #expect(read.state == next)
-                #expect(read.timestamp > stored.timestamp)
                 stored = read
             }
         }
+    }
+
+    @Test func aLateCommitDoesNotHideNewerValuesWhenRowsOfTwoReplicasMerge() throws {
+        let table = try #require(PaxosTable(PaxosWorld.definition))
+        let (old, decided, accepted) = (Self.value(1, "a"), Self.value(2, "b"), Self.value(3, "c"))
+        func row(_ states: PaxosState...) throws -> [UInt8] {
+            try states.reduce([]) { row, state in
+                let stored = row.isEmpty ? PaxosTable.Stored() : try table.read(row.span.bytes, now: Self.now)
+                return try Self.merge(row, try Self.row(table, from: stored, to: state, graceSeconds: 864_000))
+            }
+        }
+        let current = try row(PaxosState(promised: accepted.ballot, accepted: accepted, committed: decided))
+        let late = try row(
+            PaxosState(promised: old.ballot, accepted: old), PaxosState(promised: Self.ballot(4), accepted: old),
+            PaxosState(promised: Self.ballot(4), committed: old))
+        let merged = try Self.merge(current, late)
+        let state = try table.read(merged.span.bytes, now: Self.now).state
+        #expect(state == PaxosState(promised: Self.ballot(4), accepted: accepted, committed: decided))
     }
 
     @Test func statesExpireAndADecisionCountsFromItsOrigin() throws {
