@@ -93,10 +93,8 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
             }
             await self.index([file], of: table, throttle: shard.throttle)
             let isLive: Bool = table.sstables.contains { $0.generation == file.generation }
-            // It may have been merged or dropped meanwhile.
-            if !isLive || !table.indexes.contains(where: { $0 === index }) {
-                shard.directory.retire(index.remove([file.generation]))
-            }
+            // The SSTable may have been compacted meanwhile.
+            for built in table.indexes where !isLive { shard.directory.retire(built.remove([file.generation])) }
             guard isLive, index.files[file.generation] == nil, table.indexes.contains(where: { $0 === index }) else {
                 continue
             }
