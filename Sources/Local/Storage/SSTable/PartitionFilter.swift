@@ -112,7 +112,8 @@ struct FilterSize {
     /// the full lines answer wrongly more often. The expectation over that distribution is what is compared.
     init(chance: Double) {
         let wanted: Double = max(chance, 0.000_01)
-        var bits: Double = 2
+        // No Bloom filter needs fewer than log2(1 / chance) / ln 2 bits a key.
+        var bits: Double = max(2, (Double(-wanted.exponent - 1) * 1.44).rounded(.down))
         while bits < 64 {
             let best: Int = max(1, min(24, Int(bits * 0.69)))
             for probes in max(1, best - 1)...best

@@ -265,7 +265,9 @@ struct MembershipRoutes: Sendable {
 
     /// Addresses, which people know, instead of ids.
     private static func withAddresses(_ words: String, _ metadata: ClusterMetadata?) -> String {
-        (metadata?.members ?? []).reduce(words) { words, member in
+        // Progress is polled often, and most of its texts name no node.
+        guard words.utf8.contains(UInt8(ascii: "-")) else { return words }
+        return (metadata?.members ?? []).reduce(words) { words, member in
             words.replacing(member.id.description, with: member.internode.hostText)
         }
     }
