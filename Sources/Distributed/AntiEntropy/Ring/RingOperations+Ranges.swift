@@ -13,12 +13,12 @@ extension RingOperations {
     package func rebuild(
         from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void = { _ in }
     ) async throws {
-        let plan: RebuildPlan = try await fetchOwnedRanges(from: datacenter, keyspaces: keyspaces, tell)
-        if plan.recovered.isEmpty { return }
+        let recovered: [RebuildPlan.Recovery] = try await fetchOwnedRanges(from: datacenter, keyspaces: keyspaces, tell)
+        if recovered.isEmpty { return }
         // An owner has them now, so `cleanup` may delete them. Other owners may not, so nothing does by itself.
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = before
-            for (keyspace, node, ranges) in plan.recovered {
+            for (keyspace, node, ranges) in recovered {
                 var entry: RetainedRanges.Entry = after.retained[keyspace, node]
                 entry.unconfirmed = entry.unconfirmed.union(entry.unstreamed.intersection(ranges))
                 entry.unstreamed = entry.unstreamed.subtracting(ranges)
@@ -29,19 +29,24 @@ extension RingOperations {
     }
 
     /// Fetches again if ranges have moved meanwhile: a source that has cleaned them up has streamed nothing.
+    ///
+    /// - Returns: what former owners need no longer retain. That is nothing if the ring changed during the last fetch: this
+    ///   node may have passed a range on before its rows arrived.
     private func fetchOwnedRanges(
         from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void
-    ) async throws -> RebuildPlan {
+    ) async throws -> [RebuildPlan.Recovery] {
         var fetched: (plan: RebuildPlan, epoch: UInt64)?
         while true {
-            if let fetched, parts.log.current?.placementEpoch == fetched.epoch { return fetched.plan }
+            if let fetched, parts.log.current?.placementEpoch == fetched.epoch { return fetched.plan.recovered }
             try await waitForReplication(of: keyspaces, tell)
             guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
             let plan = try RebuildPlan(
                 of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
-            if let fetched, Set(fetched.plan.parts).isSuperset(of: plan.parts) { return fetched.plan }
+            if let fetched, Set(fetched.plan.parts).isSuperset(of: plan.parts) { return [] }
             let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-            try await parts.receiver.pull(RangePull(id: id, title: "Rebuild", parts: plan.parts)) { _, _ in }
+            var pull: RangePull = RangePull(id: id, title: "Rebuild", parts: plan.parts)
+            pull.heldKeyspaces = plan.retainedKeyspaces.sorted()
+            try await parts.receiver.pull(pull) { _, _ in }
             fetched = (plan, metadata.placementEpoch)
         }
     }
@@ -82,15 +87,21 @@ extension RingOperations {
 
 /// Where a rebuild fetches each range from.
 struct RebuildPlan: Sendable {
+    typealias Recovery = (keyspace: String, node: NodeID, ranges: RangeSet)
+
     private(set) var parts: [RangePull.Part] = []
-    /// What it fetches from former owners that never streamed it.
-    private(set) var recovered: [(keyspace: String, node: NodeID, ranges: RangeSet)] = []
+    /// What it fetches from former owners that never streamed it, except ranges that are moving: their next owner may
+    /// have streamed them already.
+    private(set) var recovered: [Recovery] = []
+    /// The keyspaces of which it fetches anything from such former owners.
+    private(set) var retainedKeyspaces: Set<String> = []
 
     init(
         of local: NodeID, from datacenter: String?, keyspaces: [String]?, in metadata: ClusterMetadata,
         isAlive: (NodeID) -> Bool
     ) throws(RebuildFailure) {
         let topology = Topology(metadata, local: local)
+        var soleReplicaFailure: RebuildFailure?
         for (strategy, names) in metadata.keyspacesByStrategy {
             for name in names where keyspaces?.contains(name) ?? true {
                 let keepers: [(node: NodeID, ranges: RangeSet)] = metadata.members
@@ -106,13 +117,18 @@ struct RebuildPlan: Sendable {
                         if common.isEmpty { continue }
                         guard isAlive(keeper.node) else { throw failure }
                         bySources[[keeper.node], default: []] += common.ranges
-                        recovered.append((name, keeper.node, common))
+                        retainedKeyspaces.insert(name)
+                        if placed.replicas.isSettled, metadata.replicationChange(of: name) == nil {
+                            recovered.append((name, keeper.node, common))
+                        }
                         open = open.subtracting(common)
                     }
                     let sources: [NodeID] = RebuildPlan.sources(placed.replicas, local, datacenter, topology, isAlive)
                     if !sources.isEmpty { bySources[sources, default: []] += placed.range.unwrapped }
                     let isExcused: Bool = open.isEmpty || ClusterMetadata.ownKeyspaces.contains(name)
-                    guard !sources.isEmpty || isExcused else { throw failure }
+                    if !sources.isEmpty || isExcused { continue }
+                    guard datacenter == nil, placed.replicas.natural == [local] else { throw failure }
+                    soleReplicaFailure = soleReplicaFailure ?? failure
                 }
                 for (sources, ranges) in bySources.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
                     parts.append(
@@ -121,6 +137,8 @@ struct RebuildPlan: Sendable {
                 }
             }
         }
+        // A range that no other node has must not keep the retained ones from being recovered.
+        if let soleReplicaFailure, retainedKeyspaces.isEmpty { throw soleReplicaFailure }
     }
 
     /// The replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, those of other

@@ -66,7 +66,7 @@ extension NodeStart {
             watermarks: repair.watermarks)
         return NodeStreams(
             source: source, receiver: receiver, engine: engine, metadata: metadata, local: NodeID(local.hostID),
-            applied: applied, host: host)
+            applied: applied, holds: repair.watermarks.holds, host: host)
     }
 
     /// Returns once this node owns its tokens, with their data.

@@ -15,15 +15,17 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
     package let metadata: MetadataLog
     package let local: NodeID
     private let applied: AppliedEpoch
+    private let holds: PurgeHolds
     private let host: Host
 
     private static let schemaPatience: Duration = .seconds(10)
 
     init(
         source: StreamSource, receiver: StreamReceiver, engine: StorageEngine, metadata: MetadataLog, local: NodeID,
-        applied: AppliedEpoch, host: Host
+        applied: AppliedEpoch, holds: PurgeHolds, host: Host
     ) {
         self.applied = applied
+        self.holds = holds
         self.host = host
         self.source = source
         self.receiver = receiver
@@ -37,6 +39,9 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
         _ pull: RangePull, held: @escaping @Sendable (_ part: Int, _ ranges: RangeSet) async -> Void
     ) async throws {
         let schema: Schema = metadata.current?.schema ?? Schema()
+        let heldTables: [UUID] = pull.heldKeyspaces.flatMap { tables(of: $0, schema) }
+        for table in heldTables { holds.begin(table) }
+        defer { for table in heldTables { holds.end(table) } }
         try await waitForTables(of: schema)
         let parts: [StreamReceiver.Part] = pull.parts.map { part in
             StreamReceiver.Part(
