@@ -133,6 +133,8 @@ extension RingOperations {
             }
             open.removeAll(where: done.contains)
             if done.count == asked.count { continue }
+            // A corrupt SSTable is not cleaned up until it is healed, and healing may be waiting for the dead node.
+            if let dead = change.dead { try await declareLost(dead) }
             try await host.time.sleep(for: settings.interval)
             try await lookAround(since: present)
         }

@@ -19,6 +19,8 @@ final class StreamSession: @unchecked Sendable {
     private var lanes: [UInt32: StreamLane] = [:]
     private var checksums: [UInt32: FileChecksum] = [:]
     var progress: StreamProgress
+    /// The path of the SSTable that was last sent to its end, until the peer asks for more and so shows that it took it.
+    private(set) var unacceptedPath: String?
 
     /// Lanes of one session: a shard of the other node has one.
     private static let laneCountLimit = 4_096
@@ -56,6 +58,7 @@ final class StreamSession: @unchecked Sendable {
             throw Refusal(code: StreamRefusal.malformed, reason: "no file with this number")
         }
         let table: SSTable = capture.files[Int(request.number)].table
+        unacceptedPath = nil
         let checksum: FileChecksum
         if let known = checksums[request.number] {
             checksum = known
@@ -68,6 +71,7 @@ final class StreamSession: @unchecked Sendable {
                 throw Refusal(code: StreamRefusal.malformed, reason: "a place behind the end of a file")
             }
             let sum: UInt32 = try await checksum.finish()
+            unacceptedPath = table.path
             progress.fileCount += 1
             var writer = ByteWriter(capacity: 4)
             writer.write(sum)
@@ -88,6 +92,7 @@ final class StreamSession: @unchecked Sendable {
     // MARK: Rows
 
     func lane(_ request: StreamMessages.Rows) throws(Refusal) -> StreamLane {
+        unacceptedPath = nil
         if let known = lanes[request.lane], request.start == nil || request.start == known.start { return known }
         guard request.sequence == 0, let start = request.start else {
             throw Refusal(code: StreamRefusal.gone, reason: "no such lane")

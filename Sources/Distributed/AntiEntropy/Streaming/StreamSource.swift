@@ -28,6 +28,8 @@ package final class StreamSource: @unchecked Sendable {
     private var sessions: [UUID: StreamSession] = [:]
     /// Sessions whose files are being gathered.
     private var opening: Set<UUID> = []
+    /// The paths of the SSTables that are being checked.
+    private var verifying: Set<String> = []
     private var near: StreamThrottle
     private var far: StreamThrottle
     private var isStopped = false
@@ -178,8 +180,21 @@ package final class StreamSource: @unchecked Sendable {
         guard body.count == 16, let id = UUID(body.span.bytes) else {
             throw Refusal(code: StreamRefusal.malformed, reason: "no id of a session")
         }
-        if let session = sessions[id], session.peer == message.sender { sessions[id] = nil }
+        guard let session = sessions[id], session.peer == message.sender else { return [] }
+        sessions[id] = nil
+        if let path = session.unacceptedPath { verify(path, of: session.request.table) }
         return []
+    }
+
+    /// Checks an SSTable that a peer has not taken. Whole files are sent unchecked, so a corrupt one would otherwise be
+    /// offered again and again.
+    private func verify(_ path: String, of table: UUID) {
+        guard verifying.insert(path).inserted else { return }
+        host.background.run("verify a streamed SSTable", on: host.loops[0]) { [self] in
+            // Storage sets a corrupt SSTable aside. If the check itself fails, the peer's next attempt repeats it.
+            _ = try? await engine.verify(table: table, only: path)
+            await host.loops[0].value { [self] in _ = verifying.remove(path) }
+        }
     }
 
     // MARK: Data

@@ -109,12 +109,15 @@ extension StorageEngine {
 
     /// Reads all files of a table and holds them against themselves.
     ///
+    /// - Parameter path: of the one SSTable to read; nil for all.
     /// - Returns: how many there are, and the damage that was found, one entry for each file.
-    package func verify(table id: UUID) async throws(StorageError) -> (fileCount: Int, damages: [StorageError]) {
+    package func verify(
+        table id: UUID, only path: String? = nil
+    ) async throws(StorageError) -> (fileCount: Int, damages: [StorageError]) {
         let parts: [[StorageError?]] = try await fromEachShardAsync("verify files") { (shard) throws(StorageError) in
             var outcomes: [StorageError?] = []
             for file in shard.table(id)?.lostFiles ?? [] { outcomes.append(file.reason) }
-            for file in shard.table(id)?.sstables ?? [] {
+            for file in shard.table(id)?.sstables ?? [] where path == nil || file.table.path == path {
                 do throws(StorageError) {
                     // What was read when it was opened may have been damaged since.
                     await (try await SSTable.open(path: file.table.path, disk: shard.host.disk)).close()

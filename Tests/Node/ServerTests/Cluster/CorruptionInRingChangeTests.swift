@@ -1,0 +1,56 @@
+import AntiEntropy
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+@testable import NodeCore
+
+/// A corrupt SSTable that other replicas can heal does not block a ring change.
+@Suite struct CorruptionInRingChangeTests {
+    /// Gives node 0 one SSTable of a table, and flips a bit in its rows.
+    private func corrupt(_ name: String, _ nodes: OperatedCluster) async throws {
+        let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", name)).id
+        let paths: [String] = try await nodes[0].carryOut { node in
+            try await node.parts.engine.flush()
+            try await node.parts.engine.compact(table: table)
+            let capture = try await node.parts.engine.capture(table: table, ranges: .all, wholeByteCount: 0)
+            return capture?.files.map(\.table.path) ?? []
+        }
+        nodes[0].machine.disk.flipBit(0, ofByte: 64, in: try #require(paths.first))
+    }
+
+    @Test func aSourceHealsAnSSTableThatTheNewReplicaRejects() throws {
+        try OperatedCluster.run(["a", "a", "b"], replication: "'a': 2", settings: ["sstable_verify_window": "0s"]) {
+            nodes in
+            try await nodes.fillLarge()
+            try await corrupt("large", nodes)
+            try await nodes.alter("'b': 1")
+            try await nodes.settle()
+            #expect(try await nodes.count("k.large", at: 2, .one) == 40)
+        }
+    }
+
+    @Test func aDeadNodeIsRemovedWhileItsSuccessorWaitsForItToHeal() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3", settings: ["num_tokens": "16"]) { nodes in
+            try await nodes.fill(.all)
+            let dead = try nodes.id(3)
+            try await nodes.kill(3)
+            try await corrupt("t", nodes)
+            await nodes[0].stop()
+            try await nodes.restart(0)
+            let host = nodes.cluster.clients.host
+            let removal = LoopWork<Void, any Error>("remove", on: host.loops[0], of: host) {
+                _ = try await nodes.ring(at: 1) { try await $0.remove(dead) }
+            }
+            try await nodes.wait(90)
+            try #require(nodes[1].running?.parts.metadata.current?.member(dead)?.state == .left)
+            try await removal.value()
+            #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
+        }
+    }
+}
