@@ -6,7 +6,7 @@ package import Storage
 package final class CompiledIndex: Sendable {
     package let definition: IndexDefinition
     package let column: CompiledColumn
-    package let target: IndexTarget
+    package let target: Storage.IndexTarget
 
     init(_ found: ColumnIndex, _ column: CompiledColumn, of table: TableDefinition) {
         self.definition = found.index

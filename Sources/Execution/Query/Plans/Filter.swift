@@ -21,7 +21,7 @@ package struct Filter: Sendable {
     package var column: CompiledColumn
     package var check: Check
     /// What an index makes of text before it compares it: conditions that it serves hold for such text.
-    package var analysis: TextAnalysis?
+    package var analysis: Storage.TextAnalysis?
     /// Whether a range compares IPv4 addresses in their IPv6 form, as a storage-attached index does.
     var comparesAsIPv6: Bool = false
 
