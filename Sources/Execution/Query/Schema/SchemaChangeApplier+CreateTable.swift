@@ -113,7 +113,7 @@ extension SchemaChangeApplier {
     /// Cassandra warns through a guardrail, whose name is in the sentence.
     func warnings(about options: TableOptions, keyspace: String) -> [String] {
         guard options.defaultTimeToLive == 0, !SystemKeyspaceNames.isSystem(keyspace),
-            options.compaction["class"] == CompactionOptions.Strategy.timeWindow.className
+            options.compaction["class"] == CompactionClass.timeWindow.className
         else { return [] }
         return [
             "Guardrail zero_ttl_on_twcs violated: 0 default_time_to_live on a table with "

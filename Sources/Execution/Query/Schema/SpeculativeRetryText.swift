@@ -1,4 +1,5 @@
 internal import CQL
+internal import DataModel
 
 /// The grammar of `speculative_retry` and `additional_write_policy`:
 ///

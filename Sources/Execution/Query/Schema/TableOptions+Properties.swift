@@ -42,7 +42,11 @@ extension TableOptions {
             compaction = checked.map
             if isNew { bloomFilterFalsePositiveChance = checked.bloomFilterFalsePositiveChance }
         }
-        if let map = try properties.map("compression") { compression = try CompressionOptions.normalized(map) }
+        if let map = try properties.map("compression") {
+            let parsed: CompressionOptions = CompressionOptions(map)
+            if let problem = parsed.problem { throw .configError(message: problem) }
+            compression = parsed.map
+        }
         if properties.has("extensions") {
             guard let entries = properties.entries("extensions") else {
                 throw .syntaxError(message: "Invalid value for property 'extensions'. It should be a map.")

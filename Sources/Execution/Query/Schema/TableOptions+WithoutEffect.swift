@@ -1,4 +1,5 @@
 internal import DataModel
+internal import Storage
 
 /// The options that are stored for compatibility with Cassandra, but change nothing.
 extension TableOptions {
@@ -31,9 +32,6 @@ extension TableOptions {
         if compaction["class"]?.hasSuffix("LeveledCompactionStrategy") == true {
             for name in ["bucket_high", "bucket_low", "min_sstable_size"] { options[name] = compaction[name] }
         }
-        for name in ["DeflateCompressor", "SnappyCompressor"] where compression["class"]?.hasSuffix(name) == true {
-            options["\(name) (LZ4 is used)"] = name
-        }
-        return options
+        return options.merging(CompressionOptions(compression).withoutEffect) { kept, _ in kept }
     }
 }

@@ -19,4 +19,15 @@ package enum ByteSizeText {
         guard let number = Double(body), !number.isNaN else { return nil }
         return (number * factor).rounded(.towardZero)
     }
+
+    /// `1.000MiB`.
+    package static func print(_ byteCount: Double) -> String {
+        var value: Double = byteCount
+        var index = -1
+        while value.magnitude >= 1024, index < prefixes.count - 1 {
+            value /= 1024
+            index += 1
+        }
+        return index < 0 ? "\(Int64(value))B" : "\(JavaText.thousandths(value))\(prefixes[index])iB"
+    }
 }

@@ -9,39 +9,6 @@ package enum BlockCompression: Sendable, Equatable {
     /// Smaller than `lz4` and slower to write; read like it.
     case lz4High(level: Int32)
     case zstd(level: Int32)
-
-    /// Reads the table's option. An empty map, or `enabled: false`, means none. Compressors that this build does not
-    /// have become LZ4: the option says how blocks are stored, not what they mean.
-    package init(options: [String: String]) {
-        guard let name = options["class"] ?? options["sstable_compression"], !name.isEmpty,
-            options["enabled"] != "false"
-        else {
-            self = .none
-            return
-        }
-        switch name.split(separator: ".").last.map(String.init) ?? name {
-        case "NoopCompressor": self = .none
-        case "ZstdCompressor", "ZstdDictionaryCompressor":
-            let level: Int32 = options["compression_level"].flatMap { Int32($0) } ?? 3
-            self = .zstd(level: min(22, max(-5, level)))
-        case "LZ4Compressor" where options["lz4_compressor_type"] == "high":
-            let level: Int32 = options["lz4_high_compressor_level"].flatMap { Int32($0) } ?? 9
-            self = .lz4High(level: min(12, max(1, level)))
-        default: self = .lz4
-        }
-    }
-
-    /// The bytes that the option asks a block to hold before compression; 16 KiB when it does not say.
-    package static func blockByteCount(options: [String: String]) -> Int {
-        let text: String? = options["chunk_length_in_kb"] ?? options["chunk_length_kb"]
-        guard let text, let kibibytes = Int(text), kibibytes > 0 else { return 16_384 }
-        return min(256, max(4, kibibytes)) * 1_024
-    }
-
-    /// How many times smaller a block must become for its compressed form to be kept (`min_compress_ratio`).
-    package static func minimumRatio(options: [String: String]) -> Double {
-        max(1, options["min_compress_ratio"].flatMap { Double($0) } ?? 1)
-    }
 }
 
 /// How the stored form of one block is to be read back (docs/formats/sstable.md, Blocks).

@@ -1,3 +1,5 @@
+internal import DataModel
+
 /// Why a table's compaction options were refused.
 package struct CompactionOptionsError: Error, Equatable, Sendable {
     package var reason: String
@@ -12,76 +14,38 @@ package struct CompactionOptions: Sendable, Equatable {
     package var tombstoneIntervalSeconds: Int64?
     /// Whether to do so without asking whether other files overlap.
     package var isUncheckedTombstoneCompaction = false
-    /// Options of one strategy only.
-    package var own: [String: String] = [:]
-
-    /// Options of other strategies, which a table may still have, and those that change nothing here.
-    private static let ignored: Set<String> = [
-        "class", "log_all", "log_class", "provide_overlapping_tombstones", "only_purge_repaired_tombstones",
-        "sstable_size_in_mb", "fanout_size", "single_sstable_uplevel", "compaction_window_unit",
-        "compaction_window_size", "timestamp_resolution", "expired_sstable_check_frequency_seconds",
-        "unsafe_aggressive_sstable_expiration", "scaling_parameters", "target_sstable_size", "min_sstable_size",
-        "sstable_growth", "base_shard_count", "max_sstables_to_compact", "overlap_inclusion_method",
-        "flush_size_override", "parallelize_output_shards", "bucket_low", "bucket_high",
-    ]
 
     package init() {}
 
-    /// Reads the options of a table; the names are Cassandra's.
-    ///
-    /// - Parameter known: the names that the strategy itself reads.
-    package init(_ options: [String: String], known: Set<String>) throws(CompactionOptionsError) {
-        for (name, value) in options.sorted(by: { $0.key < $1.key }) {
-            try read(name, value, known)
+    init(reading reader: inout OptionReader) {
+        _ = reader.text("only_purge_repaired_tombstones")
+        if let text = reader.text("provide_overlapping_tombstones")?.uppercased() {
+            reader.require(
+                ["NONE", "ROW", "CELL"].contains(text),
+                "Invalid value \(text) for 'provide_overlapping_tombstones' compaction sub-option - "
+                    + "must be one of the following [NONE, ROW, CELL].")
         }
-    }
-
-    private mutating func read(
-        _ name: String, _ value: String, _ known: Set<String>
-    ) throws(CompactionOptionsError) {
-        switch name {
-        case "enabled": isEnabled = try CompactionOptions.boolean(name, value)
-        case "unchecked_tombstone_compaction":
-            isUncheckedTombstoneCompaction = try CompactionOptions.boolean(name, value)
-        case "tombstone_threshold":
-            tombstoneThreshold = try CompactionOptions.number(name, value)
-            guard tombstoneThreshold >= 0 else {
-                throw CompactionOptionsError(reason: "tombstone_threshold must not be negative, but was \(value)")
-            }
-        case "tombstone_compaction_interval":
-            guard let seconds = Int64(value), seconds >= 0 else {
-                throw CompactionOptionsError(reason: "\(value) is not a parsable int (base10) for \(name)")
-            }
-            tombstoneIntervalSeconds = seconds
-        default:
-            if known.contains(name) {
-                own[name] = value
-            } else if !CompactionOptions.ignored.contains(name) {
-                throw CompactionOptionsError(reason: "Properties specified [\(name)] are not understood")
-            }
+        let threshold: Double? = reader.value(
+            "tombstone_threshold", { Double($0).flatMap { $0.isNaN ? nil : $0 } },
+            invalid: { "\($0) is not a parsable int (base10) for tombstone_threshold" })
+        if let threshold,
+            reader.require(
+                threshold >= 0,
+                "tombstone_threshold must be greater than 0, but was \(JavaText.thousandths(threshold))"
+                    + (threshold > -9e15 ? "000" : ""))
+        {
+            tombstoneThreshold = threshold
         }
-    }
-
-    static func boolean(_ name: String, _ value: String) throws(CompactionOptionsError) -> Bool {
-        switch value.lowercased() {
-        case "true": return true
-        case "false": return false
-        default: throw CompactionOptionsError(reason: "'\(name)' should either be 'true' or 'false', not '\(value)'")
+        if let seconds = reader.integer("tombstone_compaction_interval", as: Int64.self),
+            reader.require(seconds >= 0, "tombstone_compaction_interval must be greater than 0, but was \(seconds)")
+        {
+            tombstoneIntervalSeconds = Int64(seconds)
         }
-    }
-
-    static func number(_ name: String, _ value: String) throws(CompactionOptionsError) -> Double {
-        guard let number = Double(value), !number.isNaN else {
-            throw CompactionOptionsError(reason: "\(value) is not a parsable float for \(name)")
-        }
-        return number
-    }
-
-    static func integer(_ name: String, _ value: String) throws(CompactionOptionsError) -> Int {
-        guard let number = Int(value) else {
-            throw CompactionOptionsError(reason: "\(value) is not a parsable int (base10) for \(name)")
-        }
-        return number
+        let unchecked: String = "unchecked_tombstone_compaction"
+        isUncheckedTombstoneCompaction =
+            reader.boolean(unchecked) { "'\(unchecked)' should be either 'true' or 'false', not '\($0)'" } ?? false
+        _ = reader.boolean("log_all") { "'log_all' should either be 'true' or 'false', not \($0)" }
+        isEnabled = reader.boolean("enabled") { "enabled should either be 'true' or 'false', not \($0)" } ?? true
     }
 
     /// The files that are worth rewriting for their tombstones alone, the one with the largest share of them first.

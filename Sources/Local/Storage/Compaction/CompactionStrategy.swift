@@ -1,3 +1,5 @@
+internal import DataModel
+
 /// What a strategy is told beside the files.
 package struct CompactionScene: Sendable, Equatable {
     /// Seconds since 1970.
@@ -62,28 +64,49 @@ enum PieceCount {
     }
 }
 
+/// The strategies that a table can name, alone or behind their Java package.
+package enum CompactionClass: String, CaseIterable {
+    case sizeTiered = "SizeTieredCompactionStrategy"
+    case leveled = "LeveledCompactionStrategy"
+    case timeWindow = "TimeWindowCompactionStrategy"
+    case unified = "UnifiedCompactionStrategy"
+
+    package static let prefix: String = "org.apache.cassandra.db.compaction."
+
+    package var className: String { CompactionClass.prefix + rawValue }
+
+    func refuseUnread(in reader: inout OptionReader) {
+        let names: [String] = reader.unread.keys.sorted()
+        reader.require(names.isEmpty, "Properties specified \(JavaText.list(names)) are not understood by \(rawValue)")
+    }
+}
+
 /// Makes the strategy that a table's options ask for.
 package enum CompactionStrategies {
+    /// - Throws: Cassandra's message for the first invalid option.
     package static func make(_ options: [String: String]) throws(CompactionOptionsError) -> any CompactionStrategy {
-        let name: Substring = (options["class"] ?? "").split(separator: ".").last ?? ""
-        switch name {
-        case "UnifiedCompactionStrategy": return try UnifiedStrategy(options: options)
-        case "LeveledCompactionStrategy": return try LeveledStrategy(options: options)
-        case "TimeWindowCompactionStrategy": return try TimeWindowStrategy(options: options)
-        default: return try SizeTieredStrategy(options: options)
-        }
+        var reader: OptionReader = OptionReader(options)
+        let strategy: any CompactionStrategy = read(&reader)
+        if let problem = reader.problem { throw CompactionOptionsError(reason: problem) }
+        return strategy
     }
 
     /// Makes the strategy of a stored table, whose options another release may have accepted.
     ///
     /// An option that cannot be used is left out; the class and the other options hold.
     static func makeLeniently(_ options: [String: String]) -> any CompactionStrategy {
-        if let strategy = try? make(options) { return strategy }
-        var usable: [String: String] = options.filter { $0.key == "class" }
-        for (name, value) in options.sorted(by: { $0.key < $1.key }) where name != "class" {
-            usable[name] = value
-            if (try? make(usable)) == nil { usable[name] = nil }
+        var reader: OptionReader = OptionReader(options)
+        return read(&reader)
+    }
+
+    private static func read(_ reader: inout OptionReader) -> any CompactionStrategy {
+        let name: Substring = reader.text("class")?.split(separator: ".").last ?? ""
+        let common: CompactionOptions = CompactionOptions(reading: &reader)
+        switch CompactionClass(rawValue: String(name)) ?? .sizeTiered {
+        case .unified: return UnifiedStrategy(common, reading: &reader)
+        case .leveled: return LeveledStrategy(common, reading: &reader)
+        case .timeWindow: return TimeWindowStrategy(common, reading: &reader)
+        case .sizeTiered: return SizeTieredStrategy(common, reading: &reader, for: .sizeTiered)
         }
-        return (try? make(usable)) ?? UnifiedStrategy()
     }
 }

@@ -8,25 +8,22 @@ internal import DataModel
 package struct LeveledStrategy: CompactionStrategy, Equatable {
     package var unified = UnifiedStrategy()
 
-    private static let names: Set<String> = ["sstable_size_in_mb", "fanout_size", "min_threshold", "max_threshold"]
-
-    package init(options: [String: String]) throws(CompactionOptionsError) {
-        unified.common = try CompactionOptions(options, known: LeveledStrategy.names)
-        let own: [String: String] = unified.common.own
-        func number(_ name: String, _ standard: Int) throws(CompactionOptionsError) -> Int {
-            guard let text = own[name] else { return standard }
-            let value: Int = try CompactionOptions.integer(name, text)
-            guard value >= 1 else {
-                throw CompactionOptionsError(reason: "\(name) must be larger than 0, but was \(value)")
-            }
+    init(_ common: CompactionOptions, reading reader: inout OptionReader) {
+        func positive(_ name: String) -> Int? {
+            guard let value = reader.integer(name, as: Int32.self),
+                reader.require(value >= 1, "\(name) must be larger than 0, but was \(value)")
+            else { return nil }
             return min(value, 1 << 30)
         }
-        let fanout: Int = max(2, try number("fanout_size", 10))
+        unified.common = common
+        unified.targetByteCount = Double(positive("sstable_size_in_mb") ?? 160) * 1_048_576
+        let fanout: Int = max(2, positive("fanout_size") ?? 10)
+        _ = reader.text("single_sstable_uplevel")
+        let threshold: Int = SizeTieredStrategy(common, reading: &reader, for: .leveled).minimumThreshold
         unified.scalings = [
-            UnifiedStrategy.Scaling(fanFactor: fanout, threshold: max(2, try number("min_threshold", 4))),
+            UnifiedStrategy.Scaling(fanFactor: fanout, threshold: min(threshold, 1 << 30)),
             UnifiedStrategy.Scaling(fanFactor: fanout, threshold: 2),
         ]
-        unified.targetByteCount = Double(try number("sstable_size_in_mb", 160)) * 1_048_576
         unified.minimumByteCount = unified.targetByteCount / 2
         unified.baseShardCount = 1
         unified.growth = 0

@@ -1,3 +1,5 @@
+internal import DataModel
+
 /// Compacts files of about one size into one, so that every row is rewritten about once per factor of four in size.
 ///
 /// The rules and defaults are Cassandra's SizeTieredCompactionStrategy: files go into buckets whose sizes lie between
@@ -16,36 +18,55 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
     package var bucketLow: Double = 0.5
     package var bucketHigh: Double = 1.5
 
-    private static let names: Set<String> = [
-        "min_threshold", "max_threshold", "min_sstable_size", "bucket_low", "bucket_high",
-    ]
-
     package init() {}
 
-    /// - Parameter more: names of options that a strategy around this one reads.
-    package init(options: [String: String], also more: Set<String> = []) throws(CompactionOptionsError) {
-        common = try CompactionOptions(options, known: SizeTieredStrategy.names.union(more))
-        for (name, value) in common.own.sorted(by: { $0.key < $1.key }) where !more.contains(name) {
-            switch name {
-            case "min_threshold": minimumThreshold = try CompactionOptions.integer(name, value)
-            case "max_threshold": maximumThreshold = try CompactionOptions.integer(name, value)
-            case "min_sstable_size": minimumByteCount = try CompactionOptions.integer(name, value)
-            case "bucket_low": bucketLow = try CompactionOptions.number(name, value)
-            default: bucketHigh = try CompactionOptions.number(name, value)
-            }
+    /// Reads the remaining options: a strategy around this one reads its own first.
+    init(_ common: CompactionOptions, reading reader: inout OptionReader, for owner: CompactionClass) {
+        self.common = common
+        if let size = reader.integer("min_sstable_size", as: Int64.self),
+            reader.require(size >= 0, "min_sstable_size must be non negative: \(size)")
+        {
+            minimumByteCount = size
         }
-        guard minimumByteCount >= 0 else {
-            throw CompactionOptionsError(reason: "min_sstable_size must be non negative, but was \(minimumByteCount)")
+        func fraction(_ name: String) -> Double? {
+            reader.value(name, { Double($0) }, invalid: { "\($0) is not a parsable float for \(name)" })
         }
-        guard bucketHigh > bucketLow else {
-            throw CompactionOptionsError(
-                reason: "bucket_high value (\(bucketHigh)) is less than or equal to the bucket_low value "
-                    + "(\(bucketLow))")
+        let low: Double = fraction("bucket_low") ?? bucketLow
+        let high: Double = fraction("bucket_high") ?? bucketHigh
+        if high > low {
+            (bucketLow, bucketHigh) = (low, high)
+        } else {
+            reader.refuse(
+                "bucket_high value (\(JavaText.double(high))) is less than or equal to the bucket_low value "
+                    + "(\(JavaText.double(low)))")
         }
-        guard minimumThreshold >= 2, maximumThreshold >= minimumThreshold else {
-            throw CompactionOptionsError(
-                reason: "min_threshold must be at least 2 and at most max_threshold, but they are \(minimumThreshold) "
-                    + "and \(maximumThreshold)")
+        readThresholds(&reader, for: owner)
+    }
+
+    private mutating func readThresholds(_ reader: inout OptionReader, for owner: CompactionClass) {
+        // Cassandra reports unknown options before invalid thresholds.
+        let texts: (minimum: String?, maximum: String?) = (reader.text("min_threshold"), reader.text("max_threshold"))
+        owner.refuseUnread(in: &reader)
+        func threshold(_ name: String, _ text: String?) -> Int? {
+            guard let text else { return nil }
+            if let value = Int32(text), !text.hasPrefix("+"), !text.hasPrefix("-") { return Int(value) }
+            reader.refuse("Invalid value \(text) for '\(name)' compaction sub-option - must be an integer")
+            return nil
+        }
+        let minimum: Int = threshold("min_threshold", texts.minimum) ?? minimumThreshold
+        let maximum: Int = threshold("max_threshold", texts.maximum) ?? maximumThreshold
+        if minimum == 0 || maximum == 0 {
+            reader.refuse(
+                "Disabling compaction by setting compaction thresholds to 0 has been removed, "
+                    + "set the compaction option 'enabled' to false instead.")
+        } else if minimum < 2 {
+            reader.refuse("Min compaction threshold cannot be less than 2 (got \(minimum))")
+        } else if minimum > maximum {
+            reader.refuse(
+                "Min compaction threshold (got \(minimum)) cannot be greater than max compaction threshold "
+                    + "(got \(maximum))")
+        } else {
+            (minimumThreshold, maximumThreshold) = (minimum, maximum)
         }
     }
 

@@ -12,35 +12,31 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
     /// How many of the units of timestamps a second has.
     package var unitsPerSecond: Int64 = 1_000_000
 
-    private static let names: Set<String> = [
-        "compaction_window_unit", "compaction_window_size", "timestamp_resolution",
-    ]
-
-    package init(options: [String: String]) throws(CompactionOptionsError) {
-        sizes = try SizeTieredStrategy(options: options, also: TimeWindowStrategy.names)
-        let own: [String: String] = sizes.common.own
-        let unit: Int64
-        switch own["compaction_window_unit"] ?? "DAYS" {
-        case "MINUTES": unit = 60
-        case "HOURS": unit = 3_600
-        case "DAYS": unit = 86_400
-        case let other: throw CompactionOptionsError(reason: "\(other) is not valid for compaction_window_unit")
+    init(_ common: CompactionOptions, reading reader: inout OptionReader) {
+        func choice(_ name: String, _ choices: [String: Int64]) -> Int64? {
+            reader.value(name, { choices[$0] }, invalid: { "\($0) is not valid for \(name)" })
         }
-        let count: Int =
-            try own["compaction_window_size"].map { (text) throws(CompactionOptionsError) in
-                try CompactionOptions.integer("compaction_window_size", text)
-            } ?? 1
-        guard count >= 1, count <= Int32.max else {
-            throw CompactionOptionsError(reason: "\(count) must be greater than 1 for compaction_window_size")
+        let resolutions: [String: Int64] = [
+            "SECONDS": 1, "MILLISECONDS": 1_000, "MICROSECONDS": 1_000_000, "NANOSECONDS": 1_000_000_000,
+        ]
+        if let units = choice("timestamp_resolution", resolutions) { unitsPerSecond = units }
+        if let unit = choice("compaction_window_unit", ["MINUTES": 60, "HOURS": 3_600, "DAYS": 86_400]) {
+            windowSeconds = unit
         }
-        windowSeconds = unit * Int64(count)
-        switch own["timestamp_resolution"] ?? "MICROSECONDS" {
-        case "SECONDS": unitsPerSecond = 1
-        case "MILLISECONDS": unitsPerSecond = 1_000
-        case "MICROSECONDS": unitsPerSecond = 1_000_000
-        case "NANOSECONDS": unitsPerSecond = 1_000_000_000
-        case let other: throw CompactionOptionsError(reason: "\(other) is not valid for timestamp_resolution")
+        if let count = reader.integer("compaction_window_size", as: Int32.self),
+            reader.require(count >= 1, "\(count) must be greater than 1 for compaction_window_size")
+        {
+            windowSeconds *= Int64(count)
         }
+        let frequency: String = "expired_sstable_check_frequency_seconds"
+        if let seconds = reader.integer(frequency, as: Int64.self) {
+            reader.require(seconds >= 0, "\(frequency) must not be negative, but was \(seconds)")
+        }
+        let aggressive: String = "unsafe_aggressive_sstable_expiration"
+        if reader.boolean(aggressive, invalid: { "\(aggressive) is not 'true' or 'false' (\($0))" }) == true {
+            reader.refuse("\(aggressive) is requested but not allowed")
+        }
+        sizes = SizeTieredStrategy(common, reading: &reader, for: .timeWindow)
     }
 
     /// The number of the window that a file belongs to.

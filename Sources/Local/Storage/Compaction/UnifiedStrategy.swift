@@ -16,28 +16,6 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         var fanFactor: Int
         /// How many files over one token are merged.
         var threshold: Int
-
-        /// From `T4`, `L10`, `N` or the number that Cassandra means by them: 2, −8, 0.
-        init?(_ text: Substring) {
-            let words: [Substring] = text.split(whereSeparator: \.isWhitespace)
-            guard words.count == 1, let word = words.first else { return nil }
-            if word == "N" {
-                (fanFactor, threshold) = (2, 2)
-            } else if let first = word.first, first == "T" || first == "L", let value = Int(word.dropFirst()) {
-                guard value >= 2 else { return nil }
-                let factor: Int = min(value, 1 << 20)
-                (fanFactor, threshold) = (factor, first == "T" ? factor : 2)
-            } else if let value = Int(word) {
-                let factor: Int = 2 + Int(min(value.magnitude, 1 << 20))
-                (fanFactor, threshold) = (factor, value > 0 ? factor : 2)
-            } else {
-                return nil
-            }
-        }
-
-        init(fanFactor: Int, threshold: Int) {
-            (self.fanFactor, self.threshold) = (fanFactor, threshold)
-        }
     }
 
     package var common = CompactionOptions()
@@ -55,49 +33,7 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
     /// How many files over one token are left while nothing is written.
     package static let quietDepth = 5
 
-    private static let names: Set<String> = [
-        "scaling_parameters", "target_sstable_size", "min_sstable_size", "base_shard_count", "sstable_growth",
-        "flush_size_override", "max_sstables_to_compact",
-    ]
-
     package init() {}
-
-    package init(options: [String: String]) throws(CompactionOptionsError) {
-        common = try CompactionOptions(options, known: UnifiedStrategy.names)
-        let own: [String: String] = common.own
-        if let text = own["scaling_parameters"] {
-            scalings = []
-            for part in text.split(separator: ",", omittingEmptySubsequences: false) {
-                guard let scaling = Scaling(part) else {
-                    throw CompactionOptionsError(
-                        reason: "Scaling parameter \(part) must match N|L[0-9]+|T[0-9]+|[+-]?[0-9]+")
-                }
-                scalings.append(scaling)
-            }
-        }
-        targetByteCount = try UnifiedStrategy.size("target_sstable_size", own) ?? targetByteCount
-        minimumByteCount = try UnifiedStrategy.size("min_sstable_size", own) ?? minimumByteCount
-        flushByteCount = try UnifiedStrategy.size("flush_size_override", own) ?? 0
-        if let text = own["base_shard_count"] {
-            baseShardCount = max(1, try CompactionOptions.integer("base_shard_count", text))
-        }
-        if let text = own["max_sstables_to_compact"] {
-            mergeLimit = max(0, try CompactionOptions.integer("max_sstables_to_compact", text))
-        }
-        if let text = own["sstable_growth"]?.filter({ !$0.isWhitespace }) {
-            let isPercent: Bool = text.hasSuffix("%")
-            let number = try CompactionOptions.number("sstable_growth", isPercent ? String(text.dropLast()) : text)
-            growth = min(1, max(0, isPercent ? number / 100 : number))
-        }
-    }
-
-    private static func size(_ name: String, _ options: [String: String]) throws(CompactionOptionsError) -> Double? {
-        guard let text = options[name] else { return nil }
-        guard let value = ByteSizeText.parse(text), value >= 0 else {
-            throw CompactionOptionsError(reason: "\(text) is not a valid size in bytes for \(name)")
-        }
-        return value
-    }
 
     // MARK: Levels
 

@@ -45,9 +45,10 @@ package final class SSTableWriter {
             self.form = form
             self.tableID = table.id
             self.generation = generation
-            self.compression = BlockCompression(options: table.options.compression)
-            self.blockByteCount = BlockCompression.blockByteCount(options: table.options.compression)
-            self.minimumRatio = BlockCompression.minimumRatio(options: table.options.compression)
+            let parsed: CompressionOptions = CompressionOptions(table.options.compression)
+            self.compression = parsed.compression
+            self.blockByteCount = parsed.blockByteCount
+            self.minimumRatio = parsed.minimumRatio
             self.filterChance = table.options.bloomFilterFalsePositiveChance
             self.expectedPartitionCount = expectedPartitionCount
             self.logPosition = logPosition

@@ -36,6 +36,29 @@ import Testing
         #expect(!strategy.common.isEnabled)
     }
 
+    @Test(arguments: [
+        "'tombstone_threshold': 'NaN'", "'tombstone_threshold': '-1e30'", "'min_sstable_size': '1e99B'",
+    ])
+    func extremeCompactionOptionsAreRefused(option: String) {
+        #expect(throws: CQLError.self) { try options("compaction = {'class': 'UnifiedCompactionStrategy', \(option)}") }
+    }
+
+    @Test func compressionLevelsAreAppliedOrNamed() throws {
+        let zstd = try options("compression = {'class': 'ZstdCompressor', 'compression_level': '-100'}")
+        #expect(CompressionOptions(zstd.compression).compression == .zstd(level: -100))
+        #expect(zstd.warningOnOptionsWithoutEffect(since: TableOptions()) == nil)
+        let lz4 = try options(
+            "compression = {'class': 'LZ4Compressor', 'lz4_compressor_type': 'high', 'lz4_high_compressor_level': 17}")
+        let warning = try #require(lz4.warningOnOptionsWithoutEffect(since: TableOptions()))
+        #expect(warning.hasSuffix(": lz4_high_compressor_level 17 (12 is used)"))
+    }
+
+    @Test func storedCompressionOptionsThatAStatementRefusesCanBeUsed() {
+        let stored = CompressionOptions(["class": "ZstdCompressor", "compression_level": "9", "a_later_option": "1"])
+        #expect(stored.problem == "Unknown compression options a_later_option")
+        #expect(stored.compression == .zstd(level: 9))
+    }
+
     @Test func compressionKeepsTheFullClassAndTheChunkLength() throws {
         #expect(
             try options("compression = {'class': 'ZstdCompressor', 'compression_level': 5}").compression == [

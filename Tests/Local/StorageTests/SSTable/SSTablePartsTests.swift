@@ -179,18 +179,19 @@ import Testing
     }
 
     @Test func theCompressionOptionIsUnderstood() {
-        #expect(BlockCompression(options: TableOptions().compression) == .lz4)
-        #expect(BlockCompression(options: [:]) == .none)
-        #expect(BlockCompression(options: ["class": "LZ4Compressor", "enabled": "false"]) == .none)
-        #expect(BlockCompression(options: ["class": "org.apache.cassandra.io.compress.NoopCompressor"]) == .none)
-        #expect(BlockCompression(options: ["class": "ZstdCompressor"]) == .zstd(level: 3))
-        #expect(BlockCompression(options: ["class": "ZstdCompressor", "compression_level": "9"]) == .zstd(level: 9))
-        #expect(BlockCompression(options: ["class": "SnappyCompressor"]) == .lz4)
+        #expect(CompressionOptions(TableOptions().compression).compression == .lz4)
+        #expect(CompressionOptions([:]).compression == .none)
+        #expect(CompressionOptions(["class": "LZ4Compressor", "enabled": "false"]).compression == .none)
+        #expect(CompressionOptions(["class": "org.apache.cassandra.io.compress.NoopCompressor"]).compression == .none)
+        #expect(CompressionOptions(["class": "ZstdCompressor"]).compression == .zstd(level: 3))
+        #expect(
+            CompressionOptions(["class": "ZstdCompressor", "compression_level": "9"]).compression == .zstd(level: 9))
+        #expect(CompressionOptions(["class": "SnappyCompressor"]).compression == .lz4)
         let high: [String: String] = ["class": "LZ4Compressor", "lz4_compressor_type": "high"]
-        #expect(BlockCompression(options: high) == .lz4High(level: 9))
-        #expect(BlockCompression.minimumRatio(options: ["min_compress_ratio": "1.5"]) == 1.5)
-        #expect(BlockCompression.minimumRatio(options: [:]) == 1)
-        #expect(BlockCompression.blockByteCount(options: ["chunk_length_in_kb": "64"]) == 65_536)
-        #expect(BlockCompression.blockByteCount(options: ["chunk_length_in_kb": "x"]) == 16_384)
+        #expect(CompressionOptions(high).compression == .lz4High(level: 9))
+        #expect(CompressionOptions(["min_compress_ratio": "1.5"]).minimumRatio == 1.5)
+        #expect(CompressionOptions([:]).minimumRatio == 1)
+        #expect(CompressionOptions(["chunk_length_in_kb": "64"]).blockByteCount == 65_536)
+        #expect(CompressionOptions(["chunk_length_in_kb": "x"]).blockByteCount == 16_384)
     }
 }

@@ -1,7 +1,7 @@
 /// Numbers and lists in the spelling of Java's standard library, in which Cassandra shows them and tools expect them.
-enum JavaText {
+package enum JavaText {
     /// `Double.toString`: a fraction always, an exponent below 0.001 and from 10,000,000 on.
-    static func double(_ value: Double) -> String {
+    package static func double(_ value: Double) -> String {
         if value.isNaN { return "NaN" }
         if value.isInfinite { return value < 0 ? "-Infinity" : "Infinity" }
         let magnitude: Double = value.magnitude
@@ -14,7 +14,7 @@ enum JavaText {
     }
 
     /// The number with at most `places` decimal places, without zeros at the end; half goes to the even neighbour.
-    static func rounded(_ value: Double, places: Int) -> String {
+    package static func rounded(_ value: Double, places: Int) -> String {
         var scale = 1.0
         for _ in 0..<places { scale *= 10 }
         let text: String = double((value * scale).rounded(.toNearestOrEven) / scale)
@@ -22,15 +22,15 @@ enum JavaText {
     }
 
     /// The number with exactly three decimal places.
-    static func thousandths(_ value: Double) -> String {
-        let total = Int64((value * 1000).rounded(.toNearestOrAwayFromZero))
+    package static func thousandths(_ value: Double) -> String {
+        guard let total = Int64(exactly: (value * 1000).rounded(.toNearestOrAwayFromZero)) else { return double(value) }
         let fraction = String(total.magnitude % 1000)
         let padding = String(repeating: "0", count: 3 - fraction.count)
         return "\(total < 0 ? "-" : "")\(total.magnitude / 1000).\(padding)\(fraction)"
     }
 
     /// `[a, b]`.
-    static func list(_ items: [String]) -> String { "[" + items.joined(separator: ", ") + "]" }
+    package static func list(_ items: [String]) -> String { "[" + items.joined(separator: ", ") + "]" }
 
     /// The shortest decimal digits that read back as `value`, and the power of ten of the first of them.
     private static func shortestDigits(_ value: Double) -> (digits: String, exponent: Int) {

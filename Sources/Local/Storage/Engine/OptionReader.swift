@@ -1,0 +1,41 @@
+/// Reads the `compaction` or `compression` map of a table, for validation and for use.
+///
+/// It records the first problem, in Cassandra's words, and goes on. A statement is refused with that problem. A stored
+/// table, whose options another release may have accepted, uses the default in place of each value that cannot be used.
+struct OptionReader {
+    private(set) var unread: [String: String]
+    private(set) var problem: String?
+
+    init(_ options: [String: String]) {
+        unread = options
+    }
+
+    mutating func refuse(_ reason: String) {
+        if problem == nil { problem = reason }
+    }
+
+    /// Returns the condition, and records the reason if it is false.
+    @discardableResult
+    mutating func require(_ condition: Bool, _ reason: @autoclosure () -> String) -> Bool {
+        if !condition { refuse(reason()) }
+        return condition
+    }
+
+    mutating func text(_ name: String) -> String? { unread.removeValue(forKey: name) }
+
+    /// The parsed value; nil if the option is absent or invalid.
+    mutating func value<Value>(_ name: String, _ parse: (String) -> Value?, invalid: (String) -> String) -> Value? {
+        guard let written = text(name) else { return nil }
+        let parsed: Value? = parse(written)
+        require(parsed != nil, invalid(written))
+        return parsed
+    }
+
+    mutating func integer<Value: FixedWidthInteger>(_ name: String, as type: Value.Type) -> Int? {
+        value(name, { Value($0) }, invalid: { "\($0) is not a parsable int (base10) for \(name)" }).map { Int($0) }
+    }
+
+    mutating func boolean(_ name: String, invalid: (String) -> String) -> Bool? {
+        value(name, { Bool($0.lowercased()) }, invalid: invalid)
+    }
+}
