@@ -151,3 +151,59 @@ def test_concurrent_changes_of_settings_all_take_effect(make_node):
         assert [setting["value"] for setting in shown] == [f"{value}ms"] * 3
     for client in clients.values():
         client.close()
+
+
+@pytest.fixture
+def with_snapshot(make_node):
+    node = make_node().start()
+    run(
+        node, connections.CREATE_KEYSPACE, "CREATE TABLE tests.t (k int PRIMARY KEY, v int, w int)",
+        "INSERT INTO tests.t (k, v) VALUES (1, blobAsInt(0x))",
+    )
+    assert ask(node, "POST", "/snapshot?tag=kept&keyspace=tests")[1]["state"] == "done"
+    return node
+
+
+def test_an_unknown_filter_deletes_nothing(with_snapshot):
+    paths = ["/clearsnapshot?all&" + query for query in ["keyspaces=system", "keyspace=tests&table=u", "olderthan=1d"]]
+    for path in paths + ["/hints/truncate?host=a", "/cleanup?force=true&keyspaces=tests", "/scrub?accept_loss&ks=a"]:
+        assert ask(with_snapshot, "POST", path)[0] == 400, path
+    assert ask(with_snapshot, "POST", "/clearsnapshot?all", "keyspace=system")[0] == 400
+    assert ask(with_snapshot, "POST", "/clearsnapshot?all") == (200, {"removed": 1})
+
+
+def test_an_import_does_not_ignore_its_target(with_snapshot):
+    path = "/import?directory=" + ask(with_snapshot, "GET", "/listsnapshots")[1]["snapshots"][0]["directory"]
+    for target in ["&tables=tests.u", "&keyspace=other", "&keyspace=tests&table=", "&keyspace=&table="]:
+        assert ask(with_snapshot, "POST", path + target)[0] == 400, target
+    assert ask(with_snapshot, "POST", path + "&keyspace=tests&table=t")[1]["state"] == "done"
+
+
+def test_an_empty_value_is_not_shown_as_null(with_snapshot):
+    body = json.dumps({"statement": "SELECT v, w FROM tests.t"})
+    assert ask(with_snapshot, "POST", "/query", body)[1]["rows"] == [["", None]]
+
+
+def test_a_view_that_cannot_be_read_is_an_error(with_snapshot):
+    body = json.dumps({"statement": "SELECT name FROM system_views.snapshots"})
+    assert ask(with_snapshot, "POST", "/query", body)[1]["rows"] == [["kept"]]
+    folder = with_snapshot.folder / "data/snapshots"
+    folder.rename(folder.with_name("moved"))
+    folder.symlink_to("snapshots")
+    assert ask(with_snapshot, "GET", "/listsnapshots")[0] == 503
+    assert "Cannot read system_views.snapshots" in ask(with_snapshot, "POST", "/query", body)[1]["error"]
+
+
+def test_switches_are_shown_in_the_settings(make_node):
+    node = make_node(continuous_repair="true").start()
+    switches = {"hinted_handoff_enabled": "/hints/disable", "continuous_repair": "/repair/continuous?enabled=false"}
+    for name, path in switches.items():
+        assert ask(node, "POST", path)[0] == 200
+        assert ask(node, "GET", f"/settings?name={name}")[1]["settings"][0]["value"] == "false"
+
+
+def test_a_drained_node_refuses_ring_changes(make_node):
+    node = make_node().start()
+    assert ask(node, "POST", "/drain")[1]["state"] == "done"
+    for path in ["/ring/decommission?wait=false", "/ring/move?token=5&wait=false"]:
+        assert ask(node, "POST", path)[0] == 503, path

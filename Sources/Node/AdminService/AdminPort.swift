@@ -98,7 +98,7 @@ package final class AdminPort: NodeManagement {
     package func started(_ parts: Node.Parts, _ context: NodeContext, _ logs: NodeLog) async throws {
         try await administration.started(parts, logs)
         context.liveSettings = { [settings = administration.settings] in settings.now.shown }
-        context.liveRows = { [views = administration.views] table in await views.viewRows(table) }
+        context.liveRows = { [views = administration.views] table in try await views.viewRows(table) }
     }
 
     package func beginMaintenance(on host: Host) -> any BackgroundWork {

@@ -108,6 +108,13 @@ extension HTTPRequest {
         guard let empty = query.first(where: { $0.value.isEmpty && names.contains($0.name) }) else { return }
         throw .invalid("The parameter \(empty.name) is empty: give it a value, or omit it.")
     }
+
+    /// Refuses what a destructive route would ignore: without its filter, the request would affect more than was meant.
+    func refuseParameters(except names: String...) throws(AdminFailure) {
+        guard body.isEmpty else { throw .invalid("\(path) takes no request body: put parameters in the query string.") }
+        guard let other = query.first(where: { $0.name != "wait" && !names.contains($0.name) }) else { return }
+        throw .invalid("\(path) has no parameter \(other.name): it takes \(names.joined(separator: ", ")).")
+    }
 }
 
 /// Carries something out, with what goes wrong in words.

@@ -190,6 +190,7 @@ package struct AdminRoutes: Sendable {
                 try await node.handoffControl.setHandoff(enabled: false)
             },
             .change("/hints/truncate") { (request) throws(AdminFailure) in
+                try request.refuseParameters(except: "node")
                 try request.refuseEmpty("node")
                 try await node.handoffControl.truncateHints(of: request.parameter("node"))
             },

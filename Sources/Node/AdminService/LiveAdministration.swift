@@ -39,10 +39,11 @@ final class LiveAdministration: NodeAdministration {
         let coverage = RepairCoverage(lifecycle)
         let tableRoutes = TableRoutes(lifecycle, time: time, coverage: coverage)
         let statistics = NodeStatistics(lifecycle, settings: settings, tableRoutes: tableRoutes)
-        let hints = HintRoutes(lifecycle)
+        let settingRoutes: SettingRoutes = SettingRoutes(lifecycle, settings: settings, logs: logs)
+        let hints = HintRoutes(lifecycle, settings: settingRoutes)
         let cluster = ClusterStatus(lifecycle)
-        let membership = MembershipRoutes(lifecycle, operations: operations)
-        let repairs = RepairRoutes(lifecycle, operations: operations)
+        let membership = MembershipRoutes(lifecycle, operations: operations, draining: draining)
+        let repairs = RepairRoutes(lifecycle, operations: operations, settings: settingRoutes)
         let audit = AuditRoutes(lifecycle, settings: settings)
         self.nodeStatus = NodeStatus(
             lifecycle, uptime: uptime, draining: draining, certificates: certificates, memory: memory,
@@ -61,7 +62,7 @@ final class LiveAdministration: NodeAdministration {
             OperationRoutes(operations: operations).routes,
             FileRoutes(lifecycle, time: time, operations: operations).routes,
             ImportRoutes(lifecycle, operations: operations).routes,
-            SettingRoutes(lifecycle, settings: settings, logs: logs).routes,
+            settingRoutes.routes,
             SwitchRoutes(
                 lifecycle, settings: settings, operations: operations, certificates: certificates, draining: draining
             ).routes,

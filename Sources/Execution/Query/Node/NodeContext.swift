@@ -18,7 +18,7 @@ public final class NodeContext: @unchecked Sendable {
     /// Asked for the connections of clients when somebody reads them. Set once, at start.
     package var clients: @Sendable () -> [ClientDescription] = { [] }
     /// Asked for the rows of a table of `system_views` that shows how the node is now. Set once, at start.
-    package var liveRows: @Sendable (_ table: String) async -> [LiveViews.Row] = { _ in [] }
+    package var liveRows: @Sendable (_ table: String) async throws -> [LiveViews.Row] = { _ in [] }
     /// Asked for the settings as they are now; nil for those of the start. Set once, at start.
     package var liveSettings: @Sendable () -> [String: String]? = { nil }
     /// Asked for who may do what when somebody reads it. Set once, at start.
@@ -97,7 +97,7 @@ public final class NodeContext: @unchecked Sendable {
             schema: SchemaScope.of(commands, in: schema, table: table), local: local, peers: peers,
             settings: liveSettings() ?? settings, clients: clients(), sizeEstimates: sizeEstimates)
         if table.keyspace == SystemKeyspaceNames.auth { context.access = access() }
-        if LiveViews.contains(table.keyspace, table.name) { context.live = await liveRows(table.name) }
+        if LiveViews.contains(table.keyspace, table.name) { context.live = try await liveRows(table.name) }
         for row in computed.rows(context) {
             var writer = ByteWriter()
             try ComputedRow.write(row, of: table, to: &writer)

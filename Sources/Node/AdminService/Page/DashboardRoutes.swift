@@ -242,7 +242,9 @@ struct DashboardRoutes: Sendable {
     private static func text(_ value: [UInt8], _ type: CQLType) -> String {
         switch type {
         case .text, .ascii: String(decoding: value, as: UTF8.self)
-        default: type.cqlLiteral(of: value.span.bytes)
+        case .blob, .custom: type.cqlLiteral(of: value.span.bytes)
+        // An empty value has no constant, and is not null.
+        default: value.isEmpty ? "" : type.cqlLiteral(of: value.span.bytes)
         }
     }
 }

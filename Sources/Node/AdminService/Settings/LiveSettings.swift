@@ -1,3 +1,4 @@
+import Administration
 import AntiEntropy
 import Coordination
 import Environment
@@ -57,7 +58,10 @@ final class LiveSettings: Sendable {
                 try await parts.engine.setPatrol(windowSeconds: configuration.storage.verifyWindowSeconds)
             },
             "continuous_repair": { configuration, parts in
-                parts.repair.current?.continuous.setEnabled(configuration.boolean("continuous_repair"))
+                guard let running = parts.repair.current else {
+                    throw AdminFailure.unavailable("The node is starting.")
+                }
+                running.continuous.setEnabled(configuration.boolean("continuous_repair"))
             },
             "snapshot_links_per_second": { configuration, parts in
                 parts.engine.setSnapshotPace(linksPerSecond: configuration.integer("snapshot_links_per_second"))

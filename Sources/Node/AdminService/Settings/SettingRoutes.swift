@@ -76,7 +76,8 @@ struct SettingRoutes: Sendable {
         ])
     }
 
-    private func change(_ name: String, _ value: String) async throws(AdminFailure) -> JSONValue {
+    /// Changes a setting until the node restarts, and returns its report.
+    func change(_ name: String, _ value: String) async throws(AdminFailure) -> JSONValue {
         guard let setting = Settings.named(name) else {
             throw .invalid("There is no setting \(name).\(Settings.question(on: name))")
         }

@@ -1,3 +1,4 @@
+import Administration
 import Synchronization
 
 /// How far the node has been told to stop serving without stopping (`nodetool drain`).
@@ -17,6 +18,11 @@ final class DrainState: Sendable {
             defer { phase = phase ?? .draining }
             return phase == nil
         }
+    }
+
+    /// Refuses work that needs clients or other nodes.
+    func refuseOnceBegun() throws(AdminFailure) {
+        if phase != nil { throw .unavailable("The node is drained: restart it to serve requests again.") }
     }
 
     func finish() {

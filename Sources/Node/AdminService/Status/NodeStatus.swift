@@ -39,6 +39,7 @@ struct NodeStatus: NodeReporting {
             let condition: NodeCondition = parts.condition.current
             guard await parts.door.isOpen else {
                 let state: MemberState? = metadata.member(NodeID(parts.local.hostID))?.state
+                if state == .left { return Readiness(isReady: false, reason: "The node has left the ring.") }
                 let advice: String =
                     state == nil || state == .joining
                     ? "is joining the ring (nodetool ringchanges)" : "is not accepting clients (nodetool enablebinary)"

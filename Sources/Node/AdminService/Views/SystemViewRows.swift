@@ -36,8 +36,8 @@ struct SystemViewRows: Sendable {
         self.repairs = repairs
     }
 
-    /// None while the node starts or stops.
-    func viewRows(_ table: String) async -> [LiveViews.Row] {
+    /// - Throws: when the rows cannot be determined, as while the node starts or stops.
+    func viewRows(_ table: String) async throws(CQLError) -> [LiveViews.Row] {
         do throws(AdminFailure) {
             switch table {
             case "caches": return try await cacheRows()
@@ -61,7 +61,7 @@ struct SystemViewRows: Sendable {
             default: return try await tableRows(table)
             }
         } catch {
-            return []
+            throw .serverError(message: "Cannot read system_views.\(table): \(error.reason)")
         }
     }
 

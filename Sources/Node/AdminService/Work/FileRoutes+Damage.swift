@@ -11,6 +11,7 @@ extension FileRoutes {
     func scrub(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let parts: any FileParts = try source.current().parts
         let (engine, mender): (StorageEngine, DamageMender) = (parts.engine, parts.mender)
+        try request.refuseParameters(except: "keyspace", "keyspaces", "table", "tables", "no_snapshot", "accept_loss")
         try request.refuseEmpty("keyspace", "keyspaces", "table", "tables")
         let tables: [TableDefinition] = try source.chosenTables(request)
         let snapshotName: String? =

@@ -9,9 +9,11 @@ import Primitives
 /// Reports and controls hinted handoff.
 struct HintRoutes: HandoffControl {
     private let source: PartsSource<any HintParts>
+    private let settings: SettingRoutes
 
-    init(_ lifecycle: NodeLifecycle) {
+    init(_ lifecycle: NodeLifecycle, settings: SettingRoutes) {
         self.source = PartsSource(lifecycle) { $0 }
+        self.settings = settings
     }
 
     var routes: [AdminRoute] {
@@ -44,7 +46,7 @@ struct HintRoutes: HandoffControl {
     }
 
     func setHandoff(enabled: Bool) async throws(AdminFailure) {
-        try await source.current().parts.hints.setEnabled(enabled)
+        _ = try await settings.change("hinted_handoff_enabled", String(enabled))
     }
 
     func pendingHints() async throws(AdminFailure) -> PendingHintsReport {
@@ -70,9 +72,11 @@ struct HintRoutes: HandoffControl {
         if await !parts.hints.backlog().isEmpty { parts.repair.missed.noteEverything() }
         guard let node else { return await parts.hints.truncate() }
         // A node that has left may still have hints here, and is known by its id alone.
-        let member: Member? = metadata.members.first { member in
+        let named: [Member] = metadata.members.filter { member in
             member.id.description == node || member.internode.hostText == node || member.internode.description == node
         }
+        // A replacement may have the address of a node that has left.
+        let member: Member? = named.first { $0.state != .left } ?? named.first
         guard let target = member?.id ?? UUID(text: node).map({ NodeID($0) }) else {
             throw .invalid("There is no node \(node).")
         }

@@ -30,7 +30,10 @@ struct ImportRoutes: Sendable {
 
     private func importFiles(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let parts: any ImportParts = try source.current().parts
-        let wanted: TableDefinition? = request.parameter("table") == nil ? nil : try source.chosenTable(request)
+        try request.refuseParameters(except: "keyspace", "table", "directory", "no_verify")
+        try request.refuseEmpty("keyspace", "table")
+        let namesNone: Bool = request.parameter("keyspace") == nil && request.parameter("table") == nil
+        let wanted: TableDefinition? = namesNone ? nil : try source.chosenTable(request)
         let paths: [String] = request.parameters("directory")
         if paths.isEmpty { throw .invalid("The parameter directory is required.") }
         let verifies: Bool = !request.flag("no_verify")

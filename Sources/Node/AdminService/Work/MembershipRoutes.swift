@@ -12,10 +12,12 @@ import Query
 struct MembershipRoutes: Sendable {
     private let source: PartsSource<any MembershipParts>
     private let operations: Operations
+    private let draining: DrainState
 
-    init(_ lifecycle: NodeLifecycle, operations: Operations) {
+    init(_ lifecycle: NodeLifecycle, operations: Operations, draining: DrainState) {
         self.source = PartsSource(lifecycle) { $0 }
         self.operations = operations
+        self.draining = draining
     }
 
     var routes: [AdminRoute] { departureRoutes + changeRoutes + recoveryRoutes + dataRoutes }
@@ -70,6 +72,7 @@ struct MembershipRoutes: Sendable {
                     throw .invalid(
                         "To abort this change, ALTER KEYSPACE \(target.keyspace) back to its previous replication.")
                 }
+                try self.draining.refuseOnceBegun()
                 let ring: RingOperations = try self.source.current().parts.ring
                 return self.operations.begin("abort") { _ in
                     try await ring.abort(change.id)
@@ -92,6 +95,7 @@ struct MembershipRoutes: Sendable {
     private var recoveryRoutes: [AdminRoute] {
         [
             .work("/ring/proceed") { (request) throws(AdminFailure) in
+                try request.refuseParameters(except: "change")
                 let name: String? = request.parameter("change")
                 return try self.change("ring change") { ring in
                     let found: [RingOperations.Report] = await ring.reports.filter { report in
@@ -143,6 +147,7 @@ struct MembershipRoutes: Sendable {
                 }
             },
             .work("/cleanup") { (request) throws(AdminFailure) in
+                try request.refuseParameters(except: "keyspace", "force")
                 try request.refuseEmpty("keyspace")
                 let (parts, metadata) = try self.source.current()
                 let names: [String] = request.parameters("keyspace")
@@ -181,6 +186,7 @@ struct MembershipRoutes: Sendable {
         _ name: String, _ begin: @escaping @Sendable (RingOperations) async throws -> UUID
     ) throws(AdminFailure) -> Operation {
         let parts: any MembershipParts = try source.current().parts
+        try draining.refuseOnceBegun()
         return operations.begin(name) { operation in
             let ring: RingOperations = parts.ring
             let id: UUID = try await begin(ring)
@@ -205,6 +211,7 @@ struct MembershipRoutes: Sendable {
     /// The change that a request names: by its own id, by its node, or the only one there is.
     private func chosenChange(_ request: HTTPRequest) throws(AdminFailure) -> RingChange {
         let metadata: ClusterMetadata = try source.current().metadata
+        try request.refuseParameters(except: "change", "kind", "node")
         var found: [RingChange] = metadata.changes
         if let text = request.parameter("change") { found = found.filter { $0.id.description == text } }
         if let kind = request.parameter("kind") { found = found.filter { "\($0.kind)" == kind } }

@@ -13,10 +13,12 @@ import Storage
 struct RepairRoutes: Sendable {
     private let source: PartsSource<any RepairParts>
     private let operations: Operations
+    private let settings: SettingRoutes
 
-    init(_ lifecycle: NodeLifecycle, operations: Operations) {
+    init(_ lifecycle: NodeLifecycle, operations: Operations, settings: SettingRoutes) {
         self.source = PartsSource(lifecycle) { $0 }
         self.operations = operations
+        self.settings = settings
     }
 
     var routes: [AdminRoute] {
@@ -42,7 +44,7 @@ struct RepairRoutes: Sendable {
             },
             .change("/repair/continuous") { (request) throws(AdminFailure) in
                 let isEnabled: Bool? = try request.boolean("enabled")
-                try self.repairs().continuous.setEnabled(isEnabled ?? true)
+                _ = try await self.settings.change("continuous_repair", String(isEnabled ?? true))
             },
         ]
     }
@@ -149,7 +151,12 @@ struct RepairRoutes: Sendable {
     private func repairTables(
         _ request: HTTPRequest, _ all: [RepairTable], _ schema: Schema
     ) throws(AdminFailure) -> [RepairTable] {
+        if !request.parameters("tables").isEmpty || !request.parameters("keyspaces").isEmpty {
+            let ids: Set<UUID> = Set(try source.chosenTables(request).map(\.id))
+            return all.filter { ids.contains($0.id) }
+        }
         guard let keyspace = request.parameter("keyspace") else {
+            guard request.parameters("table").isEmpty else { throw .invalid("The parameter keyspace is required.") }
             // Each repair writes its own history: it would always find that this differs.
             return all.filter { $0.keyspace != SystemKeyspaceNames.distributed }
         }
@@ -168,7 +175,7 @@ struct RepairRoutes: Sendable {
         _ request: HTTPRequest, _ tables: [RepairTable], _ metadata: ClusterMetadata
     ) throws(AdminFailure) -> RepairOptions {
         var options = RepairOptions(keyspace: request.parameter("keyspace") ?? "")
-        options.tables = request.parameters("table")
+        options.tables = request.parameters("table") + request.parameters("tables")
         if let text = request.parameter("kind") {
             guard let kind = RepairOptions.Kind(rawValue: text) else { throw .invalid("There is no repair \(text).") }
             options.kind = kind
@@ -179,7 +186,7 @@ struct RepairRoutes: Sendable {
             }
             options.parallelism = found
         }
-        options.isPrimaryOnly = request.parameter("primary") == "true"
+        options.isPrimaryOnly = request.flag("primary")
         options.isForced = request.parameter("force") == "true"
         options.datacenters = request.parameters("datacenter")
         for text in request.parameters("host") { options.hosts.append(try repairHost(text, metadata)) }

@@ -92,6 +92,7 @@ struct SnapshotRoutes: Sendable {
 
     private func clearSnapshots(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
+        try request.refuseParameters(except: "tag", "all", "keyspace", "older_than", "older_than_timestamp")
         try request.refuseEmpty("tag", "keyspace", "older_than", "older_than_timestamp")
         let name: String? = request.parameter("tag")
         guard name != nil || request.flag("all") else {

@@ -50,7 +50,7 @@ struct SwitchRoutes: Sendable {
                     throw .invalid("No port of this node has a certificate.")
                 }
             },
-            .work("/drain") { (_) throws(AdminFailure) in try self.drain() },
+            .work("/drain") { (_) throws(AdminFailure) in try await self.drain() },
             .work("/replaybatchlog") { (_) throws(AdminFailure) in
                 let batchLog: BatchLog = try self.serving().coordination.batchLog
                 return self.operations.begin("replaybatchlog") { _ in
@@ -66,10 +66,14 @@ struct SwitchRoutes: Sendable {
     /// The parts of a node that has not been drained.
     private func serving() throws(AdminFailure) -> any SwitchParts {
         let parts: any SwitchParts = try source.current().parts
-        guard draining.phase == nil else {
-            throw .unavailable("The node is drained: restart it to serve requests again.")
-        }
+        try draining.refuseOnceBegun()
         return parts
+    }
+
+    /// Startup opens the native transport once the node has its ranges, whatever was switched before. Repair starts last.
+    private func requireStarted(_ parts: any SwitchParts) async throws(AdminFailure) {
+        if await parts.door.isOpen || parts.repair.current != nil { return }
+        throw .unavailable(parts.staleRowsWait ?? "The node is starting or joining the ring.")
     }
 
     // MARK: Clients
@@ -81,13 +85,17 @@ struct SwitchRoutes: Sendable {
             },
             .change("/binary/enable") { (_) throws(AdminFailure) in
                 let parts: any SwitchParts = try self.serving()
-                if let wait = parts.staleRowsWait { throw AdminFailure.unavailable(wait) }
+                try await self.requireStarted(parts)
+                if parts.metadata.current?.member(NodeID(parts.local.hostID))?.state == .left {
+                    throw AdminFailure.unavailable("The node has left the ring and cannot accept clients.")
+                }
                 try await carryOut { try await parts.door.open() }
                 parts.gossip.publish(.nativeReady, "true")
                 parts.log.notice("Native transport enabled")
             },
             .change("/binary/disable") { (_) throws(AdminFailure) in
                 let parts: any SwitchParts = try self.serving()
+                try await self.requireStarted(parts)
                 parts.gossip.publish(.nativeReady, "false")
                 await parts.door.close()
                 await parts.letClientsFinish()
@@ -121,8 +129,9 @@ struct SwitchRoutes: Sendable {
 
     /// Takes leave of clients and of the other nodes and writes everything to files, so that the next start has nothing
     /// to replay. The process stays, for its admin port, until it is told to end.
-    private func drain() throws(AdminFailure) -> Operation {
+    private func drain() async throws(AdminFailure) -> Operation {
         let parts: any SwitchParts = try source.current().parts
+        try await requireStarted(parts)
         guard draining.begin() else { throw .unavailable("The node is already draining or drained.") }
         return operations.begin("drain") { [self] operation in
             operation.note("clients")
@@ -146,6 +155,8 @@ struct SwitchRoutes: Sendable {
 
 /// The parts of a node that `SwitchRoutes` uses.
 protocol SwitchParts: Sendable {
+    var local: LocalNode { get }
+    var repair: NodeRepair { get }
     var messages: NodeMessages { get }
     var metadata: MetadataLog { get }
     var engine: StorageEngine { get }

@@ -250,6 +250,31 @@ import Testing
         }
     }
 
+    @Test func aDecommissionedNodeCannotAcceptClientsAgain() throws {
+        try LiveAdministrationTests.started().run { cluster in
+            let client: AdminClient = LiveAdministrationTests.client(cluster, 2)
+            let report = try await client.operate("/ring/decommission", []) { _ in }
+            #expect(report.state == .done)
+            await #expect(throws: AdminClientError.failed("The node has left the ring and cannot accept clients.")) {
+                try await client.post("/binary/enable")
+            }
+        }
+    }
+
+    @Test func aRepairTakesEachFormOfTableSelection() throws {
+        try LiveAdministrationTests.started().run { cluster in
+            let client: AdminClient = LiveAdministrationTests.client(cluster, 0)
+            func rangeCount(_ query: (String, String)...) async throws -> Int {
+                try await client.operate("/repair", query.map { HTTPRequest.Parameter($0.0, $0.1) }) { _ in }.total
+            }
+            let whole: Int = try await rangeCount(("keyspace", "k"))
+            #expect(try await rangeCount(("keyspaces", "k")) == whole)
+            #expect(try await rangeCount(("tables", "k.t")) == whole / 2)
+            #expect(try await rangeCount(("keyspace", "k"), ("primary", "")) < whole)
+            await #expect(throws: AdminClientError.self) { try await rangeCount(("table", "t")) }
+        }
+    }
+
     @Test func aNodeThatWaitsForItsClusterSaysSo() throws {
         let cluster = try SimulatedCluster(seed: 1)
         try cluster.node.configuration.set("seeds", "10.9.9.9")

@@ -168,7 +168,9 @@ import Testing
                 try await admin.get("/ready", as: Readiness.self)
             }
             let enable = await #expect(throws: AdminClientError.self) { try await admin.post("/binary/enable") }
-            for refusal in [ready, enable].map({ String(describing: $0) }) {
+            let disable = await #expect(throws: AdminClientError.self) { try await admin.post("/binary/disable") }
+            let drain = await #expect(throws: AdminClientError.self) { try await admin.post("/drain") }
+            for refusal in [ready, enable, disable, drain].map({ String(describing: $0) }) {
                 #expect(refusal.contains("stale rows") && refusal.contains("after this failure"), "\(refusal)")
             }
             disk.faults.failureProbability = 0
