@@ -222,7 +222,8 @@ admin_tls_certificate: ''
 # The PEM file with the private key of admin_tls_certificate, without a passphrase. Make it readable only by the node.
 admin_tls_key: ''
 
-# Whether operators must present a certificate in addition to a password: true, false, or optional (verified if presented).
+# Whether operators must present a certificate: true, false, or optional (verified if presented). With admin_roles, a
+# certificate that is bound to a role needs no password.
 admin_tls_require_client_auth: false
 
 # The PEM file with the CA certificates for verifying operators. Required unless admin_tls_require_client_auth is false.
