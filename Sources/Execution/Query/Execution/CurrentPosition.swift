@@ -17,6 +17,8 @@ package final class CurrentPosition {
     /// Where the decoded clustering columns lie in `decoded`, each as the protocol's [bytes]; one more for the end.
     private var decodedOffsets: [Int] = []
     private var isDecoded = false
+    /// What the selectors have spent on the last row that they were evaluated for.
+    var numberWork: NumberWork = NumberWork()
 
     package init(_ table: CompiledTable) {
         self.table = table

@@ -121,6 +121,8 @@ package struct ModificationExecution {
             if plan.kind == .delete, plan.staticChanges.isEmpty { try deletePartitionOrRange(&update) }
             return
         }
+        let writtenValues: [[UInt8]: [[UInt8]]] =
+            plan.table.keepsWrittenKeys ? try plan.restrictions.writtenValues(plan.table, bindings) : [:]
         for key in keys {
             if plan.kind == .delete, plan.regularChanges.isEmpty {
                 if plan.staticChanges.isEmpty {
@@ -130,7 +132,9 @@ package struct ModificationExecution {
                 continue
             }
             var changed = try cells(plan.regularChanges, try row(key))
-            if plan.kind == .insert || changed.contains(where: { $0.value != nil }) { changed += try writtenKey() }
+            if plan.kind == .insert || changed.contains(where: { $0.value != nil }) {
+                changed += writtenKey(writtenValues[key] ?? [])
+            }
             update.changeRow(
                 clustering: key, marker: plan.kind == .insert ? times.marker : nil, changed, timestamp: times.timestamp)
         }
@@ -160,13 +164,9 @@ package struct ModificationExecution {
     }
 
     /// The clustering key as it was written, as far as the key itself does not say it.
-    private func writtenKey() throws(CQLError) -> [PendingCell] {
-        guard plan.table.keepsWrittenKeys else { return [] }
+    private func writtenKey(_ values: [[UInt8]]) -> [PendingCell] {
         var cells: [PendingCell] = []
-        for (restriction, column) in zip(plan.restrictions.clustering, plan.table.clustering)
-        where column.form.hasDecimals {
-            guard case .equal(let expression) = restriction, let value = try expression.evaluate(bindings).bytes
-            else { continue }
+        for (value, column) in zip(values, plan.table.clustering) where column.form.hasDecimals {
             // It lives as long as the row does, whatever the statement says of its own values.
             cells.append(
                 PendingCell(

@@ -41,10 +41,17 @@ extension SelectRun {
             }
             let goesOn: Bool = count > 0 ? !isFull && !isDone : try takeRow(first.clustering, first.body, cursor)
             guard goesOn else { return isDone ? .finished : .pageIsFull }
-            stepCount += 1 + count / 16 + (rows.count - start) >> 12
+            stepCount += 1 + count / 16 + (rows.count - start) >> 12 + takeNumberSteps()
             left = UnsafeBufferPointer(rebasing: left[max(1, count)...])
         }
         return nil
+    }
+
+    /// The steps that long numbers have cost. A batch cannot pause, so a costly row ends the use of batches.
+    func takeNumberSteps() -> Int {
+        let count: Int = position.numberWork.takeSteps()
+        if count > 0 { stepsUntilBatch = .max }
+        return count
     }
 
     /// Takes the first rows, as many as need nothing done to each, and says how many.

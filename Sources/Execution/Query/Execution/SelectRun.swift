@@ -161,12 +161,12 @@ package final class SelectRun: @unchecked Sendable {
                 if isDone { return .finished }
                 try enterPartition(key: cursor.key, staticRow: cursor.staticRow)
                 noteRanges(of: cursor)
-                stepCount &+= partitionStepCount
+                stepCount &+= partitionStepCount &+ takeNumberSteps()
             case .row:
                 let start: Int = rows.count
                 if try !takeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
                 // A large result, such as the digits of a huge number, took long to compute.
-                stepCount &+= (rows.count &- start) >> 12
+                stepCount &+= (rows.count &- start) >> 12 &+ takeNumberSteps()
             }
         }
         return .pausing
@@ -383,6 +383,7 @@ package final class SelectRun: @unchecked Sendable {
         if !plainSlots.isEmpty {
             try writeColumns(to: &rows)
         } else {
+            position.numberWork = NumberWork()
             for output in plan.outputs {
                 SelectRun.write(try SelectorEvaluation.value(output.selector, position, bindings, []), to: &rows)
                 if rows.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
@@ -400,9 +401,14 @@ package final class SelectRun: @unchecked Sendable {
         rows.truncate(to: start)
         sorted.append((order, bytes))
         remainingInPartition -= 1
-        guard nearest != nil, sorted.count > 2 * remaining + 1_000 else { return }
-        sorted.sort { ByteOrder.precedes($0.order, $1.order) }
-        sorted.removeSubrange(max(0, remaining)...)
+        if (sorted.count - internalLimit(1_000, small: 1)) / 2 > remaining { sortAndTrim() }
+    }
+
+    /// Drops the kept rows beyond the limit. The sort is stable, so equal rows stay in the order in which they were read.
+    private func sortAndTrim() {
+        let isReversed: Bool = plan.isReversed
+        sorted.sort { isReversed ? ByteOrder.precedes($1.order, $0.order) : ByteOrder.precedes($0.order, $1.order) }
+        sorted.removeLast(max(0, sorted.count - max(0, remaining)))
     }
 
     /// The columns of ORDER BY, byte-comparable; empty, and so before all others, for a partition without rows.
@@ -434,6 +440,7 @@ package final class SelectRun: @unchecked Sendable {
         var functionValue: [UInt8]?
         if let function = plan.grouping.function {
             prefix -= 1
+            position.numberWork = NumberWork()
             functionValue = try SelectorEvaluation.value(function, position, bindings, [])
         }
         return group.starts(
@@ -442,6 +449,7 @@ package final class SelectRun: @unchecked Sendable {
 
     private func add(to group: RowGroup) throws {
         if plan.sortsRows, !group.isOpen { groupOrder = try rowOrder() }
+        position.numberWork = NumberWork()
         try group.add(position, bindings)
         mark()
     }
@@ -457,12 +465,9 @@ package final class SelectRun: @unchecked Sendable {
     package func finish() throws {
         if let group, plan.groupColumnCount == 0 { try emitGroup(group) }
         guard plan.sortsRows else { return }
-        let ascending = sorted.enumerated().sorted { left, right in
-            let order = ByteOrder.compare(left.element.order, right.element.order)
-            return order == 0 ? left.offset < right.offset : (order < 0) != plan.isReversed
-        }
-        for row in ascending.prefix(max(0, remaining)) {
-            rows.write(row.element.bytes)
+        sortAndTrim()
+        for row in sorted {
+            rows.write(row.bytes)
             rowCount += 1
         }
     }

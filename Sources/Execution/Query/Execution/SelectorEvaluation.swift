@@ -28,6 +28,7 @@ enum SelectorEvaluation {
                 }
                 values.append(part)
             }
+            try position.numberWork.add(function, values)
             return try function.call(values, bindings)
         case .aggregate(let index): return aggregates[index]
         }

@@ -35,6 +35,8 @@ enum JSONFunctions {
         ScalarFunction(name, [.text], returns: type.frozen) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0] else { return nil }
             let text = String(decoding: bytes, as: UTF8.self)
+            var work: NumberWork = NumberWork()
+            try work.add(json: bytes, as: type)
             let document: JSONValue
             do throws(InvalidValue) {
                 document = try JSONValue(parsing: text)
@@ -43,7 +45,7 @@ enum JSONFunctions {
                     name, [.text], "Could not decode JSON string '\(text.prefix(256))': \(error.description)")
             }
             do throws(InvalidValue) {
-                return try type.valueBytes(ofJSON: document)
+                return try type.valueBytes(ofWholeJSON: document)
             } catch {
                 // The class of the failure is a part of what Cassandra says here, and nothing else is.
                 throw .functionFailure(
@@ -55,6 +57,12 @@ enum JSONFunctions {
 }
 
 extension CQLType {
+    /// As in Cassandra, `""` is an empty value even of three types for which a client cannot bind one.
+    func valueBytes(ofWholeJSON json: JSONValue) throws(InvalidValue) -> [UInt8]? {
+        if kind == .tinyint || kind == .smallint || kind == .duration, json == .string("") { return [] }
+        return try valueBytes(ofJSON: json)
+    }
+
     /// Whether a value without bytes means nothing, so that functions take it for null.
     var isEmptyMeaningless: Bool {
         switch kind {

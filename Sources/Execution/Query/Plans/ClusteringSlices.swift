@@ -12,24 +12,7 @@ extension Restrictions {
     package func slices(
         _ table: CompiledTable, _ bindings: borrowing Bindings, limitsLength: Bool = false
     ) throws(CQLError) -> [ClusteringSlice] {
-        var prefixes: [ClusteringPrefix] = [ClusteringPrefix()]
-        var position = 0
-        for part in clustering.map(ClusteringPart.column) + (clusteringTuples?.parts ?? []) {
-            let columns: ArraySlice<CompiledColumn> = table.clustering[position..<(position + part.columnCount)]
-            let choices: [[[UInt8]]] = try Restrictions.choices(part, columns, bindings)
-            try Restrictions.checkCombinations(prefixes.count, choices.count)
-            var extended: [ClusteringPrefix] = []
-            var byteCount: Int = 0
-            for prefix in prefixes {
-                for choice in choices {
-                    let longer: ClusteringPrefix = try prefix.appending(choice, columns)
-                    try Restrictions.addKeyBytes(longer.key.count, to: &byteCount)
-                    extended.append(longer)
-                }
-            }
-            prefixes = extended
-            position += part.columnCount
-        }
+        let (prefixes, position): ([ClusteringPrefix], Int) = try self.prefixes(table, bindings)
         if limitsLength { for prefix in prefixes { try Restrictions.checkKeyLength(prefix.valueByteCount) } }
         let keys: [[UInt8]] = Restrictions.ascending(prefixes.map(\.key))
         guard let range = clusteringRange else {
@@ -48,12 +31,45 @@ extension Restrictions {
         return slices
     }
 
+    /// The clustering values as they were written, by byte-comparable key. Of equal values the first one counts.
+    func writtenValues(_ table: CompiledTable, _ bindings: borrowing Bindings) throws(CQLError) -> [[UInt8]: [[UInt8]]]
+    {
+        let all: [ClusteringPrefix] = try prefixes(table, bindings, keepsValues: true).all
+        return Dictionary(all.map { ($0.key, $0.values ?? []) }, uniquingKeysWith: { first, _ in first })
+    }
+
+    private func prefixes(
+        _ table: CompiledTable, _ bindings: borrowing Bindings, keepsValues: Bool = false
+    ) throws(CQLError) -> (all: [ClusteringPrefix], columnCount: Int) {
+        var prefixes: [ClusteringPrefix] = [ClusteringPrefix(values: keepsValues ? [] : nil)]
+        var position = 0
+        for part in clustering.map(ClusteringPart.column) + (clusteringTuples?.parts ?? []) {
+            let columns: ArraySlice<CompiledColumn> = table.clustering[position..<(position + part.columnCount)]
+            let choices: [[[UInt8]]] = try Restrictions.choices(part, columns, bindings)
+            try Restrictions.checkCombinations(prefixes.count, choices.count)
+            var extended: [ClusteringPrefix] = []
+            var byteCount: Int = 0
+            for prefix in prefixes {
+                for choice in choices {
+                    let longer: ClusteringPrefix = try prefix.appending(choice, columns)
+                    try Restrictions.addKeyBytes(longer.key.count, to: &byteCount)
+                    extended.append(longer)
+                }
+            }
+            prefixes = extended
+            position += part.columnCount
+        }
+        return (prefixes, position)
+    }
+
     /// The first clustering columns of rows that are asked for.
     private struct ClusteringPrefix {
         /// Byte-comparable.
         var key: [UInt8] = []
         /// The bytes of the values by themselves.
         var valueByteCount = 0
+        /// Nil unless they are needed.
+        var values: [[UInt8]]?
 
         func appending(_ values: [[UInt8]], _ columns: ArraySlice<CompiledColumn>) throws(CQLError) -> ClusteringPrefix
         {
@@ -61,6 +77,7 @@ extension Restrictions {
             for (value, column) in zip(values, columns) {
                 longer.key = try Restrictions.appended(value, column, to: longer.key)
                 longer.valueByteCount += value.count
+                longer.values?.append(value)
             }
             return longer
         }

@@ -143,9 +143,13 @@ extension Restrictions {
             let column = table.partitionKey[index]
             switch restriction {
             case .equal(let expression):
-                choices.append([
-                    try Restrictions.required(expression, bindings, named: column.name, isPartition: true)
-                ])
+                let value: [UInt8] = try Restrictions.required(
+                    expression, bindings, named: column.name, isPartition: true)
+                // JSON can give an empty value that no client could bind to find the row.
+                if value.isEmpty, column.type == .tinyint || column.type == .smallint {
+                    try Expression.check(value, column.validator)
+                }
+                choices.append([value])
             case .isIn(let membership):
                 let values = try membership.values(bindings, named: column.name)
                 for value in values { try Expression.check(value, column.validator) }

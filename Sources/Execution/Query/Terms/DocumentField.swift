@@ -22,8 +22,10 @@ package struct DocumentField: Sendable {
             if own == name { found = member.value }
         }
         guard let found else { return leavesUnset ? .unset : .null }
+        var work: NumberWork = NumberWork()
+        try work.add(json: bytes, as: type)
         do throws(InvalidValue) {
-            return try type.valueBytes(ofJSON: found).map(TermValue.bytes) ?? .null
+            return try type.valueBytes(ofWholeJSON: found).map(TermValue.bytes) ?? .null
         } catch { throw .invalid(message: "Error decoding JSON value for \(name): \(error.description)") }
     }
 

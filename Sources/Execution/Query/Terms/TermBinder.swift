@@ -7,6 +7,7 @@ package struct TermBinder {
     package var markers: MarkerSpecifications
     private let table: CompiledTable
     private let resolver: TypeResolver
+    private var numberWork: NumberWork = NumberWork()
 
     /// - Parameter definition: the table's keyspace, whose types the statement may name.
     package init(markers: MarkerSpecifications, table: CompiledTable, keyspace definition: KeyspaceDefinition) {
@@ -30,6 +31,7 @@ package struct TermBinder {
         case .literal(.string(let word)) where type == .timestamp && word.lowercased() == "now":
             return .call(try ScalarFunctions.resolve(TermBinder.now, [], receiver: type, in: .term), [])
         case .literal(let literal):
+            try numberWork.add(literal, as: type)
             return .constant(try LiteralBinding.bytes(of: literal, as: type, named: name))
         case .bindMarker(let marker):
             markers.set(marker.index, specification(name, type))
@@ -205,6 +207,7 @@ package struct TermBinder {
         for (index, argument) in arguments.enumerated() {
             bound.append(try bind(argument, to: function.argumentTypes[index], named: "arg\(index)(\(function.name))"))
         }
+        try numberWork.add(function, bound.map { if case .constant(let bytes) = $0 { bytes } else { [] } })
         return .call(function, bound)
     }
 

@@ -45,35 +45,6 @@ package struct BigInteger: Hashable, Sendable {
         self.limbs = limbs
     }
 
-    /// - Parameter digits: numbers 0 to 9, the most significant first; none means zero.
-    init(isNegative: Bool, digits: some Collection<UInt8>) {
-        var limbs: [UInt32] = []
-        limbs.reserveCapacity(digits.count / 9 + 1)
-        var chunk: UInt64 = 0
-        var power: UInt64 = 1
-        func absorb(_ limbs: inout [UInt32]) {
-            var carry: UInt64 = chunk
-            for index in limbs.indices {
-                let product: UInt64 = UInt64(limbs[index]) &* power &+ carry
-                limbs[index] = UInt32(truncatingIfNeeded: product)
-                carry = product >> 32
-            }
-            if carry > 0 { limbs.append(UInt32(truncatingIfNeeded: carry)) }
-        }
-        for digit in digits {
-            chunk = chunk * 10 + UInt64(digit)
-            power *= 10
-            if power == 1_000_000_000 {
-                absorb(&limbs)
-                chunk = 0
-                power = 1
-            }
-        }
-        if power > 1 { absorb(&limbs) }
-        self.limbs = limbs
-        self.isNegative = isNegative && !limbs.isEmpty
-    }
-
     /// The shortest two's complement, big-endian; at least one byte.
     package var twosComplement: [UInt8] {
         var bytes: [UInt8] = []
@@ -87,30 +58,6 @@ package struct BigInteger: Hashable, Sendable {
         bytes.append(isNegative ? 0xFF : 0)
         bytes.reverse()
         return [UInt8](copying: BigInteger.shortest(bytes.span.bytes))
-    }
-
-    /// The digits of the magnitude, 0 to 9, the most significant first; none for zero.
-    var digits: [UInt8] {
-        var rest: [UInt32] = limbs
-        var reversed: [UInt8] = []
-        reversed.reserveCapacity(limbs.count * 10)
-        while !rest.isEmpty {
-            var remainder: UInt64 = 0
-            for index in rest.indices.reversed() {
-                let dividend: UInt64 = remainder << 32 | UInt64(rest[index])
-                let quotient: UInt64 = dividend / 1_000_000_000
-                remainder = dividend &- quotient &* 1_000_000_000
-                rest[index] = UInt32(truncatingIfNeeded: quotient)
-            }
-            while rest.last == 0 { rest.removeLast() }
-            for _ in 0..<9 {
-                reversed.append(UInt8(truncatingIfNeeded: remainder % 10))
-                remainder /= 10
-            }
-        }
-        while reversed.last == 0 { reversed.removeLast() }
-        reversed.reverse()
-        return reversed
     }
 
     /// The number in decimal digits.

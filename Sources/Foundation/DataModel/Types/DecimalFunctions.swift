@@ -77,18 +77,25 @@ package enum DecimalFunctions {
 private struct FixedPoint {
     let digitCount: Int
     let one: BigInteger
-    /// The natural logarithm of ten.
-    let logarithmOfTen: BigInteger
 
     init(digitCount: Int) {
         self.digitCount = digitCount
-        let one = BigInteger.powerOfTen(digitCount)
-        self.one = one
-        // ln 10 = 46 artanh 1/31 + 34 artanh 1/49 + 20 artanh 1/161
-        self.logarithmOfTen =
-            FixedPoint.inverseTangent(31, one) * BigInteger(46) + FixedPoint.inverseTangent(49, one) * BigInteger(34)
-            + FixedPoint.inverseTangent(161, one) * BigInteger(20)
+        self.one = BigInteger.powerOfTen(digitCount)
     }
+
+    /// The natural logarithm of ten.
+    var logarithmOfTen: BigInteger {
+        FixedPoint.quotient(FixedPoint.longLogarithmOfTen, .powerOfTen(FixedPoint.longDigitCount - digitCount))
+    }
+
+    /// More digits than any calculation uses: the logarithm of a number next to one needs twice those of the number.
+    private static let longDigitCount: Int = 2 * DecimalFunctions.maximumDigitCount + 64
+    private static let longLogarithmOfTen: BigInteger = {
+        let one: BigInteger = .powerOfTen(longDigitCount)
+        // ln 10 = 46 artanh 1/31 + 34 artanh 1/49 + 20 artanh 1/161
+        return inverseTangent(31, one) * BigInteger(46) + inverseTangent(49, one) * BigInteger(34)
+            + inverseTangent(161, one) * BigInteger(20)
+    }()
 
     /// The hyperbolic inverse tangent of 1/n.
     private static func inverseTangent(_ n: Int64, _ one: BigInteger) -> BigInteger {
@@ -143,14 +150,15 @@ private struct FixedPoint {
 
     /// The natural logarithm of a number from one to ten, by steps that triple the digits that are right.
     func logarithm(_ number: BigInteger, near approximation: Double) -> BigInteger {
-        var result: BigInteger = fixed((try? DecimalValue(ElementaryFunctions.logarithm(approximation))) ?? .zero)
-        var exactDigitCount = 14
-        while exactDigitCount < digitCount {
-            let power: BigInteger = exponential(result)
-            let step: BigInteger = FixedPoint.quotient((number - power) * BigInteger(2) * one, number + power)
-            result = result + step
-            exactDigitCount *= 3
+        let guess: BigInteger
+        if digitCount <= 42 {
+            guess = fixed((try? DecimalValue(ElementaryFunctions.logarithm(approximation))) ?? .zero)
+        } else {
+            let coarse: FixedPoint = FixedPoint(digitCount: digitCount / 3 + 8)
+            let factor: BigInteger = .powerOfTen(digitCount - coarse.digitCount)
+            guess = coarse.logarithm(FixedPoint.quotient(number, factor), near: approximation) * factor
         }
-        return result
+        let power: BigInteger = exponential(guess)
+        return guess + FixedPoint.quotient((number - power) * BigInteger(2) * one, number + power)
     }
 }

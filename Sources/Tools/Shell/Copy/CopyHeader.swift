@@ -6,7 +6,7 @@ struct CopyHeader {
     /// The columns that the statement names; empty when it names none.
     let listed: [CopyColumn]
     /// The names of columns that are not to be copied, which need not be columns of the table.
-    let skipped: Set<String>
+    let skipped: [String]
 
     /// The columns of a file in its order.
     ///
@@ -17,8 +17,8 @@ struct CopyHeader {
         let columns: [CopyColumn] = found.compactMap { $0 }
         let isWhole: Bool = columns.count == found.count
         if !listed.isEmpty {
-            let isSame: Bool = isWhole && Set(columns.map(\.name)) == Set(listed.map(\.name))
-            return isSame && columns.count == listed.count ? columns : listed
+            let isSame: Bool = isWhole && columns.sorted() == listed.sorted()
+            return isSame ? columns : listed
         }
         if let index = found.firstIndex(where: { $0 == nil }) {
             let names: String = known.map(\.name).joined(separator: ", ")
@@ -34,15 +34,13 @@ struct CopyHeader {
     }
 
     private func column(named text: String) -> CopyColumn? {
-        var name = Substring(text)
-        while name.first?.isWhitespace == true { name = name.dropFirst() }
-        while name.last?.isWhitespace == true { name = name.dropLast() }
-        if let same = known.first(where: { $0.name == name }) { return same }
-        let alike: [CopyColumn] = known.filter { $0.name.lowercased() == name.lowercased() }
+        let name: String = String(CopyValues.trimmed(text.unicodeScalars[...]))
+        if let same = known.first(where: { $0.isNamed(name) }) { return same }
+        let alike: [CopyColumn] = known.filter { $0.name.lowercased().utf8.elementsEqual(name.lowercased().utf8) }
         if alike.count == 1 { return alike[0] }
         // Blanks do not count in a name that is not a column.
-        let bare: String = text.filter { !$0.isWhitespace }
-        let match: String? = skipped.sorted().first { $0.filter { !$0.isWhitespace } == bare }
+        func bare(_ name: String) -> [Unicode.Scalar] { name.unicodeScalars.filter { !$0.properties.isWhitespace } }
+        let match: String? = skipped.sorted().first { bare($0) == bare(text) }
         return match.map { CopyColumn(name: $0, kind: .plain, position: -1, isCounter: false) }
     }
 

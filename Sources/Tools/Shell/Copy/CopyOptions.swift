@@ -26,7 +26,7 @@ package struct CopyOptions: Equatable, Sendable {
     // FROM.
     package var rowLimit: Int?
     package var skippedRows = 0
-    package var skippedColumns: Set<String> = []
+    package var skippedColumns: [String] = []
     package var parseErrorLimit: Int?
     package var insertErrorLimit: Int? = 1_000
     package var errorPath: String?
@@ -123,7 +123,7 @@ package struct CopyOptions: Equatable, Sendable {
         case "maxrows": rowLimit = try number(name, value)
         case "skiprows": skippedRows = try number(name, value) ?? 0
         case "skipcols":
-            skippedColumns = Set(value.unicodeScalars.split(separator: ",").map { String(CopyValues.trimmed($0)) })
+            skippedColumns = value.unicodeScalars.split(separator: ",").map { String(CopyValues.trimmed($0)) }
         case "maxparseerrors": parseErrorLimit = try number(name, value)
         case "maxinserterrors": insertErrorLimit = try number(name, value)
         case "errfile": errorPath = value

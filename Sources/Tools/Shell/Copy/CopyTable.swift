@@ -19,8 +19,17 @@ struct CopyColumn: Comparable, Sendable {
     let position: Int
     let isCounter: Bool
 
+    /// Compares bytes: names that are only canonically equivalent are different names.
+    func isNamed(_ other: String) -> Bool { name.utf8.elementsEqual(other.utf8) }
+
+    static func == (left: CopyColumn, right: CopyColumn) -> Bool {
+        left.kind == right.kind && left.position == right.position && left.isNamed(right.name)
+    }
+
     static func < (left: CopyColumn, right: CopyColumn) -> Bool {
-        (left.kind.rawValue, left.position, left.name) < (right.kind.rawValue, right.position, right.name)
+        if left.kind != right.kind { return left.kind.rawValue < right.kind.rawValue }
+        if left.position != right.position { return left.position < right.position }
+        return left.name.utf8.lexicographicallyPrecedes(right.name.utf8)
     }
 }
 

@@ -15,8 +15,9 @@ struct PathPattern {
         // A name with a comma in it is one file, if there is one.
         if try await isFile(list) { return [list] }
         var files: [String] = []
-        for part in list.split(separator: ",") {
-            let path = String(part.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
+        for part in list.unicodeScalars.split(separator: ",") {
+            let path = String(
+                String.UnicodeScalarView(part.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed()))
             if try await isFile(path) {
                 files.append(path)
                 continue
@@ -41,8 +42,8 @@ struct PathPattern {
 
     /// The files that a pattern means, in the order of their names.
     private func matches(_ pattern: String) async throws -> [String] {
-        var found: [String] = [pattern.hasPrefix("/") ? "/" : ""]
-        let parts: [Substring] = pattern.split(separator: "/")
+        var found: [String] = [pattern.unicodeScalars.first == "/" ? "/" : ""]
+        let parts: [String] = pattern.unicodeScalars.split(separator: "/").map { String($0) }
         for (index, part) in parts.enumerated() {
             let isLast: Bool = index == parts.count - 1
             var next: [String] = []
@@ -50,12 +51,13 @@ struct PathPattern {
                 let names: [String]
                 if PathPattern.isPattern(part) {
                     // What cannot be looked into holds no file that could be read.
-                    let place: String = folder.isEmpty ? "." : folder == "/" ? "/" : String(folder.dropLast())
+                    let place: String =
+                        folder.isEmpty ? "." : folder == "/" ? "/" : String(folder.unicodeScalars.dropLast())
                     names = (try? await disk.list(place)) ?? []
                 } else {
-                    names = [String(part)]
+                    names = [part]
                 }
-                for name in names where PathPattern.matches(Array(name), Array(part)) {
+                for name in names where PathPattern.matches(Array(name.unicodeScalars), Array(part.unicodeScalars)) {
                     let path: String = folder + name
                     if isLast {
                         if try await isFile(path) { next.append(path) }
@@ -70,11 +72,11 @@ struct PathPattern {
     }
 
     private static func isPattern(_ text: some StringProtocol) -> Bool {
-        text.contains { "*?[".contains($0) }
+        text.utf8.contains { "*?[".utf8.contains($0) }
     }
 
     /// Whether a name is one that a part of a pattern means; hidden files only when the pattern says so.
-    static func matches(_ name: [Character], _ pattern: [Character]) -> Bool {
+    static func matches(_ name: [Unicode.Scalar], _ pattern: [Unicode.Scalar]) -> Bool {
         if name.first == ".", pattern.first != "." { return false }
         var (index, place): (Int, Int) = (0, 0)
         // Where the last star stands, and how much of the name it has taken.
@@ -98,19 +100,19 @@ struct PathPattern {
     }
 
     /// The place behind what stands for one character; nil when it stands for others.
-    private static func step(_ character: Character, _ pattern: [Character], _ place: Int) -> Int? {
+    private static func step(_ character: Unicode.Scalar, _ pattern: [Unicode.Scalar], _ place: Int) -> Int? {
         guard place < pattern.count else { return nil }
         if pattern[place] == "?" { return place + 1 }
         guard pattern[place] == "[", let end = pattern[(place + 1)...].dropFirst().firstIndex(of: "]") else {
             return pattern[place] == character ? place + 1 : nil
         }
-        var letters: ArraySlice<Character> = pattern[(place + 1)..<end]
+        var letters: ArraySlice<Unicode.Scalar> = pattern[(place + 1)..<end]
         let isInverted: Bool = letters.first == "!"
         if isInverted { letters = letters.dropFirst() }
         var isInside = false
         while let first = letters.first {
             if letters.count > 2, letters[letters.startIndex + 1] == "-" {
-                let last: Character = letters[letters.startIndex + 2]
+                let last: Unicode.Scalar = letters[letters.startIndex + 2]
                 isInside = isInside || first <= character && character <= last
                 letters = letters.dropFirst(3)
             } else {

@@ -130,12 +130,13 @@ extension ShellSession {
         _ input: inout CopyInput, into table: CopyTable, _ options: CopyOptions, _ client: CQLSession
     ) async throws {
         let names: [String] = table.columns.map(\.name)
-        let skipped: Set<String> = options.skippedColumns
-        let unmatched: String = skipped.subtracting(names).sorted().joined(separator: ", ")
+        let skipped: [String] = options.skippedColumns
+        let unmatched: String = skipped.filter { name in !table.columns.contains { $0.isNamed(name) } }.sorted().joined(
+            separator: ", ")
         if !unmatched.isEmpty {
             terminal.writeError("Warning: these names in SKIPCOLS match no column of the file: \(unmatched).\n")
         }
-        let columns: [CopyColumn] = table.columns.filter { !skipped.contains($0.name) }.sorted()
+        let columns: [CopyColumn] = table.columns.filter { !skipped.contains(where: $0.isNamed) }.sorted()
         let statement = try await client.prepare(table.insertion(options, columns))
         say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
         var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isTyped)

@@ -19,7 +19,7 @@ extension ShellSession {
             if known.isEmpty { return complain("Table \(keyspace).\(command.table) not found.") }
             var columns: [CopyColumn] = []
             for name in command.columns {
-                guard let column = known.first(where: { $0.name == name }) else {
+                guard let column = known.first(where: { $0.isNamed(name) }) else {
                     return complain("Invalid column name \(name)")
                 }
                 columns.append(column)
@@ -78,6 +78,8 @@ extension ShellSession {
         let names: [String] = table.columns.map(\.name)
         if options.hasHeader { writer.write(names) }
         var isInterrupted = false
+        var losses: CopyLosses = CopyLosses(options)
+        defer { for line in losses.warnings { terminal.writeError(line) } }
         while true {
             let state: [UInt8]? = page.pagingState
             sent.pagingState = state
@@ -88,7 +90,9 @@ extension ShellSession {
             for row in page.rows {
                 var fields: [CSVField] = []
                 for (index, column) in row.columns.enumerated() {
-                    fields.append(values.csvField(of: row.bytes(at: index), type: column.type))
+                    let bytes: [UInt8]? = row.bytes(at: index)
+                    fields.append(values.csvField(of: bytes, type: column.type))
+                    losses.note(bytes, type: column.type, writtenAs: fields[index])
                 }
                 writer.write(fields: fields)
                 progress.rowCount += 1

@@ -10,10 +10,13 @@ extension ShellSession {
         var page: QueryResult = first
         var next: QueryOptions = sent
         if options.form == .csv { show(PlainRows.header(first.rows)) }
+        var losses: CopyLosses = CopyLosses(CopyOptions())
+        defer { for line in losses.warnings { terminal.writeError(line) } }
         while true {
             show(
                 options.form == .csv
-                    ? PlainRows.csv(page.rows, escapesFormulas: options.escapesFormulas) : PlainRows.json(page.rows))
+                    ? PlainRows.csv(page.rows, escapesFormulas: options.escapesFormulas, losses: &losses)
+                    : PlainRows.json(page.rows))
             guard let state = page.pagingState, let client else { return }
             next.pagingState = state
             page = try await client.query(statement, options: next)
@@ -37,7 +40,7 @@ enum PlainRows {
         return String(decoding: writer.take(), as: UTF8.self)
     }
 
-    static func csv(_ rows: ResultRows, escapesFormulas: Bool) -> String {
+    static func csv(_ rows: ResultRows, escapesFormulas: Bool, losses: inout CopyLosses) -> String {
         var options = CopyOptions()
         options.escapesFormulas = escapesFormulas
         let values = CopyValues(options)
@@ -50,6 +53,7 @@ enum PlainRows {
                 let isFloating: Bool = column.type == .float || column.type == .double
                 let whole: String? = isFloating ? bytes.flatMap { column.type.plainText(of: $0.span.bytes) } : nil
                 fields.append(whole.map { CSVField($0) } ?? values.csvField(of: bytes, type: column.type))
+                losses.note(bytes, type: column.type, writtenAs: fields[index])
             }
             writer.write(fields: fields)
         }

@@ -75,4 +75,10 @@ import Testing
         try node.run("DELETE v FROM t WHERE k = 1 AND c = 1.0")
         #expect(try node.rows("SELECT c FROM t") == [])
     }
+
+    @Test func valuesOfAnInKeepTheirScale() throws {
+        let node = try NodeUnderTest("CREATE TABLE t (k int, a decimal, b decimal, v int, PRIMARY KEY (k, a, b))")
+        try node.run("UPDATE t SET v = 1 WHERE k = 1 AND a IN (2.0, 1.50, 1.500) AND b IN (3.00, 4)")
+        #expect(try node.rows("SELECT a, b FROM t") == ["1.50 | 3.00", "1.50 | 4", "2.0 | 3.00", "2.0 | 4"])
+    }
 }

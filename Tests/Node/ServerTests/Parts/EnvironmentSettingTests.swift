@@ -95,4 +95,12 @@ import Testing
                 "The environment variable MARTLET_ENABLE_EVERYTHING matches no setting and has no effect.",
             ])
     }
+
+    @Test func quotesStayInTheClusterNameWithANotice() throws {
+        var configuration = NodeConfiguration()
+        let notices: [String] = try take(
+            ["MARTLET_CASSANDRA_VARIABLES": "true", "CASSANDRA_CLUSTER_NAME": "'A'"], into: &configuration)
+        #expect(configuration.text("cluster_name") == "'A'")
+        #expect(notices.contains { $0.hasPrefix("The quotes in CASSANDRA_CLUSTER_NAME") })
+    }
 }

@@ -87,6 +87,21 @@ import Testing
         #expect(values[1] == [UInt8]())
     }
 
+    @Test func valuesThatBecomeNullAreReported() throws {
+        let rows: [[[UInt8]?]] = [[[], []], [int(1), Array("a,b".utf8)], [int(2), nil]]
+        let run = try run(["COPY ks.t TO STDOUT WITH NULL = 'a,b';"], rows: rows)
+        #expect(run.status == 0)
+        #expect(run.errors.contains("were written as null (fields affected: 1)"))
+        #expect(run.errors.contains("will be imported as null (fields affected: 1)"))
+    }
+
+    @Test func namesAreComparedByCodePoints() throws {
+        let files: [String: String] = ["/d/\u{E9}1": "1,a\n", "/d/e\u{301}2": "2,b\n", "/h": "k,v,\u{E9}\n1,a,x\n"]
+        #expect(keysAndTexts(try run(["COPY ks.t FROM '/d/\u{E9}*';"], files: files).log) == ["1 a"])
+        let skipping = try run(["COPY ks.t FROM '/h' WITH HEADER = true AND SKIPCOLS = 'e\u{301}';"], files: files)
+        #expect(skipping.errors.contains("which is not a column"))
+    }
+
     @Test func optionsWithoutEffectAreNamed() throws {
         let run = try run(["COPY ks.t TO STDOUT WITH NUMPROCESSES = 2;"])
         #expect(run.status == 0 && run.errors == "Warning: these COPY options have no effect: NUMPROCESSES.\n")
