@@ -47,13 +47,16 @@ final class RowGroup {
     }
 
     func add(_ position: CurrentPosition, _ bindings: Bindings) throws {
+        var budget: ValueBudget = ValueBudget()
         if !isOpen {
             isOpen = true
             for output in plan.outputs {
-                first.append(
-                    output.selector.holdsAggregate
-                        ? try SelectorEvaluation.fixed(output.selector, position, bindings)
-                        : .term(.constant(try SelectorEvaluation.value(output.selector, position, bindings, []))))
+                if output.selector.holdsAggregate {
+                    first.append(try SelectorEvaluation.fixed(output.selector, position, bindings, &budget))
+                } else {
+                    let value: [UInt8]? = try SelectorEvaluation.value(output.selector, position, bindings, [])
+                    first.append(.term(.constant(try budget.keep(value))))
+                }
             }
         }
         for (index, use) in plan.aggregates.enumerated() {
@@ -62,7 +65,9 @@ final class RowGroup {
                 continue
             }
             if let value = try SelectorEvaluation.value(argument, position, bindings, []) {
-                try states[index].add(value)
+                // A count keeps nothing, and a small value is not worth the cast.
+                let isCounted: Bool = value.count > 1_024 && !(states[index] is CountState)
+                try states[index].add(isCounted ? budget.keep(value) : value)
             }
         }
     }
@@ -86,13 +91,14 @@ final class RowGroup {
         var results: [[UInt8]?] = []
         for state in states { results.append(try state.result()) }
         var values: [[UInt8]?] = []
+        var budget: ValueBudget = ValueBudget()
         for (index, output) in plan.outputs.enumerated() {
             if first.isEmpty, !output.selector.holdsAggregate, !output.selector.columns.isEmpty {
                 // Without a row its columns are null, and a value that cannot be made of nulls is null too.
                 values.append(try? SelectorEvaluation.value(output.selector, bindings, aggregates: results))
             } else {
                 let selector: CompiledSelector = first.isEmpty ? output.selector : first[index]
-                values.append(try SelectorEvaluation.value(selector, bindings, aggregates: results))
+                values.append(try budget.keep(SelectorEvaluation.value(selector, bindings, aggregates: results)))
             }
         }
         reset()

@@ -4,9 +4,6 @@ import Primitives
 
 /// Evaluates what a selection asks for besides plain columns.
 enum SelectorEvaluation {
-    /// The most bytes that the arguments of one call may have: a literal may name a large column many thousand times.
-    private static let maximumByteCount = 64 << 20
-
     /// The value for the row that `position` stands on; `aggregates` are the results of finished aggregates.
     static func value(
         _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ aggregates: [[UInt8]?]
@@ -17,15 +14,11 @@ enum SelectorEvaluation {
         case .term(let expression): return try expression.evaluate(bindings).bytes
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
-            var byteCount = 0
+            var budget: ValueBudget = ValueBudget()
             for argument in arguments {
                 let part: [UInt8]? = try value(argument, position, bindings, aggregates)
                 if part == nil { try checkSet(argument, of: function, bindings) }
-                byteCount += part?.count ?? 0
-                guard byteCount <= maximumByteCount else {
-                    throw CQLError.invalid(
-                        message: "The arguments of \(function.name) are larger than \(maximumByteCount) bytes")
-                }
+                try budget.add(part, of: function)
                 values.append(part)
             }
             try position.numberWork.add(function, values)
@@ -36,14 +29,14 @@ enum SelectorEvaluation {
 
     /// The expression with the values of one row in the place of its columns, so that only aggregates are left open.
     static func fixed(
-        _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings
+        _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ budget: inout ValueBudget
     ) throws -> CompiledSelector {
         switch selector {
-        case .column, .cellTimes: return .term(.constant(try value(selector, position, bindings, [])))
+        case .column, .cellTimes: return .term(.constant(try budget.keep(value(selector, position, bindings, []))))
         case .term, .aggregate: return selector
         case .call(let function, let arguments):
             var fixedArguments: [CompiledSelector] = []
-            for argument in arguments { fixedArguments.append(try fixed(argument, position, bindings)) }
+            for argument in arguments { fixedArguments.append(try fixed(argument, position, bindings, &budget)) }
             return .call(function, fixedArguments)
         }
     }
@@ -57,9 +50,12 @@ enum SelectorEvaluation {
         case .term(let expression): return try expression.evaluate(bindings).bytes
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
+            var budget: ValueBudget = ValueBudget()
             for argument in arguments {
-                values.append(try value(argument, bindings, aggregates: aggregates))
-                if values.last == .some(nil) { try checkSet(argument, of: function, bindings) }
+                let part: [UInt8]? = try value(argument, bindings, aggregates: aggregates)
+                if part == nil { try checkSet(argument, of: function, bindings) }
+                try budget.add(part, of: function)
+                values.append(part)
             }
             return try function.call(values, bindings)
         case .aggregate(let index): return aggregates[index]

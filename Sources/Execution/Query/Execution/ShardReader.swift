@@ -257,9 +257,10 @@ final class ShardReader: @unchecked Sendable {
         for place in places {
             let run: SelectRun = read.run.makePart()
             let cursor: ReadCursor = table.cursor(read.commands[place])
-            let isCut: Bool = try await read.drive(run, cursor, on: loop)
+            let isCut: Bool = try await read.drive(run, cursor, on: loop) || run.isDone || run.isFull
             try await waitUntilDurable(read, cursor.lastPosition)
-            parts.append(PartitionPart(place: place, run: run, isCut: isCut || run.isDone))
+            // A part that was cut is read again, so its rows, which may be very large, are not kept.
+            parts.append(PartitionPart(place: place, run: isCut ? read.run.makePart() : run, isCut: isCut))
         }
         return parts
     }

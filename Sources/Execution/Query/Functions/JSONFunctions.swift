@@ -23,10 +23,12 @@ enum JSONFunctions {
                 message: "Cannot infer type of argument \(arguments[0].text) in call to function system.\(name)(any): "
                     + "use type casts to disambiguate")
         }
+        let limit: Int = type.jsonByteLimit
         return ScalarFunction("system.\(name)", [type.frozen], returns: .text) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0], !bytes.isEmpty || !type.isEmptyMeaningless else {
                 return Array("null".utf8)
             }
+            try JSONNesting.check(bytes, limit: limit)
             return Array(type.json(of: bytes.span.bytes).utf8)
         }
     }

@@ -169,7 +169,9 @@ extension ScalarFunction {
 
     /// A whole row as one JSON object.
     package static func jsonRow(_ columns: [(name: String, type: CQLType)]) -> ScalarFunction {
-        ScalarFunction("json", columns.map(\.type), returns: .text) { arguments, _ throws(CQLError) in
+        let limits: [Int] = columns.map(\.type.jsonByteLimit)
+        return ScalarFunction("json", columns.map(\.type), returns: .text) { arguments, _ throws(CQLError) in
+            for (value, limit) in zip(arguments, limits) { try JSONNesting.check(value, limit: limit) }
             var members: [String] = []
             for (column, value) in zip(columns, arguments) {
                 let name: String = column.name.lowercased() == column.name ? column.name : "\"\(column.name)\""

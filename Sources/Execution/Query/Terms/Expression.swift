@@ -103,12 +103,14 @@ package indirect enum Expression: Sendable {
             } catch { throw .invalid(message: error.description) }
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
+            var budget: ValueBudget = ValueBudget()
             for argument in arguments {
                 let value = try argument.evaluate(bindings)
                 if value == .unset {
                     throw .invalid(
                         message: "Invalid unset value for argument in call to function \(function.shortName)")
                 }
+                try budget.add(value.bytes, of: function)
                 values.append(value.bytes)
             }
             return try function.call(values, bindings).map(TermValue.bytes) ?? .null

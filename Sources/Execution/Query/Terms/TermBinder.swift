@@ -5,6 +5,7 @@ import Primitives
 /// Turns a term as written into an expression of a wanted type, and learns what its bind markers stand for.
 package struct TermBinder {
     package var markers: MarkerSpecifications
+    private var jsonNesting: JSONNesting = JSONNesting()
     private let table: CompiledTable
     private let resolver: TypeResolver
     private var numberWork: NumberWork = NumberWork()
@@ -203,6 +204,9 @@ package struct TermBinder {
     }
 
     private mutating func call(_ function: ScalarFunction, _ arguments: [Term]) throws(CQLError) -> Expression {
+        let outer: JSONNesting = jsonNesting
+        jsonNesting = try outer.entering(function.shortName)
+        defer { jsonNesting = outer }
         var bound: [Expression] = []
         for (index, argument) in arguments.enumerated() {
             bound.append(try bind(argument, to: function.argumentTypes[index], named: "arg\(index)(\(function.name))"))

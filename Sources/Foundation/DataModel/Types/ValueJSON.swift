@@ -26,6 +26,17 @@ extension CQLType {
         }
     }
 
+    /// The largest value that is converted to JSON. A map key with parts is quoted once more, which can double its size.
+    package var jsonByteLimit: Int {
+        let depth: Int = quotedKeyDepth
+        return depth == 0 ? .max : (128 << 20) >> depth
+    }
+
+    private var quotedKeyDepth: Int {
+        guard case .map(let key, let value, _) = self else { return parts.reduce(0) { max($0, $1.quotedKeyDepth) } }
+        return max(key.parts.isEmpty ? 0 : key.quotedKeyDepth + 1, value.quotedKeyDepth)
+    }
+
     private func jsonOfParts(_ bytes: RawSpan) throws -> String {
         var texts: [String] = []
         switch self {
@@ -43,6 +54,9 @@ extension CQLType {
             while let part = try reader.next() { texts.append(element.json(of: part)) }
             return "[\(texts.joined(separator: ", "))]"
         case .map(let key, let value, _):
+            guard key.parts.isEmpty || bytes.byteCount <= jsonByteLimit else {
+                throw DecodingError.invalid(offset: 0, what: "map keys that are nested too deeply")
+            }
             var reader = try CollectionReader(bytes, isMap: true)
             while let keyBytes = try reader.next(), let valueBytes = try reader.next() {
                 let name: String = key.json(of: keyBytes)

@@ -1,0 +1,22 @@
+import CQL
+
+/// Bounds the bytes of values that are held together: a statement may name a large column many thousand times.
+struct ValueBudget {
+    private static let argumentByteLimit: Int = 64 << 20
+    private var byteCount: Int = 0
+
+    /// Counts an argument of one call.
+    mutating func add(_ value: [UInt8]?, of function: ScalarFunction) throws(CQLError) {
+        byteCount += value?.count ?? 0
+        guard byteCount > ValueBudget.argumentByteLimit else { return }
+        throw .invalid(
+            message: "The arguments of \(function.name) are larger than \(ValueBudget.argumentByteLimit) bytes")
+    }
+
+    /// Counts a value that is kept for one row of a result.
+    mutating func keep(_ value: [UInt8]?) throws(CQLError) -> [UInt8]? {
+        byteCount += value?.count ?? 0
+        guard byteCount <= SelectRun.maximumByteCount else { throw SelectRun.tooLarge }
+        return value
+    }
+}
