@@ -54,6 +54,8 @@ package final class SelectRun: @unchecked Sendable {
     /// Not lazy: several shards read it at once, for their parts.
     let analyzedFilters: [AnalyzedFilter?]
     let membershipFilters: [MembershipFilter?]
+    /// The steps that text analysis has cost in this turn.
+    private var analysisStepCount: Int = 0
     /// Of the last partition that the sieve has passed over as a whole.
     var sievedToken: Token = .minimum
     /// Steps until the cursor is asked for a batch again, and how many they will be when that brings none.
@@ -139,9 +141,11 @@ package final class SelectRun: @unchecked Sendable {
     /// - Parameter endsInside: whether the cursor ends inside of a partition, of which a later one has the rest.
     package func drive(_ cursor: ReadCursor, endsInside: Bool = false) throws -> Progress {
         var stepCount = 0
-        while stepCount < SelectRun.stepsInATurn {
+        analysisStepCount = 0
+        while stepCount &+ analysisStepCount < SelectRun.stepsInATurn {
             stepCount &+= 1
-            if stepsUntilBatch <= 0, !isSuspended, resumedKey == nil {
+            // A batch cannot pause, and analysing all of its rows can take long.
+            if stepsUntilBatch <= 0, !isSuspended, resumedKey == nil, analyzedFilters.isEmpty {
                 if let end = try takeBatch(from: cursor, &stepCount) { return end }
                 continue
             }
@@ -328,10 +332,12 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     private func passes() throws -> Bool {
+        var words: AnalyzedFilter.RowWords = []
         for (place, filter) in plan.restrictions.filters.enumerated() {
             let value: [UInt8]? = try position.array(filter.column)
             if let value, place < analyzedFilters.count, let analyzed = analyzedFilters[place] {
-                guard try analyzed.admits(value) else { return false }
+                analysisStepCount &+= value.count >> 7
+                guard try analyzed.admits(value, &words) else { return false }
             } else if let value, place < membershipFilters.count, let membership = membershipFilters[place] {
                 guard membership.admits(value) else { return false }
             } else {

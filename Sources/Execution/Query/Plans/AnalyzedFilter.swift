@@ -5,11 +5,14 @@ import Storage
 
 /// A condition on text that an index analyses. The statement's values are analysed once, however many rows are tested.
 struct AnalyzedFilter: Sendable {
+    /// The values of one row that are analysed already, for further conditions on the same columns.
+    typealias RowWords = [(column: CompiledColumn, analysis: TextAnalysis, words: [[UInt8]])]
+
     private let filter: Filter
     private let analysis: TextAnalysis
     /// The words of each value that an equality, IN or CONTAINS accepts.
     private var accepted: Set<[[UInt8]]> = []
-    private var patterns: [LikePattern] = []
+    private var patterns: LikeWords?
 
     init(_ filter: Filter, _ analysis: TextAnalysis, _ bindings: borrowing Bindings) throws(CQLError) {
         self.filter = filter
@@ -21,7 +24,7 @@ struct AnalyzedFilter: Sendable {
             accepted = Set(try membership.values(bindings, named: filter.column.name).map { analysis.words(of: $0) })
         case .like(let expression):
             let pattern = try LikePattern(try filter.required(expression, bindings))
-            patterns = try pattern.words(analysis).map { pattern.looking(for: $0) }
+            patterns = LikeWords(try pattern.words(analysis), of: pattern)
         default: break
         }
     }
@@ -34,12 +37,26 @@ struct AnalyzedFilter: Sendable {
     }
 
     func admits(_ value: [UInt8]) throws(CQLError) -> Bool {
+        var known: RowWords = []
+        return try admits(value, &known)
+    }
+
+    func admits(_ value: [UInt8], _ known: inout RowWords) throws(CQLError) -> Bool {
         switch filter.check {
-        case .like: analysis.words(of: value).contains { word in patterns.contains { $0.matches(word) } }
+        case .like: words(of: value, &known).contains { patterns?.matches($0) ?? false }
         case .contains: try contains(value, inKeys: false)
         case .containsKey: try contains(value, inKeys: true)
-        default: accepted.contains(analysis.words(of: value))
+        default: accepted.contains(words(of: value, &known))
         }
+    }
+
+    private func words(of value: [UInt8], _ known: inout RowWords) -> [[UInt8]] {
+        if let found = known.first(where: { $0.column === filter.column && $0.analysis == analysis }) {
+            return found.words
+        }
+        let words: [[UInt8]] = analysis.words(of: value)
+        known.append((filter.column, analysis, words))
+        return words
     }
 
     private func contains(_ value: [UInt8], inKeys: Bool) throws(CQLError) -> Bool {

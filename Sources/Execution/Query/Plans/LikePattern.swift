@@ -4,7 +4,7 @@ import Storage
 /// What LIKE looks for. A percent sign at the beginning or the end stands for any text; elsewhere it is one itself.
 struct LikePattern: Equatable {
     private static let wildcard = UInt8(ascii: "%")
-    /// Each word is searched for in the index, and compared with each word of a row.
+    /// Each word is searched for in the index.
     private static let maximumWordCount: Int = 1_000
     /// Up to this length a text is compared at each position, which needs no table.
     private static let shortByteCount: Int = 16
