@@ -182,7 +182,8 @@ extension ReadCommand {
             while end < places.count, places[end].key == place.key { end += 1 }
             var slices: [ClusteringSlice] = place.key.withUnsafeBytes { self.slices(of: place.token, $0) }
             if !namesPartitions, !place.clustering.isEmpty {
-                slices = Restrictions.intersection(slices, places[first..<end].map { .row($0.clustering) })
+                let wanted: [IndexPlace] = places[first..<end].filter { ReadCommand.isRow($0.clustering, in: slices) }
+                slices = wanted.map { .row($0.clustering) }
             }
             first = end
             if slices.isEmpty, !self.slices.isEmpty { continue }
@@ -190,6 +191,16 @@ extension ReadCommand {
                 ReadCommand(partitions: .one(token: place.token, key: place.key), slices: slices, columns: columns))
         }
         return commands
+    }
+
+    /// Whether one of some ascending slices has a row. It is a binary search, since an IN makes thousands of them.
+    private static func isRow(_ clustering: [UInt8], in slices: [ClusteringSlice]) -> Bool {
+        var (low, high): (Int, Int) = (0, slices.count)
+        while low < high {
+            let middle: Int = (low + high) / 2
+            if ByteOrder.precedes(clustering, slices[middle].end) { high = middle } else { low = middle + 1 }
+        }
+        return low < slices.count && !ByteOrder.precedes(clustering, slices[low].start)
     }
 }
 

@@ -41,4 +41,13 @@ import Testing
         #expect(search(1_000) == nil)
         #expect(search(1_001) == "LIKE value has 1001 different words; at most 1000 are allowed")
     }
+
+    @Test func anIndexReadKeepsTheRowsThatALargeInNames() throws {
+        let node = try NodeUnderTest("CREATE TABLE t (k int, c int, v int, PRIMARY KEY (k, c))")
+        try node.run("CREATE INDEX ON t (v)")
+        try node.run("UPDATE t SET v = 1 WHERE k = 1 AND c IN (-1, 0, 1, 500, 501, 1998, 1999)")
+        let even: String = (0..<1_000).map { (half: Int) in String(2 * half) }.joined(separator: ", ")
+        #expect(
+            try node.rows("SELECT c FROM t WHERE v = 1 AND c IN (\(even)) ALLOW FILTERING") == ["0", "500", "1998"])
+    }
 }
