@@ -44,6 +44,7 @@ struct IndexFileWriter {
 
     private func sort(_ file: SSTable, _ runs: inout [SSTable]) async throws(StorageError) -> SSTable {
         var sorter = PlaceRuns()
+        var work: TermWork = TermWork()
         let cursor: ReadCursor = makeCursor(file)
         var turn = IndexingTurn(self, file)
         while true {
@@ -55,6 +56,7 @@ struct IndexFileWriter {
                 let place: [UInt8] = index.target.place(of: cursor)
                 for term in terms { sorter.add(term, place) }
             }
+            if work.endsTurn(cursor, at: step) { await Task.yield() }
             guard turn.isOver() else { continue }
             try await turn.end()
             guard sorter.byteCount >= IndexFileWriter.sortedByteCount else { continue }
@@ -194,6 +196,26 @@ struct IndexingTurn {
             try await throttle.spend(byteCountPerRow * IndexFileWriter.rowsPerTurn)
         }
         await Task.yield()
+    }
+}
+
+/// Ends a turn early where rows are large, since the cost of their terms grows with their size.
+struct TermWork {
+    /// Bytes of rows plus comparisons of terms: a few milliseconds of text analysis.
+    static let unitsPerTurn: Int = 32_768
+
+    private var unitCount: Int = 0
+
+    /// Counts what a cursor has come to; whether others have their turn now.
+    mutating func endsTurn(_ cursor: ReadCursor, at step: ReadCursor.Step, comparisonCount: Int = 0) -> Bool {
+        switch step {
+        case .partition: unitCount += cursor.key.count + cursor.staticRow.count + comparisonCount
+        case .row: unitCount += cursor.clustering.count + cursor.row.count + comparisonCount
+        case .end, .blocked: break
+        }
+        guard unitCount >= TermWork.unitsPerTurn else { return false }
+        unitCount = 0
+        return true
     }
 }
 

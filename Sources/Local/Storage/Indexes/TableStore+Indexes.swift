@@ -130,6 +130,8 @@ struct PlaceSearch {
         guard ByteOrder.precedes(slice.start, slice.end) else { return .places([], isComplete: true) }
         for (number, terms) in command.terms.enumerated() {
             guard !isOverdue, try await searchEntries(terms) else { return .tooMany }
+            // A pattern is compared with every term of the index.
+            if case .range(_, _, .some) = terms { await Task.yield() }
             if (number + 1) % PlaceSearch.stepsInATurn == 0 { await Task.yield() }
         }
         guard try await searchRows() else { return .notReady }
@@ -225,19 +227,25 @@ struct PlaceSearch {
         if view.rows.isEmpty { return true }
         let cursor = ReadCursor(sources: view.rows, isReversed: false)
         var (stepCount, placeCount) = (0, 0)
+        var work: TermWork = TermWork()
         while true {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return true }
             if step == .blocked { try await cursor.load() }
             let terms: [[UInt8]] = try index.target.terms(of: cursor, at: step)
-            let isWanted: Bool = terms.contains { term in
-                term.withUnsafeBytes { bytes in command.terms.contains { $0.admits(bytes) } }
-            }
+            let comparisonCount: Int = terms.count * command.terms.count
+            // The coordinator checks each row anyway, and without comparing all pairs.
+            let isWanted: Bool =
+                comparisonCount > TermWork.unitsPerTurn
+                || terms.contains { term in
+                    term.withUnsafeBytes { bytes in command.terms.contains { $0.admits(bytes) } }
+                }
             if isWanted, found.add(index.target.place(of: cursor), from: slice) { placeCount += 1 }
             // They are in order.
             if placeCount > found.limit { return true }
             stepCount += 1
             if stepCount > command.entryLimit { return false }
+            if work.endsTurn(cursor, at: step, comparisonCount: comparisonCount), await !takeTurns() { return false }
             if stepCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
         }
     }

@@ -93,4 +93,33 @@ import Testing
         }
         #expect(missing == 1)
     }
+
+    @Test func anUnindexedRowThatNeedsTooManyComparisonsIsACandidate() throws {
+        let world = SimulatedWorld(seed: 1)
+        let machine = world.makeHost(name: "a", loopCount: 1)
+        let counts: [Int] = try world.run(on: machine.host.loops[0]) {
+            let options = StorageOptions(dataDirectory: "/data", commitLogDirectory: "/log")
+            let engine = try await StorageEngine.open(options, host: machine.host, tables: [Self.table])
+            let shard: ShardStore = engine.shards[0]
+            let table = try #require(shard.table(EngineChange.table))
+            let change = EngineChange(
+                key: [1], kind: .insert(row: 1, value: 2, ttl: 0), timestamp: 100, nowSeconds: 1_000_000)
+            _ = try shard.apply(change.encoded().span.bytes, to: table)
+            try await engine.flush()
+            let index = try #require(table.indexes.first)
+            shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
+            var searches: [PlaceSearch] = []
+            for count in [TermWork.unitsPerTurn, TermWork.unitsPerTurn + 1] {
+                let terms = [IndexTerms](repeating: .one([0xEE]), count: count)
+                let command = IndexCommand(index: index.id, terms: terms, partitions: .all, placeLimit: 10)
+                searches.append(PlaceSearch(command, index, table))
+            }
+            var counts: [Int] = []
+            for var search in searches {
+                if case .places(let places, _, _) = try await search.run() { counts.append(places.count) }
+            }
+            return counts
+        }
+        #expect(counts == [0, 1])
+    }
 }
