@@ -4,6 +4,7 @@ package import DataModel
 package import Environment
 package import Primitives
 package import Storage
+import Synchronization
 
 /// For each table and token, up to when everything that was written is known to be on all replicas: only tombstones older
 /// than that may be dropped, for only they cannot be missing somewhere where what they delete still is.
@@ -13,6 +14,7 @@ package final class RepairWatermarks: Sendable {
     /// The tables whose tombstones stay for now, whatever their watermarks are.
     package let holds: PurgeHolds
     private let known: TokenSecondsRecord
+    private let provisional: Mutex<[UUID: TokenRanges]> = Mutex([:])
 
     private static let magic: UInt32 = 0x4D4C_5257
 
@@ -56,6 +58,17 @@ package final class RepairWatermarks: Sendable {
         }
     }
 
+    /// Names the ranges that former owners never streamed, by table. Repairs do not see those rows, so the watermarks there
+    /// hold only until the rows return. They are never saved, because that can happen while this node is down.
+    ///
+    /// - Parameter mayHaveReturned: whether rows of the ranges that were named before may be on a replica now.
+    package func setProvisional(_ ranges: [UUID: TokenRanges], mayHaveReturned: Bool) {
+        if mayHaveReturned {
+            for (table, former) in provisional.withLock({ $0 }) { forget(table, former) }
+        }
+        provisional.withLock { $0 = ranges }
+    }
+
     /// What a node is told that fetches some ranges of a table: for each token the watermark, or an earlier one.
     ///
     /// - Parameter limit: how many different runs it is told of.
@@ -93,5 +106,7 @@ package final class RepairWatermarks: Sendable {
     }
 
     /// Makes durable what has become known. On loop 0.
-    package func save() async throws(MetadataError) { try await known.save() }
+    package func save() async throws(MetadataError) {
+        try await known.save { [self] in provisional.withLock { $0.mapValues(\.runs) } }
+    }
 }

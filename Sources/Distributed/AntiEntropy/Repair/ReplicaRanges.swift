@@ -31,8 +31,7 @@ package struct ReplicaRanges: Hashable, Sendable {
 
     /// Adds the ranges that former replicas never streamed. A rebuild, or undoing the change, brings their rows back.
     package mutating func expectOlderRows(in retained: RetainedRanges, of keyspace: String) {
-        let kept: [RingRange] = retained.entries.filter { $0.key.keyspace == keyspace }.flatMap(
-            \.value.unstreamed.ranges)
+        let kept: [RingRange] = retained.unstreamed(of: keyspace)
         if !kept.isEmpty { pending = TokenRanges(pending.runs + TokenRanges(kept).runs) }
     }
 }

@@ -16,7 +16,6 @@ actor RangeCleaner {
         case unconfirmed(RangeSet)
         /// Only these ranges by keyspace, which the node is gaining and is about to fetch.
         case regained([String: RangeSet])
-        case everything
     }
 
     private let host: Host
@@ -196,7 +195,6 @@ actor RangeCleaner {
                 kept[name] = owned.union(retained.unstreamed).union(retained.unconfirmed.subtracting(ranges))
             case .regained(let ranges):
                 kept[name] = RangeSet.wholeRing.subtracting(ranges[name] ?? RangeSet()).union(retained.unstreamed)
-            case .everything: break
             }
         }
         return kept

@@ -77,9 +77,13 @@ extension RingOperations {
         let time: any TimeSource = host.time
         let (change, begun): (RingChange, ClusterMetadata) = try propose(present)
         waitingToBegin[change.id] = change
+        drivenThroughout.insert(change.id)
         defer {
             waitingToBegin[change.id] = nil
-            if parts.log.current?.change(change.id) == nil { progress[change.id] = nil }
+            if parts.log.current?.change(change.id) == nil {
+                progress[change.id] = nil
+                drivenThroughout.remove(change.id)
+            }
         }
         try await barrier.pass(present.placementEpoch, for: change, in: begun) { missing in
             if time.monotonicNanoseconds > deadline { throw RingFailure.noBarrier(missing) }

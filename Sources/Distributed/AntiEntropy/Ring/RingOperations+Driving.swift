@@ -139,7 +139,9 @@ extension RingOperations {
             note(change, words)
             return try await host.time.sleep(for: settings.interval)
         }
-        let down: [NodeID] = parts.log.current?.members.map(\.id).filter { !isAlive($0) } ?? []
+        let members: [NodeID] = parts.log.current?.members.map(\.id) ?? []
+        // Any node may have been down before this process took the change over.
+        let down: [NodeID] = drivenThroughout.contains(change.id) ? members.filter { !isAlive($0) } : members
         let bypassed: Set<NodeID> = bypassed[change.id, default: []].union(down)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             try before.ending(change.id, after: change.stepEpoch, bypassed: bypassed)

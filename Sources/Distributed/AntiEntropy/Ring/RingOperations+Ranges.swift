@@ -62,18 +62,19 @@ extension RingOperations {
         _ keyspaces: [String]?, isForced: Bool = false, _ tell: @Sendable (String) -> Void = { _ in }
     ) async throws {
         try await waitForReplication(of: keyspaces, tell)
+        if isForced { try await giveUpUnstreamedRanges(of: keyspaces) }
         guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
         if let change = metadata.changes.first(where: { $0.target == nil }) {
             throw RingChangeRefused.busy(with: change)
         }
         let isSettled: Bool = await parts.keeper.settle(at: metadata.placementEpoch, within: settings.changeTimeout)
-        guard isSettled, try await cleaner.clean(keyspaces, isForced ? .everything : .unconfirmed(.wholeRing)) else {
+        guard isSettled, try await cleaner.clean(keyspaces, .unconfirmed(.wholeRing)) else {
             throw RingFailure.interrupted
         }
         let local: NodeID = self.local
         let names: [String] = (keyspaces ?? metadata.schema.keyspaces.keys.sorted())
         let unstreamed: [String] = names.filter { !metadata.retained[$0, local].unstreamed.isEmpty }
-        guard isForced || unstreamed.isEmpty else { throw RingFailure.retainsRanges(keyspaces: unstreamed) }
+        guard unstreamed.isEmpty else { throw RingFailure.retainsRanges(keyspaces: unstreamed) }
         guard names.contains(where: { !metadata.retained[$0, local].isEmpty }) else { return }
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = before
@@ -81,6 +82,22 @@ extension RingOperations {
                 after.retained[name, local] = .none
             }
             return after
+        }
+    }
+
+    /// Must come before the deletion: a range that is partly deleted may have rows without their tombstones, so no rebuild
+    /// may fetch it. If the cleanup is interrupted, the automatic one finishes it.
+    private func giveUpUnstreamedRanges(of keyspaces: [String]?) async throws {
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { [local] before in
+            if let change = before.changes.first(where: { $0.target == nil }) {
+                throw RingChangeRefused.busy(with: change)
+            }
+            var after: ClusterMetadata = before
+            for name in before.keyspaces(unstreamedAt: local) where keyspaces?.contains(name) ?? true {
+                guard !before.isChangingReplication(of: name) else { throw RingFailure.interrupted }
+                after.retained[name, local].unstreamed = RangeSet()
+            }
+            return after.retained == before.retained ? nil : after
         }
     }
 }
@@ -110,12 +127,16 @@ struct RebuildPlan: Sendable {
                     }
                 var bySources: [[NodeID]: [RingRange]] = [:]
                 for placed in topology.placement(for: strategy).ranges where placed.replicas.contains(local) {
-                    let failure = RebuildFailure(keyspace: name, range: placed.range, datacenter: datacenter)
+                    var failure: RebuildFailure = RebuildFailure(
+                        keyspace: name, range: placed.range, datacenter: datacenter)
                     var open = RangeSet([placed.range])
                     for keeper in keepers {
                         let common: RangeSet = keeper.ranges.intersection(RangeSet([placed.range]))
                         if common.isEmpty { continue }
-                        guard isAlive(keeper.node) else { throw failure }
+                        guard isAlive(keeper.node) else {
+                            failure.formerOwner = metadata.member(keeper.node)?.internode.hostText
+                            throw failure
+                        }
                         bySources[[keeper.node], default: []] += common.ranges
                         retainedKeyspaces.insert(name)
                         if placed.replicas.isSettled, metadata.replicationChange(of: name) == nil {
@@ -123,7 +144,9 @@ struct RebuildPlan: Sendable {
                         }
                         open = open.subtracting(common)
                     }
-                    let sources: [NodeID] = RebuildPlan.sources(placed.replicas, local, datacenter, topology, isAlive)
+                    let sources: [NodeID] = RebuildPlan.sources(
+                        placed.replicas, local, datacenter, topology, isAlive,
+                        needsAll: RebuildPlan.mayBeRecovered(placed, of: name, in: metadata))
                     if !sources.isEmpty { bySources[sources, default: []] += placed.range.unwrapped }
                     let isExcused: Bool = open.isEmpty || ClusterMetadata.ownKeyspaces.contains(name)
                     if !sources.isEmpty || isExcused { continue }
@@ -141,18 +164,31 @@ struct RebuildPlan: Sendable {
         if let soleReplicaFailure, retainedKeyspaces.isEmpty { throw soleReplicaFailure }
     }
 
+    /// Whether another replica may have recovered the range from a former owner, and so be the only one with its rows.
+    private static func mayBeRecovered(_ placed: PlacedRange, of keyspace: String, in metadata: ClusterMetadata) -> Bool
+    {
+        metadata.retained.entries.contains { key, entry in
+            key.keyspace == keyspace && !placed.replicas.contains(key.node)
+                && !entry.unconfirmed.intersection(RangeSet([placed.range])).isEmpty
+        }
+    }
+
     /// The replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, those of other
     /// datacenters come first: the node's own may be as empty as the node.
+    ///
+    /// - Parameter needsAll: whether to take every replica that is up, of the datacenter if one is named.
     private static func sources(
-        _ set: ReplicaSet, _ local: NodeID, _ datacenter: String?, _ topology: Topology, _ isAlive: (NodeID) -> Bool
+        _ set: ReplicaSet, _ local: NodeID, _ datacenter: String?, _ topology: Topology, _ isAlive: (NodeID) -> Bool,
+        needsAll: Bool
     ) -> [NodeID] {
         var replicas: [NodeID] = set.natural
         if let datacenter {
             replicas = replicas.filter { topology.member($0)?.datacenter == datacenter }
-        } else {
+        } else if !needsAll {
             let remote: [NodeID] = replicas.filter { topology.member($0)?.datacenter != topology.localDatacenter }
             if remote.contains(where: isAlive) { replicas = remote }
         }
+        if needsAll { return replicas.filter { $0 != local && isAlive($0) }.sorted() }
         return QuorumCover(
             replicas: replicas, for: local, lost: [local], strategy: set.strategy, in: topology, isAlive: isAlive
         ).sources
@@ -164,9 +200,15 @@ package struct RebuildFailure: Error, CustomStringConvertible {
     package let keyspace: String
     package let range: RingRange
     package let datacenter: String?
+    /// The address of a node that is down and never streamed the range.
+    package var formerOwner: String?
 
     package var description: String {
-        "Unable to find sufficient sources for streaming range \(range) in keyspace \(keyspace)"
-            + (datacenter.map { " in datacenter \($0)" } ?? "")
+        let summary: String = "Unable to find sufficient sources for streaming range \(range) in keyspace \(keyspace)"
+        if let formerOwner {
+            return summary + ": its former owner \(formerOwner) never streamed it and is down. "
+                + "Start that node, or give its data up with 'nodetool removenode --force'"
+        }
+        return summary + (datacenter.map { " in datacenter \($0)" } ?? "")
     }
 }

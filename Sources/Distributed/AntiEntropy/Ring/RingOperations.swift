@@ -104,6 +104,8 @@ package actor RingOperations {
     var arrivalsSince: [UUID: UInt64] = [:]
     /// The nodes that were down at some time while each change streamed.
     var bypassed: [UUID: Set<NodeID>] = [:]
+    /// The changes that this process began and has driven ever since. Only for these is `bypassed` complete.
+    var drivenThroughout: Set<UUID> = []
     /// The changes that this node wants to begin, while they wait for their turn.
     var waitingToBegin: [UUID: RingChange] = [:]
     /// The changes that were seen being taken back, which can be over sooner than anybody looks.
@@ -214,6 +216,7 @@ package actor RingOperations {
 
     private func ended(_ id: UUID) async {
         drives[id] = nil
+        drivenThroughout.remove(id)
         // It may have become this node's again in the last moment.
         if let change = parts.log.current?.change(id), change.driver == local { drive(id) }
     }

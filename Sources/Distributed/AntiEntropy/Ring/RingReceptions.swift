@@ -47,7 +47,10 @@ package actor RingReceptions {
     /// Goes on with this node's part of a change, and says how far it is.
     package func proceed(with id: UUID, in metadata: ClusterMetadata) -> RangeReception? {
         guard let change = metadata.change(id), !change.isAborting else { return nil }
-        let changePlan = ChangePlan(of: change, in: metadata) { [local, isAlive] in $0 == local || isAlive($0) }
+        // The driver is asking, so it is up even if gossip has not noticed its restart. It may be the node that leaves.
+        let changePlan: ChangePlan = ChangePlan(of: change, in: metadata) { [local, isAlive] in
+            $0 == local || $0 == change.driver || isAlive($0)
+        }
         let groups: [ChangePlan.Group] = changePlan.groups
         let now: UInt64 = host.time.monotonicNanoseconds
         var reception: Reception = receptions[id] ?? Reception()

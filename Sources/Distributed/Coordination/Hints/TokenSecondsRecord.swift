@@ -1,5 +1,5 @@
 package import Cluster
-import DataModel
+package import DataModel
 package import Environment
 package import Primitives
 import Synchronization
@@ -63,13 +63,21 @@ package final class TokenSecondsRecord: Sendable {
     }
 
     /// Makes durable what has changed. On loop 0.
-    package func save() async throws(MetadataError) {
+    ///
+    /// - Parameter omitted: tokens that are saved as unknown, by table. Called with the record locked.
+    package func save(omitting omitted: @Sendable () -> [UUID: [ClosedRange<Token>]] = { [:] })
+        async throws(MetadataError)
+    {
         await gate.enter()
         defer { gate.leave() }
         let payload: [UInt8]? = state.withLock { state in
             guard state.isChanged else { return nil }
             state.isChanged = false
-            return TokenSecondsRecord.payload(state.tables)
+            var saved: [UUID: TokenSeconds] = state.tables
+            for (table, runs) in omitted() {
+                for tokens in runs { saved[table]?.set(tokens, to: TokenSeconds.never) }
+            }
+            return TokenSecondsRecord.payload(saved.filter { !$0.value.isEmpty })
         }
         guard let payload else { return }
         do throws(MetadataError) {

@@ -38,6 +38,11 @@ package struct RetainedRanges: Hashable, Sendable {
         set { entries[Key(keyspace: keyspace, node: node)] = newValue.isEmpty ? nil : newValue }
     }
 
+    /// The ranges of a keyspace that any node retains as unstreamed. They may overlap.
+    package func unstreamed(of keyspace: String) -> [RingRange] {
+        entries.filter { $0.key.keyspace == keyspace }.flatMap(\.value.unstreamed.ranges)
+    }
+
     mutating func forget(keyspace: String) { entries = entries.filter { $0.key.keyspace != keyspace } }
 
     mutating func forget(_ node: NodeID) { entries = entries.filter { $0.key.node != node } }

@@ -76,7 +76,7 @@ struct ShardCapture: Sendable {
     var whole: [CapturedFile] = []
     /// Those of which some tokens are wanted and others not, and those that are too small to be worth a file elsewhere.
     var rest: [SSTable] = []
-    /// The unreadable tokens of corrupt SSTables among `rest`, by path.
+    /// The tokens to skip in the SSTables of `rest`, by path: those that are unreadable or are being cleaned up.
     var avoided: [String: TokenRanges] = [:]
     var lacking: TokenRanges = .none
 
@@ -88,15 +88,18 @@ struct ShardCapture: Sendable {
     init(_ table: TableStore, _ ranges: TokenRanges, wholeByteCount: Int) {
         self.shard = table.shard
         self.lacking = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
+        // Cleanup goes file by file, so these tokens may have rows whose tombstones are already gone.
+        let foreign: TokenRanges = TokenRanges(ranges.runs.flatMap { table.owned?.missing(in: $0) ?? [] })
         for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
             guard let tokens = file.table.tokens, ranges.intersects(tokens) else { continue }
+            if foreign.intersects(tokens) { avoided[file.table.path] = foreign }
             if let damaged = table.damaged[file.generation] {
                 // Rows that cannot be read are noticed here; a damaged file would only be noticed where it goes.
                 rest.append(file.table)
                 guard let lost = damaged.lost, !lost.isEmpty else { continue }
-                avoided[file.table.path] = lost
+                avoided[file.table.path] = lost.union(foreign)
                 lacking = lacking.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
-            } else if ranges.contains(tokens), file.byteCount >= wholeByteCount,
+            } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= wholeByteCount,
                 // Of a newer form are files that were imported; others cannot read them yet.
                 file.table.form <= shard.directory.fileForm
             {

@@ -101,9 +101,9 @@ actor MetadataFollower {
             }
             await parts.ring.prepare(for: metadata)
             if let schema { try await parts.missed.mark(metadata, in: schema) }
+            parts.repair.followPlacement()
             let effective: [String: [String: String]] = metadata.effectiveReplications
             if members != metadata.members || placementEpoch != metadata.placementEpoch || replications != effective {
-                parts.repair.followPlacement()
                 try await parts.coordination.take(Topology(metadata, local: NodeID(local.hostID)))
                 if members != metadata.members { await followMembers(metadata, parts) }
                 members = metadata.members

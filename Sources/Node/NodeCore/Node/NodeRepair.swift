@@ -28,6 +28,8 @@ package final class NodeRepair: Sendable {
     /// What follows from one epoch of the metadata.
     private struct Known {
         var epoch: UInt64
+        var placementEpoch: UInt64
+        var retained: RetainedRanges
         var topology: Topology
         var tables: [RepairTable]
         /// By keyspace.
@@ -74,6 +76,7 @@ package final class NodeRepair: Sendable {
             var tables: [RepairTable] = []
             var ranges: [String: ReplicaRanges] = [:]
             var scopes: [String: WatermarkScope] = [:]
+            var unstreamed: [UUID: TokenRanges] = [:]
             let isStreaming: Bool = !current.changes.contains { $0.isWithoutData || $0.isForced }
             for keyspace in current.schema.sortedKeyspaces {
                 // A keyspace without a valid placement is never repaired.
@@ -84,12 +87,19 @@ package final class NodeRepair: Sendable {
                 ranges[keyspace.name]?.expectOlderRows(in: current.retained, of: keyspace.name)
                 scopes[keyspace.name] = placement.map { WatermarkScope($0, local: local, isStreaming: isStreaming) }
                 let voided: TokenRanges = scopes[keyspace.name]?.voided(since: known?.scopes[keyspace.name]) ?? .all
+                let kept: TokenRanges = TokenRanges(current.retained.unstreamed(of: keyspace.name))
                 for table in keyspace.sortedTables {
+                    if !kept.isEmpty { unstreamed[table.id] = kept }
                     watermarks.forget(table.id, voided)
                     tables.append(NodeRepair.table(table, keyspace.replication, isReplicated: isReplicated))
                 }
             }
-            let made = Known(epoch: current.epoch, topology: topology, tables: tables, ranges: ranges, scopes: scopes)
+            let isAsBefore: Bool =
+                known?.placementEpoch == current.placementEpoch && known?.retained == current.retained
+            watermarks.setProvisional(unstreamed, mayHaveReturned: !isAsBefore)
+            let made: Known = Known(
+                epoch: current.epoch, placementEpoch: current.placementEpoch, retained: current.retained,
+                topology: topology, tables: tables, ranges: ranges, scopes: scopes)
             known = made
             return made
         }

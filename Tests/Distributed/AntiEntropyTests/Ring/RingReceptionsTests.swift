@@ -74,4 +74,23 @@ import Testing
             #expect(changed.held.isEmpty)
         }
     }
+
+    @Test func aLeavingNodeThatAsksIsASourceWhateverGossipSays() throws {
+        let world = SimulatedWorld(seed: 1)
+        let host: Host = world.makeHost(name: "staying").host
+        try world.run {
+            let (staying, leaving) = (RingReceptionsTests.member(1, 0), RingReceptionsTests.member(2, 100))
+            let receptions = RingReceptions(
+                host: host, local: staying.id, receiver: Receiver(keyspace: "aaa"), isAlive: { _ in false })
+            var ring = ClusterMetadata(
+                founder: staying, clusterID: UUID(high: 1, low: 1), clusterName: "test",
+                schema: RingReceptionsTests.schema(["aaa": 1]))
+            ring.set(leaving)
+            let change = RingChange(
+                id: UUID(high: 2, low: 2), kind: .leave, node: leaving.id, tokens: [], driver: leaving.id)
+            let begun: ClusterMetadata = try ring.beginning(change, leaving)
+            #expect(await receptions.proceed(with: change.id, in: begun)?.state == .running)
+            await receptions.stop()
+        }
+    }
 }

@@ -101,4 +101,18 @@ import Testing
             try await test.compare(target, OwnedRangesTests.half, "after both")
         }
     }
+
+    @Test func aRangeThatIsBeingCleanedUpIsNotStreamed() throws {
+        let test = StreamedEngines(seed: 16)
+        try test.world.run(on: test.machine.host.loops[0]) {
+            let source = try await test.open("source", shards: 3)
+            let target = try await test.open("target", shards: 2)
+            try await test.fill(source, changes: 300)
+            let ingest = try #require(try await TableIngest.begin(EngineChange.table, in: target.engine))
+            try await source.engine.setOwnedRanges(OwnedRangesTests.half, tables: [EngineChange.table])
+            try await test.transfer(source, into: ingest, .all, wholeByteCount: 0, isInterrupted: false)
+            #expect(try await ingest.commit() == .live)
+            try await test.compare(target, OwnedRangesTests.half, "after the stream")
+        }
+    }
 }

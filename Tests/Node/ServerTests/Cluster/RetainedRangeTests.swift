@@ -1,0 +1,113 @@
+import AntiEntropy
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Simulation
+import Storage
+import Testing
+
+@testable import NodeCore
+
+/// Rows that only a former owner has are neither lost nor recovered in part.
+@Suite struct RetainedRangeTests {
+    /// Leaves all rows on node 0 and their ranges with the other nodes.
+    private func withRetainedRows(
+        _ others: [String], replication: String,
+        _ body: @escaping @Sendable (OperatedCluster, UUID) async throws -> Void
+    ) throws {
+        try OperatedCluster.run(["old"] + others, replication: "'old': 1") { nodes in
+            try await nodes.fill(.one)
+            for step in ["0", replication] {
+                try await nodes.alter(step)
+                try await nodes.settle()
+            }
+            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t"))
+            try await body(nodes, table.id)
+        }
+    }
+
+    @Test func aForcedCleanupDeletesNothingThatARebuildWouldStillFetch() throws {
+        try withRetainedRows(["a", "a"], replication: "'a': 1") { nodes, _ in
+            try await nodes.kill(1, 2)
+            await #expect(throws: (any Error).self) {
+                try await nodes.ring { try await $0.cleanup(nil, isForced: true) }
+            }
+            try await nodes.restart(1, 2)
+            for index in 1...2 { try await nodes.ring(at: index) { try await $0.rebuild(from: nil, keyspaces: ["k"]) } }
+            #expect(try await nodes.count(.one) == OperatedCluster.rowCount)
+        }
+    }
+
+    @Test func aForcedCleanupGivesTheRangesUp() throws {
+        try withRetainedRows(["a"], replication: "'a': 1") { nodes, _ in
+            try await nodes.ring { try await $0.cleanup(nil, isForced: true) }
+            try await nodes.ring { try await $0.cleanup(nil) }
+            try await nodes.alter("'old': 1")
+            try await nodes.settle()
+            #expect(try await nodes.count(.one) == 0)
+        }
+    }
+
+    @Test func everyReplicaThatRebuildsGetsTheRows() throws {
+        try withRetainedRows(["a", "a", "b"], replication: "'a': 2, 'b': 1") { nodes, _ in
+            for index in 1...3 { try await nodes.ring(at: index) { try await $0.rebuild(from: nil, keyspaces: ["k"]) } }
+            try await nodes.kill(1)
+            for index in 2...3 { #expect(try await nodes.count(at: index, .localOne) == OperatedCluster.rowCount) }
+        }
+    }
+
+    @Test func aRebuildNamesAFormerOwnerThatIsDown() throws {
+        try withRetainedRows(["a"], replication: "'a': 1") { nodes, _ in
+            try await nodes.kill(0)
+            let failure = await #expect(throws: RebuildFailure.self) {
+                try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            }
+            #expect(failure?.description.contains("former owner \(nodes[0].address.hostText)") == true)
+        }
+    }
+
+    @Test(arguments: ["regain", "rebuild", "rebuild while down"]) func noWatermarkCoversRowsThatReturn(way: String)
+        throws
+    {
+        try withRetainedRows(["a", "a"], replication: "'a': 2") { nodes, table in
+            try await nodes[2].carryOut { node in
+                node.parts.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: 1_000)
+            }
+            if way == "rebuild while down" {
+                await nodes[2].stop()
+                try await nodes.wait(15)
+            }
+            if way == "regain" {
+                try await nodes.alter("'a': 2, 'old': 1")
+            } else {
+                try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            }
+            try await nodes.settle()
+            if !nodes[2].isUp { try await nodes.restart(2) }
+            let watermarks = try #require(nodes[2].running).parts.repair.watermarks
+            #expect(watermarks.watermark(table: table, range: .wholeRing) == TokenSeconds.never)
+        }
+    }
+
+    @Test func aDriverThatRestartsVouchesForNoFormerOwner() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
+            let order = try (0..<3).sorted { try nodes.id($0) < nodes.id($1) }
+            let (driver, former, new) = (order[0], order[1], order[2])
+            let names = ["a", "b", "c"]
+            try await nodes.alter("'\(names[former])': 1")
+            try await nodes.settle()
+            try await nodes.fillLarge()
+            try await nodes[former].carryOut {
+                await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
+            }
+            try await nodes.alter("'\(names[new])': 1")
+            try await nodes.restart(driver)
+            try await nodes.settle()
+            let metadata = try #require(nodes[0].running?.parts.metadata.current)
+            let id = try nodes.id(former)
+            #expect(!metadata.retained["k", id].unconfirmed.isEmpty)
+        }
+    }
+}
