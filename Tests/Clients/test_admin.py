@@ -207,3 +207,34 @@ def test_a_drained_node_refuses_ring_changes(make_node):
     assert ask(node, "POST", "/drain")[1]["state"] == "done"
     for path in ["/ring/decommission?wait=false", "/ring/move?token=5&wait=false"]:
         assert ask(node, "POST", path)[0] == 503, path
+
+
+def test_an_empty_object_counts_as_no_body(with_snapshot):
+    assert ask(with_snapshot, "POST", "/clearsnapshot?all", '{"keyspace": "system"}')[0] == 400
+    assert ask(with_snapshot, "POST", "/hints/truncate", "{ }\n")[0] == 200
+    assert ask(with_snapshot, "POST", "/clearsnapshot?all", "{}") == (200, {"removed": 1})
+
+
+def test_concurrent_switches_of_the_native_transport_run_in_turn(make_node):
+    node = make_node(shards=2).start()
+    clients = [http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=60) for _ in range(4)]
+
+    def together(*paths):
+        for client, path in zip(clients, paths):
+            client.request("POST", path)
+        return [json.loads(client.getresponse().read().splitlines()[-1]) for client in clients[: len(paths)]]
+
+    enable, disable = "/binary/enable", "/binary/disable"
+    for _ in range(50):
+        assert together(enable, enable, disable, enable) == [{}] * 4
+        assert together(disable) == [{}]
+    assert together(enable, "/drain")[1]["state"] == "done"
+    assert ask(node, "GET", "/binary") == (200, {"running": False})
+    for client in clients:
+        client.close()
+
+
+def test_a_change_of_this_node_refuses_the_name_of_another(make_node):
+    node = make_node().start()
+    for path in ["/ring/decommission?node=127.0.0.2", "/ring/move?token=5&node=127.0.0.2"]:
+        assert ask(node, "POST", path)[0] == 400, path

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import threading
 import time
+import urllib.request
 
 import pytest
 from cassandra import ConsistencyLevel as Level
@@ -256,3 +257,16 @@ def test_a_decommission_is_taken_back(slow_cluster):
         assert wait_for(slow_cluster, "UN  127.0.0.4").count("UN  ") == 4
     assert whole(slow_cluster)
 
+
+
+def test_a_node_that_has_left_has_no_internode_metrics(cluster):
+    """Its series would collide with those of a new node at the same address."""
+
+    def is_listed():
+        with urllib.request.urlopen(f"http://127.0.0.1:{cluster.admin_port()}/metrics", timeout=20) as response:
+            return b'peer="127.0.0.3:' in response.read()
+
+    assert is_listed()
+    nodetool(cluster, "decommission", number=3)
+    assert "127.0.0.3" not in nodetool(cluster, "status")
+    assert not is_listed()

@@ -111,7 +111,11 @@ extension HTTPRequest {
 
     /// Refuses what a destructive route would ignore: without its filter, the request would affect more than was meant.
     func refuseParameters(except names: String...) throws(AdminFailure) {
-        guard body.isEmpty else { throw .invalid("\(path) takes no request body: put parameters in the query string.") }
+        // Many HTTP clients send an empty JSON object with every POST.
+        let content: [UInt8] = body.filter { !" \t\r\n".utf8.contains($0) }
+        guard content.isEmpty || content.elementsEqual("{}".utf8) else {
+            throw .invalid("\(path) takes no request body: put parameters in the query string.")
+        }
         guard let other = query.first(where: { $0.name != "wait" && !names.contains($0.name) }) else { return }
         throw .invalid("\(path) has no parameter \(other.name): it takes \(names.joined(separator: ", ")).")
     }

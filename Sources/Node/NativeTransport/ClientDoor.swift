@@ -3,12 +3,12 @@ import NodeCore
 import Synchronization
 
 /// Where clients come in: open, or closed for a while.
-///
-/// Whoever opens and closes does so one after the other: operators and the node's start and stop.
 actor ClientDoor: ClientListener {
     private let host: Host
     private let security: (any TransportSecurity)?
     private let makeSession: @Sendable (any Loop) -> any ConnectionHandler
+    /// The actor is reentrant: without this, a close would miss a listener that is still being opened.
+    private let changes: SerialGate = SerialGate()
     private var listener: (any Listener)?
     /// Where it listens, or did last: with the port that was chosen at first.
     private nonisolated let place: Mutex<SocketAddress>
@@ -29,6 +29,8 @@ actor ClientDoor: ClientListener {
 
     /// Lets clients in. Does nothing when they are.
     func open() async throws(NetworkError) {
+        await changes.enter()
+        defer { changes.leave() }
         guard listener == nil else { return }
         let opened: any Listener = try await host.network.listen(
             at: address, on: host.loops, security: security, makeHandler: makeSession)
@@ -38,6 +40,8 @@ actor ClientDoor: ClientListener {
 
     /// Lets no more clients in; those that are in stay.
     func close() async {
+        await changes.enter()
+        defer { changes.leave() }
         guard let open = listener else { return }
         listener = nil
         await open.close()

@@ -181,7 +181,8 @@ final class MetricsRoutes: Sendable {
         _ writer: inout MetricsWriter, _ parts: any MetricsParts, _ metadata: ClusterMetadata
     ) async {
         let traffic: [(MetricsWriter.Labels, PeerTraffic)] = await parts.trafficWithOthers().compactMap { peer in
-            guard let member = metadata.member(peer.node) else { return nil }
+            // A new node may have the address of one that has left, and a series must not appear twice.
+            guard let member = metadata.member(peer.node), member.state != .left else { return nil }
             let labels = MetricsWriter.Labels(["peer": member.internode.description, "lane": "\(peer.lane)"])
             return (labels, peer)
         }

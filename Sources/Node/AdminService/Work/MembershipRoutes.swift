@@ -25,6 +25,7 @@ struct MembershipRoutes: Sendable {
     private var departureRoutes: [AdminRoute] {
         [
             .work("/ring/decommission") { (request) throws(AdminFailure) in
+                try request.refuseParameters(except: "force")
                 let isForced: Bool = request.parameter("force") == "true"
                 return try self.change("decommission") { try await $0.decommission(isForced: isForced) }
             },
@@ -43,6 +44,7 @@ struct MembershipRoutes: Sendable {
                 try await carryOut { try await parts.ring.assassinate(node) }
             },
             .work("/ring/move") { (request) throws(AdminFailure) in
+                try request.refuseParameters(except: "token")
                 var tokens: [Token] = []
                 for text in request.parameters("token") {
                     guard let value = Int64(text) else { throw .invalid("\(text) is not a token.") }

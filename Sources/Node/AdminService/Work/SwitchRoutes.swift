@@ -16,6 +16,8 @@ struct SwitchRoutes: Sendable {
     private let operations: Operations
     private let certificates: NodeCertificates
     private let draining: DrainState
+    /// Held on loop 0 while the native transport is switched or a drain begins, so that their steps do not interleave.
+    private let transportChanges: SerialGate = SerialGate()
 
     init(
         _ lifecycle: NodeLifecycle, settings: LiveSettings, operations: Operations, certificates: NodeCertificates,
@@ -84,6 +86,8 @@ struct SwitchRoutes: Sendable {
                 .record(["running": .boolean(await (try self.source.current()).parts.door.isOpen)])
             },
             .change("/binary/enable") { (_) throws(AdminFailure) in
+                await self.transportChanges.enter()
+                defer { self.transportChanges.leave() }
                 let parts: any SwitchParts = try self.serving()
                 try await self.requireStarted(parts)
                 if parts.metadata.current?.member(NodeID(parts.local.hostID))?.state == .left {
@@ -94,6 +98,8 @@ struct SwitchRoutes: Sendable {
                 parts.log.notice("Native transport enabled")
             },
             .change("/binary/disable") { (_) throws(AdminFailure) in
+                await self.transportChanges.enter()
+                defer { self.transportChanges.leave() }
                 let parts: any SwitchParts = try self.serving()
                 try await self.requireStarted(parts)
                 parts.gossip.publish(.nativeReady, "false")
@@ -130,6 +136,8 @@ struct SwitchRoutes: Sendable {
     /// Takes leave of clients and of the other nodes and writes everything to files, so that the next start has nothing
     /// to replay. The process stays, for its admin port, until it is told to end.
     private func drain() async throws(AdminFailure) -> Operation {
+        await transportChanges.enter()
+        defer { transportChanges.leave() }
         let parts: any SwitchParts = try source.current().parts
         try await requireStarted(parts)
         guard draining.begin() else { throw .unavailable("The node is already draining or drained.") }
