@@ -87,8 +87,10 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         failures[plan.set.node(at: position)] = reason
         awaited &= ~(1 << UInt64(position))
         if rule.isMet(by: answered | awaited) { return }
-        // Any that is left counts as well, but for levels that want a quorum of each data centre.
-        if !spare.isEmpty { return ask(spare.removeFirst()) }
+        while let next = rule.takeSpare(from: &spare, expected: answered | awaited) {
+            ask(next)
+            if end != nil || rule.isMet(by: answered | awaited) { return }
+        }
         // One without its index is still better than none: the table is read then.
         guard let position = replaced.popLast() else { return finish(.failed) }
         count(position, .notReady)

@@ -59,6 +59,14 @@ public final class AnswerRule: Sendable {
         return min(counted, (answered & members).nonzeroBitCount, isMet(by: answered) ? needed : needed - 1)
     }
 
+    /// Removes the first spare replica of a group for which the `expected` answers are too few; the first of all if
+    /// they are enough for every group.
+    package func takeSpare(from spare: inout [Int], expected: UInt64) -> Int? {
+        let short: UInt64 = ([first] + others).reduce(0) { $1.isMet(by: expected) ? $0 : $0 | $1.members }
+        guard let index = spare.firstIndex(where: { short == 0 || short & (1 << UInt64($0)) != 0 }) else { return nil }
+        return spare.remove(at: index)
+    }
+
     /// What UNAVAILABLE says when those who are alive are too few; nil when they are enough. With several data centres
     /// it tells the numbers of the first that fails.
     package func shortage(alive: UInt64) -> (required: Int, alive: Int)? {

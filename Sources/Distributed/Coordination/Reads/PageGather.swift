@@ -42,6 +42,8 @@ final class PageGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         self.needsData = needsData
     }
 
+    /// Replicas that have answered, or still may.
+    var possible: UInt64 { asked & ~failed }
     var hasData: Bool { pages.values.contains { !$0.isDigest } }
 
     func ask(_ position: Int, at now: UInt64) {
@@ -85,7 +87,6 @@ final class PageGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         failures[plan.set.node(at: position)] = reason
         failed |= 1 << UInt64(position)
         replicaFailed()
-        let possible: UInt64 = asked & ~failed
         if end == nil, !rule.isMet(by: possible) || possible == answered && needsData && !hasData { finish(.failed) }
     }
 }

@@ -233,13 +233,15 @@ package final class ReadCoordinator: @unchecked Sendable {
     }
 
     private func askAnother(isDigest: Bool, isRetry: Bool, _ round: Round, _ gather: PageGather) {
-        guard gather.end == nil, !gather.spare.isEmpty else { return }
-        let position: Int = gather.spare.removeFirst()
+        let known: UInt64 = isRetry ? gather.answered : gather.possible
+        guard gather.end == nil, let position = gather.rule.takeSpare(from: &gather.spare, expected: known)
+        else { return }
         if isRetry { speculationCounts[round.request.table, default: 0] += 1 }
         if isRetry, let trace = round.trace {
             trace.add("speculating read retry on \(view.messages.traceText(of: round.plan.set.node(at: position)))")
         }
         ask(position, isDigest: isDigest, round, gather)
+        if !gather.rule.isMet(by: gather.possible) { askAnother(isDigest: true, isRetry: false, round, gather) }
     }
 
     func ask(_ position: Int, isDigest: Bool, _ round: Round, _ gather: PageGather) {

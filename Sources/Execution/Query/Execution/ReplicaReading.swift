@@ -86,13 +86,24 @@ final class ReplicaReading: @unchecked Sendable {
         if parts.count == 1, let only = parts.first {
             return try await take(only) { try await self.firstPage(only, byteLimit, passed: passed) }
         }
+        let wantedCount: Int = run.wantedRowCount
         let works: [LoopWork<SizedPage, any Error>] = parts.map { part in
             LoopWork("read from replicas", on: proxy.loop, of: proxy.host) { [self] in
                 try await firstPage(part, byteLimit, passed: passed)
             }
         }
         for (offset, (part, work)) in zip(parts, works).enumerated() {
-            switch try await take(part, first: { try await work.value() }) {
+            let progress: Progress = try await take(part) {
+                do {
+                    return try await work.value()
+                } catch let error as CQLError
+                    where TombstoneReport.isCause(of: error) && self.run.wantedRowCount < wantedCount
+                {
+                    // The tombstones may lie beyond the rows that are still wanted.
+                    return try await self.firstPage(part, byteLimit, passed: self.run.pageTombstoneCount)
+                }
+            }
+            switch progress {
             case .goesOn: continue
             case .isEnough: return .isEnough
             case .hasMoved(let unread): return .hasMoved(unread + parts.dropFirst(offset + 1).map(\.command))

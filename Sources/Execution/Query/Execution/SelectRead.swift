@@ -227,7 +227,7 @@ final class SelectRead: @unchecked Sendable {
                     try await lent.cursor.load()
                     return true
                 }
-                if loaded == nil { throw timeout }
+                if loaded == nil || deadline.hasPassed(host.time) { throw timeout }
             }
         }
     }

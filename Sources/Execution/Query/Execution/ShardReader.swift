@@ -217,7 +217,9 @@ final class ShardReader: @unchecked Sendable {
         }
         parts.sort { $0.place < $1.place }
         for part in parts {
-            if try read.run.take(part.run, isCut: part.isCut) {
+            // Tombstones after the last wanted row must not count.
+            let mayOvercount: Bool = part.run.tombstoneCount > 0 && part.run.rowCount >= read.run.missingRowCount
+            if try read.run.take(part.run, isCut: part.isCut || mayOvercount) {
                 if read.run.isPageFull || read.run.isDone { return true }
             } else if try await readInOrder(read, read.commands[part.place], nil) {
                 return true
@@ -257,7 +259,15 @@ final class ShardReader: @unchecked Sendable {
         for place in places {
             let run: SelectRun = read.run.makePart()
             let cursor: ReadCursor = table.cursor(read.commands[place])
-            let isCut: Bool = try await read.drive(run, cursor, on: loop) || run.isDone || run.isFull
+            let isCut: Bool
+            do {
+                isCut = try await read.drive(run, cursor, on: loop) || run.isDone || run.isFull
+            } catch {
+                if plan.isAggregate { throw error }
+                // The cause may lie beyond the end of the page. If not, the read in order fails too.
+                let unread: ArraySlice<Int> = places.dropFirst(parts.count)
+                return parts + unread.map { PartitionPart(place: $0, run: read.run.makePart(), isCut: true) }
+            }
             try await waitUntilDurable(read, cursor.lastPosition)
             // A part that was cut is read again, so its rows, which may be very large, are not kept.
             parts.append(PartitionPart(place: place, run: isCut ? read.run.makePart() : run, isCut: isCut))

@@ -12,8 +12,11 @@ package enum Membership: Sendable {
         switch self {
         case .expressions(let expressions):
             var values: [[UInt8]] = []
+            var results: ValueBudget = ValueBudget()
             for expression in expressions {
-                values.append(try Restrictions.required(expression, bindings, named: name))
+                let value: TermValue = try expression.evaluate(bindings, &results)
+                guard let bytes = value.bytes else { throw Restrictions.noValue(name, isNull: value.isNull) }
+                values.append(bytes)
             }
             return values
         case .list(let expression, _):

@@ -66,6 +66,12 @@ package indirect enum Expression: Sendable {
     }
 
     package func evaluate(_ bindings: borrowing Bindings) throws(CQLError) -> TermValue {
+        var results: ValueBudget = ValueBudget()
+        return try evaluate(bindings, &results)
+    }
+
+    /// - Parameter results: counts what functions return. The size of a request bounds its constants and bound values.
+    func evaluate(_ bindings: borrowing Bindings, _ results: inout ValueBudget) throws(CQLError) -> TermValue {
         switch self {
         case .constant(let bytes):
             return bytes.map(TermValue.bytes) ?? .null
@@ -75,21 +81,21 @@ package indirect enum Expression: Sendable {
             do throws(InvalidValue) {
                 return .bytes(try validator.normal(bytes))
             } catch { throw .invalid(message: error.description) }
-        case .list(let elements, let column):
-            return .bytes(CollectionValue.list(try Expression.elements(elements, bindings, column)))
-        case .set(let elements, let type, let column):
-            return .bytes(CollectionValue.set(try Expression.elements(elements, bindings, column), of: type))
-        case .map(let entries, let key, let column):
+        case .list(let elements, _):
+            return .bytes(CollectionValue.list(try Expression.elements(elements, bindings, &results)))
+        case .set(let elements, let type, _):
+            return .bytes(CollectionValue.set(try Expression.elements(elements, bindings, &results), of: type))
+        case .map(let entries, let key, _):
             var pairs: [(key: [UInt8], value: [UInt8])] = []
             for entry in entries {
-                let parts = try Expression.elements([entry.key, entry.value], bindings, column)
+                let parts = try Expression.elements([entry.key, entry.value], bindings, &results)
                 pairs.append((parts[0], parts[1]))
             }
             return .bytes(CollectionValue.map(pairs, keyType: key))
         case .tuple(let fields):
             var values: [[UInt8]?] = []
             for field in fields {
-                let value = try field.evaluate(bindings)
+                let value = try field.evaluate(bindings, &results)
                 if value == .unset {
                     throw .invalid(message: "Invalid unset value for tuple field number \(values.count)")
                 }
@@ -97,7 +103,7 @@ package indirect enum Expression: Sendable {
             }
             return .bytes(CollectionValue.tuple(values))
         case .vector(let elements, let type):
-            let values = try Expression.elements(elements, bindings, "vector", inside: "vectors")
+            let values = try Expression.elements(elements, bindings, &results, inside: "vectors")
             do throws(InvalidValue) {
                 return .bytes(try CollectionValue.vector(values, of: type))
             } catch { throw .invalid(message: error.description) }
@@ -113,7 +119,7 @@ package indirect enum Expression: Sendable {
                 try budget.add(value.bytes, of: function)
                 values.append(value.bytes)
             }
-            return try function.call(values, bindings).map(TermValue.bytes) ?? .null
+            return try results.addResult(function.call(values, bindings)).map(TermValue.bytes) ?? .null
         case .documentField(let document, let field):
             return try field.value(in: try document.evaluate(bindings))
         }
@@ -131,11 +137,12 @@ package indirect enum Expression: Sendable {
     }
 
     private static func elements(
-        _ elements: [Expression], _ bindings: borrowing Bindings, _ column: String, inside: String = "collections"
+        _ elements: [Expression], _ bindings: borrowing Bindings, _ results: inout ValueBudget,
+        inside: String = "collections"
     ) throws(CQLError) -> [[UInt8]] {
         var values: [[UInt8]] = []
         for element in elements {
-            switch try element.evaluate(bindings) {
+            switch try element.evaluate(bindings, &results) {
             case .bytes(let bytes): values.append(bytes)
             case .null: throw .invalid(message: "null is not supported inside \(inside)")
             case .unset: throw .invalid(message: "unset value is not supported inside \(inside)")

@@ -17,7 +17,7 @@ public final class ReadCursor {
         case partition
         case row
         case end
-        /// A block is on the disk and not in memory: `await load()`, then step again.
+        /// A block is not in memory, or the cursor has to yield: `await load()`, then step again.
         case blocked
     }
 
@@ -112,11 +112,17 @@ public final class ReadCursor {
     public func step() throws(StorageError) -> Step {
         if later != nil, try !openStaged() { return .blocked }
         if letsSearchAhead { return .blocked }
+        var shadowedCount: Int = 0
         while true {
             if isInPartition {
                 guard try moveRows() else { return .blocked }
                 if try mergeNextRow() { return .row }
-                if isInPartition { continue }
+                if isInPartition {
+                    shadowedCount &+= 1
+                    // Only reads of a table yield: callers that merge pages in memory cannot wait.
+                    if shadowedCount == ReadCursor.stepsInAMillisecond, meter != nil || dead != nil { return .blocked }
+                    continue
+                }
             }
             guard try movePartitions() else { return .blocked }
             guard enterNextPartition() else { return .end }
@@ -137,7 +143,7 @@ public final class ReadCursor {
             await dead?.wait()
             return
         }
-        guard let source = blocked else { return }
+        guard let source = blocked else { return await Task.yield() }
         try await source.load()
         blocked = nil
     }

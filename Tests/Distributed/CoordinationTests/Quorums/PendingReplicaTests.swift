@@ -39,6 +39,14 @@ import Testing
         #expect(rule.members & 0b1100_0000 == (needed == 1 ? 0 : former))
     }
 
+    @Test func aSpareComesFromTheDatacenterThatLacksAnAnswer() {
+        let rule = AnswerRule.reads(.eachQuorum, of: Self.set(local: "dc1"), Self.counts)
+        var spare: [Int] = [2, 5]
+        let masks: [UInt64] = [0b00_1011, 0b00_1011, 0b01_1011]
+        let taken: [Int?] = masks.map { rule.takeSpare(from: &spare, expected: $0) }
+        #expect(taken == [5, nil, 2])
+    }
+
     @Test func eachQuorumCountsThePendingOnesOfEachDatacenter() {
         let rule = AnswerRule.writes(.eachQuorum, of: Self.set(local: "dc1"), Self.counts)
         // Two of dc1 and the one that joins there, three natural ones of dc2.

@@ -49,6 +49,18 @@ import Testing
         #expect(try cluster.pages(text, size: 5) == [["30"]])
     }
 
+    @Test(arguments: [1, 3]) func tombstonesBeyondTheLimitOfAnInDoNotCount(nodes: Int) throws {
+        let cluster = try cluster(nodes)
+        for (key, row) in [(1, 0), (1, 1), (2, 0)] {
+            try cluster.run("INSERT INTO t (k, c, v) VALUES (\(key), \(row), 1)", .all)
+        }
+        for row in 1...12 { try cluster.run("DELETE FROM t WHERE k = 2 AND c = \(row)", .all) }
+        let text = "SELECT c FROM t WHERE k IN (1, 2) LIMIT "
+        #expect(try cluster.rows(text + "2").count == 2)
+        #expect(try cluster.rows(text + "3").count == 3)
+        #expect(failsForTombstones(text + "4", cluster))
+    }
+
     @Test(arguments: [1, 3]) func eachPartitionOfAnInHasItsOwnLimit(nodes: Int) throws {
         let cluster = try cluster(nodes)
         for key in 0..<40 { try insertNulls(cluster, key: key, rows: 0..<2) }

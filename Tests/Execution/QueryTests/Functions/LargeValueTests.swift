@@ -47,4 +47,13 @@ import Testing
         }
         try node.run("SELECT \(list("count(b)", 257)) FROM t")
     }
+
+    @Test func functionResultsInALiteralAreBounded() throws {
+        let node = try NodeUnderTest("CREATE TABLE ks.t (k int PRIMARY KEY, s set<blob>)")
+        let text: String = "UPDATE t SET s = {\(list("textAsBlob(?)", 65))} WHERE k = 1"
+        let value: [UInt8] = [UInt8](repeating: 97, count: 1 << 20)
+        #expect(throws: CQLError.invalid(message: "The function results in one value are larger than 67108864 bytes")) {
+            try node.run(text, Array(repeating: .bytes(value), count: 65))
+        }
+    }
 }

@@ -223,4 +223,49 @@ import Testing
         #expect(found == (isReversed ? left.reversed() : left))
         #expect(source.rowCount < 50)
     }
+
+    @Test func aReadYieldsAmongShadowedRowsThatItCannotJumpOver() throws {
+        let world = SimulatedWorld(seed: 1)
+        let host: Host = world.makeHost(name: "a").host
+        let steps: [ReadCursor.Step] = try world.run(on: host.loops[0]) {
+            let test = try await ReadPathTests.open(host)
+            let cursor = ReadCursor(
+                sources: try ReadPathTests.shadowedRowsAndANewerOne(), isReversed: false, meter: nil,
+                dead: test.engine.shards[0].table(EngineChange.table)?.dead)
+            var steps: [ReadCursor.Step] = []
+            while steps.last != .end {
+                steps.append(try cursor.step())
+                if steps.last == .blocked { try await cursor.load() }
+            }
+            return steps
+        }
+        #expect(steps == [.partition, .blocked, .row, .end])
+    }
+
+    private static func shadowedRowsAndANewerOne() throws -> [any SourceCursor] {
+        let key: [UInt8] = [1]
+        var writer = ByteWriter()
+        var mutation = MutationWriter(
+            table: EngineChange.table, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
+        mutation.beginRows(&writer)
+        for row in 0...5_000 {
+            let clustering: [UInt8] = [1, UInt8(row >> 8), UInt8(row & 0xFF)]
+            let timestamp: Int64 = row == 5_000 ? 30 : 10
+            let start = mutation.beginRow(clustering: clustering.span.bytes, to: &writer)
+            var body = RowWriter(marker: nil, baseTimestamp: timestamp, deletion: .none, to: &writer)
+            body.live(column: EngineChange.a, timestamp: timestamp, value: key.span.bytes, to: &writer)
+            body.finish(&writer)
+            mutation.endBody(start, &writer)
+        }
+        mutation.beginRanges(&writer)
+        mutation.finish(&writer)
+        let deletion = EngineChange(key: key, kind: .deletePartition, timestamp: 20, nowSeconds: 1_000)
+        var sources: [any SourceCursor] = []
+        for bytes in [writer.array(), deletion.encoded()] {
+            let memtable = Memtable(table: EngineChange.table)
+            try memtable.apply(bytes.span.bytes)
+            sources.append(memtable.makeCursor(ReadCommand(partitions: .all)))
+        }
+        return sources
+    }
 }
