@@ -477,6 +477,7 @@ struct NodeStart {
         try await parts.door.open()
         log.info("Starting listening for CQL clients", metadata: ["client.address": "\(parts.door.address)"])
         try await place.metadata.clientsConnect(at: try await native(parts.door.address))
-        parts.gossip.publish(.nativeReady, "true")
+        // An operator may have closed the port meanwhile.
+        if await parts.door.isOpen { parts.gossip.publish(.nativeReady, "true") }
     }
 }
