@@ -120,8 +120,9 @@ package struct PaxosTable: Sendable {
         var row = RowWriter(marker: nil, baseTimestamp: state.floor.microseconds, deletion: .none, to: &writer)
         for column in columns {
             guard let change = change(of: column, from: stored.state, to: state, receipt, lifetime) else { continue }
-            let previous: Int64 = stored.timestamps[column] ?? 0
-            let timestamp: Int64 = max(previous &+ 1, ballot(of: column, in: state).microseconds)
+            // A tombstone wins a tie, and must stay below the next ballot.
+            let earliest: Int64 = (stored.timestamps[column] ?? 0) &+ (change.value == nil ? 0 : 1)
+            let timestamp: Int64 = max(earliest, ballot(of: column, in: state).microseconds)
             if let value = change.value {
                 row.live(
                     column: column, timestamp: timestamp, ttl: lifetime.seconds, expiresSeconds: change.expiry,
