@@ -71,6 +71,8 @@ package final class ContinuousRepair: Sendable {
         var cancellation: RepairCancellation?
         /// Not before which second a range is tried again, by its table and end.
         var notBefore: [RangeKey: Int64] = [:]
+        /// When an attempt last ended without verifying a range, within the last window.
+        var failedAt: [RangeKey: Int64] = [:]
         var work: (any BackgroundWork)?
     }
 
@@ -209,6 +211,8 @@ package final class ContinuousRepair: Sendable {
         let ids: Set<UUID> = Set(tables.map(\.id))
         parts.watermarks.keep(only: ids)
         parts.missed.keep(only: ids)
+        let window: ClosedRange<Int64> = (seconds - schedule.windowSeconds)...seconds
+        shared.withLock { shared in shared.failedAt = shared.failedAt.filter { window.contains($0.value) } }
         var round = Round()
         round.topology = topology
         round.madeAtNanoseconds = now
@@ -220,7 +224,10 @@ package final class ContinuousRepair: Sendable {
                 if schedule.isDue(found.verifiedAtSeconds, seconds) { round.oldest.append(found) }
             }
         }
-        round.oldest.sort { $0.verifiedAtSeconds < $1.verifiedAtSeconds }
+        // Ranges that wait for a node become the oldest, and must not fill the round.
+        round.oldest.sort { left, right in
+            left.isPossible != right.isPossible ? left.isPossible : schedule.rank(of: left) < schedule.rank(of: right)
+        }
         if round.oldest.count > Round.limit {
             round.isCutShort = true
             round.oldest.removeLast(round.oldest.count - Round.limit)
@@ -262,9 +269,11 @@ package final class ContinuousRepair: Sendable {
     private func candidate(_ target: RepairTarget, isMissed: Bool) -> RepairSchedule.Candidate {
         let watermark: Int64 = parts.watermarks.watermark(table: target.table.id, range: target.range)
         let key = RangeKey(table: target.table.id, range: target.range)
-        return RepairSchedule.Candidate(
+        var candidate: RepairSchedule.Candidate = RepairSchedule.Candidate(
             target: target, verifiedAtSeconds: target.table.purge.cut(ofWatermark: watermark), isMissed: isMissed,
             isPossible: isPossible(target), notBeforeSeconds: shared.withLock { $0.notBefore[key] } ?? .min)
+        candidate.failedAtSeconds = shared.withLock { $0.failedAt[key] }
+        return candidate
     }
 
     /// The ranges of a table that have several replicas.
@@ -305,6 +314,7 @@ package final class ContinuousRepair: Sendable {
             shared.cancellation = nil
             let key = RangeKey(table: target.table.id, range: target.range)
             shared.notBefore = shared.notBefore.filter { $0.value > now }
+            if cut == nil { shared.failedAt[key] = now }
             if let failure {
                 shared.counters.rangesFailed += 1
                 shared.counters.lastFailure = failure.description

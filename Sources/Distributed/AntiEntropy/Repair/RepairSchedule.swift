@@ -17,6 +17,8 @@ package struct RepairSchedule: Sendable {
         package var isPossible: Bool
         /// Not before this second: it has failed lately.
         package var notBeforeSeconds: Int64
+        /// When an attempt last ended without verifying it.
+        var failedAtSeconds: Int64?
 
         package init(
             target: RepairTarget, verifiedAtSeconds: Int64, isMissed: Bool = false, isPossible: Bool = true,
@@ -56,11 +58,17 @@ package struct RepairSchedule: Sendable {
             let other: Candidate = candidates[chosen]
             if candidate.isMissed != other.isMissed {
                 if candidate.isMissed { best = index }
-            } else if candidate.verifiedAtSeconds < other.verifiedAtSeconds {
+            } else if rank(of: candidate) < rank(of: other) {
                 best = index
             }
         }
         return best
+    }
+
+    /// The smallest rank goes first. A range that keeps failing stays the oldest, so it must not be ranked by age alone.
+    /// It gets its next turn within a quarter of the window.
+    func rank(of candidate: Candidate) -> Int64 {
+        max(candidate.verifiedAtSeconds, candidate.failedAtSeconds.map { $0 - windowSeconds / 4 } ?? .min)
     }
 
     package func isDue(_ verifiedAtSeconds: Int64, _ nowSeconds: Int64) -> Bool {

@@ -197,6 +197,34 @@ import Testing
         #expect(purged == [true, true, true])
     }
 
+    @Test func rangesThatKeepFailingDoNotTakeEveryTurn() throws {
+        let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 7).run { test in
+            let node = try #require(test.nodes[0])
+            let unknown: RepairTable = CoordinatedNode.repairTable(UUID(high: 77, low: 77))
+            let repair: ContinuousRepair = node.verifyContinuously(window: .seconds(6_000), after: [unknown])
+            await test.pause(.seconds(3_000))
+            await repair.stop()
+            return repair.counters
+        }
+        #expect(counters.rangesFailed > 0)
+        #expect(counters.rangesVerified > 0)
+    }
+
+    @Test func rangesThatWaitForANodeDoNotFillTheRound() throws {
+        let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 8).run { test in
+            let node = try #require(test.nodes[0])
+            test.kill(2)
+            let waiting: [RepairTable] = (0..<300).map { CoordinatedNode.repairTable(UUID(high: 77, low: $0)) }
+            let possible: RepairTable = CoordinatedNode.repairTable(
+                ReplicaWorld.table, replication: ReplicaWorld.replication.merging(["replication_factor": "2"]) { $1 })
+            let repair: ContinuousRepair = node.verifyContinuously(window: .seconds(100), after: waiting + [possible])
+            await test.pause(.seconds(30))
+            await repair.stop()
+            return repair.counters
+        }
+        #expect(counters.rangesVerified > 0)
+    }
+
     @Test func switchedOffItDoesNothing() throws {
         let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 6).run { test in
             let repair: ContinuousRepair = try #require(test.nodes[0]).verifyContinuously(window: .seconds(10))

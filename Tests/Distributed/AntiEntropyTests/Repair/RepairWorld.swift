@@ -50,11 +50,11 @@ extension CoordinatedNode {
     }
 
     /// Begins to keep everything verified.
-    func verifyContinuously(window: Duration) -> ContinuousRepair {
+    func verifyContinuously(window: Duration, after others: [RepairTable] = []) -> ContinuousRepair {
         var options = ContinuousRepair.Options()
         options.window = window
         let topology: Topology = self.topology
-        let tables: [RepairTable] = [CoordinatedNode.repairTable(ReplicaWorld.table)]
+        let tables: [RepairTable] = others + [CoordinatedNode.repairTable(ReplicaWorld.table)]
         let made = ContinuousRepair(
             ContinuousRepair.Parts(
                 host: host, local: id, messenger: messages, liveness: liveness, watermarks: watermarks, missed: missed,
