@@ -1,7 +1,7 @@
 package import DataModel
 
 /// Why a node does not do what it was asked for.
-package enum AdminFailure: Error, Equatable, Sendable {
+package enum AdminFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// The question is wrong: a keyspace, a table or a node that is not there, a key that is no value.
     case invalid(String)
     /// It cannot be done now.
@@ -12,6 +12,8 @@ package enum AdminFailure: Error, Equatable, Sendable {
         case .invalid(let reason), .unavailable(let reason): reason
         }
     }
+
+    package var description: String { reason }
 }
 
 /// The form in which failures travel.

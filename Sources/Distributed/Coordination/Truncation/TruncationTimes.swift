@@ -111,7 +111,7 @@ package final class TruncationTimes: Sendable {
     // MARK: Stamps
 
     /// The newest stamp that this node knows, of any table: a write that begins now begins after that truncation did.
-    var newest: Int64 { state.withLock { $0.newest } }
+    package var newest: Int64 { state.withLock { $0.newest } }
 
     /// Notes that a truncation has begun somewhere.
     func hear(_ stamp: Int64) {

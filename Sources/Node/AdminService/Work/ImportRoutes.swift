@@ -181,8 +181,16 @@ extension TableIngest.Outcome {
 
 /// The cluster of a running node, for an import.
 private final class LiveImportTarget: ImportTarget {
-    /// By table. The ingest takes no files: it tells whether the table is still the one that the import began with.
-    private let begun = Mutex<[(ingest: TableIngest, hold: ImportHold)]>([])
+    private struct BegunTable: Sendable {
+        /// Takes no files: it tells whether the table is still the one that the import began with.
+        let ingest: TableIngest
+        let hold: ImportHold
+        let startMicroseconds: Int64
+        /// Truncations with a greater stamp began after the import.
+        let truncation: Int64
+    }
+
+    private let begun: Mutex<[BegunTable]> = Mutex([])
     private let parts: any ImportParts
     private let writes: PartitionWrites
     private static let timeoutMilliseconds: UInt32 = 10_000
@@ -224,13 +232,20 @@ private final class LiveImportTarget: ImportTarget {
     }
 
     func begin(_ table: UUID) async throws {
-        if begun.withLock({ $0.contains { $0.ingest.tableID == table } }) { return try await check(table) }
+        if begun.withLock({ $0.contains { $0.ingest.tableID == table } }) {
+            _ = try await ticket(for: table)
+            return
+        }
+        let start: Int64 = parts.coordination.parts.clock.next()
+        let truncation: Int64 = max(start, parts.coordination.parts.truncations.newest)
         guard let ingest = try await TableIngest.begin(table, in: parts.engine, origin: .import) else {
             return try TableIngest.Outcome.gone.requireLive()
         }
         let hold: ImportHold = parts.importHold(of: table)
         try await hold.begin()
-        begun.withLock { $0.append((ingest, hold)) }
+        begun.withLock {
+            $0.append(BegunTable(ingest: ingest, hold: hold, startMicroseconds: start, truncation: truncation))
+        }
     }
 
     func end() async {
@@ -238,9 +253,17 @@ private final class LiveImportTarget: ImportTarget {
         begun.withLock { $0 = [] }
     }
 
-    private func check(_ table: UUID) async throws {
-        let ingest: TableIngest? = begun.withLock { $0.first { $0.ingest.tableID == table }?.ingest }
-        try await (ingest?.check() ?? .gone).requireLive()
+    /// Dates rows at the start of the import, so that replicas refuse them after any later truncation. That has removed
+    /// the imported tombstones which cover them.
+    ///
+    /// - Throws: when the table was truncated or dropped on this node since then.
+    private func ticket(for table: UUID) async throws -> WriteTicket {
+        let found: BegunTable? = begun.withLock { $0.first { $0.ingest.tableID == table } }
+        try await (found?.ingest.check() ?? .gone).requireLive()
+        let truncations: TruncationTimes = parts.coordination.parts.truncations
+        let limit: Int64 = found?.truncation ?? 0
+        if truncations.begun(table) > limit { try TableIngest.Outcome.truncated.requireLive() }
+        return WriteTicket(.import, truncation: min(limit, truncations.newest), madeAt: found?.startMicroseconds)
     }
 
     func write(_ pieces: [PartitionPiece], of table: UUID) async throws {
@@ -258,9 +281,9 @@ private final class LiveImportTarget: ImportTarget {
         var waiting: [PartitionWrite] = mutations.map { PartitionWrite(mutation: $0, replication: replication) }
         var pause: Duration = LiveImportTarget.firstPause
         for attempt in 1...LiveImportTarget.attemptCount {
-            try await check(table)
+            let ticket: WriteTicket = try await ticket(for: table)
             let failures: [CoordinationFailure?] = await writes.write(
-                waiting, .quorum, .simple, ticket: WriteTicket(.import),
+                waiting, .quorum, .simple, ticket: ticket,
                 timeoutMilliseconds: LiveImportTarget.timeoutMilliseconds)
             guard let failure = failures.compactMap({ $0 }).first else { return }
             guard attempt < LiveImportTarget.attemptCount else {

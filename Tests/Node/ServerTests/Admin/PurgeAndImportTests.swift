@@ -143,6 +143,29 @@ import Testing
         }
     }
 
+    @Test func anImportLeavesNoRowsOnReplicasThatATruncationReachesFirst() throws {
+        let options = " WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}"
+        try WriteFixture.started(options: options).run { cluster in
+            for id in 0..<20 {
+                try await cluster.execute("INSERT INTO k.t (id, c) VALUES (\(id), 1)", .all)
+                try await Self.operate(cluster, 0, "/flush")
+            }
+            let folder: String = try await Self.snapshot(cluster)
+            try await cluster.execute("TRUNCATE k.t")
+            for (node, delay) in [(1, Duration.milliseconds(600)), (2, .milliseconds(200))] {
+                var slow = LinkBehavior()
+                slow.latency = SimulatedLatency(minimum: delay, maximum: delay)
+                cluster.world.network.setLink(from: cluster.nodes[node].machine, to: cluster.nodes[0].machine, slow)
+            }
+            async let imported: OperationReport = Self.operate(cluster, 0, "/import", [("directory", folder)])
+            try await cluster.clients.sleep(for: .milliseconds(2_500))
+            try await cluster.execute("TRUNCATE k.t", at: 1)
+            let report: OperationReport = try await imported
+            #expect(report.reason?.contains("k.t: The table was truncated during the import") == true)
+            #expect(try await cluster.execute("SELECT id FROM k.t", at: 2, .nodeLocal) == [])
+        }
+    }
+
     @Test func aSnapshotOfATableWithoutRowsRestoresTheTable() throws {
         try PurgeAndImportTests.start(nodes: 1).run { cluster in
             try await PurgeAndImportTests.run(
