@@ -16,7 +16,9 @@ struct BatchSize {
     mutating func add(_ work: inout PartitionWork) throws {
         if work.needsRead {
             // What will be written is only known once the partition was read: the values tell enough.
-            for step in work.steps { byteCount += step.bindings.values.reduce(16) { $0 + ($1.bytes?.count ?? 0) } }
+            for step in work.steps where byteCount <= limits.batchFailByteCount {
+                byteCount += step.bindings.values.reduce(16) { $0 + ($1.bytes?.count ?? 0) }
+            }
         } else if let mutation = work.mutation {
             byteCount += mutation.count
         } else {

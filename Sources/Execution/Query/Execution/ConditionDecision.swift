@@ -35,15 +35,15 @@ struct ConditionDecision {
 
     /// Refuses a batch that asks of one row that it exists, and also something else.
     static func check(_ work: PartitionWork) throws(CQLError) {
-        var known: [(place: [UInt8]?, condition: WriteCondition)] = []
+        var known: [[UInt8]?: WriteCondition] = [:]
         for step in work.steps where step.plan.condition.isPresent {
             let condition: WriteCondition = step.plan.condition
             for place in try step.conditionPlaces() {
-                guard let earlier = known.first(where: { $0.place == place }) else {
-                    known.append((place, condition))
+                guard let earlier = known[place] else {
+                    known[place] = condition
                     continue
                 }
-                switch (earlier.condition, condition) {
+                switch (earlier, condition) {
                 case (.exists, .exists), (.notExists, .notExists), (.columns, .columns): break
                 case (.columns, .exists):
                     throw .invalid(message: "Cannot mix IF conditions and IF EXISTS for the same row")
@@ -68,16 +68,15 @@ struct ConditionDecision {
         _ step: ModificationExecution, _ found: StoredPartition, _ work: PartitionWork
     ) throws -> Bool {
         let position = try self.position(step, found, work)
+        try step.bindings.work.add(position.regulars.rowBytes.count + position.statics.rowBytes.count)
         let exists: Bool = step.plan.namesRows ? position.regulars.isLive : position.statics.isLive
         switch step.plan.condition {
         case .none: return true
         case .exists: return exists
         case .notExists: return !exists
         case .columns(let conditions):
-            var passes = CollectionPasses()
             for condition in conditions {
-                let value: [UInt8]? = try position.array(condition.column)
-                if condition.column.type.isCollection { try passes.add(over: condition.column) { value?.count ?? 0 } }
+                let value: [UInt8]? = try position.array(condition.column, step.bindings.work)
                 guard try holds(condition, value, step.bindings) else { return false }
             }
             return true

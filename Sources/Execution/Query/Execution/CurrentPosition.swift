@@ -17,8 +17,6 @@ package final class CurrentPosition {
     /// Where the decoded clustering columns lie in `decoded`, each as the protocol's [bytes]; one more for the end.
     private var decodedOffsets: [Int] = []
     private var isDecoded = false
-    /// What the selectors have spent on the last row that they were evaluated for.
-    var numberWork: NumberWork = NumberWork()
 
     package init(_ table: CompiledTable) {
         self.table = table
@@ -138,6 +136,13 @@ package final class CurrentPosition {
         try write(column, to: &writer)
         let bytes = writer.array()
         return bytes.count >= 4 && bytes[0] < 0x80 ? Array(bytes[4...]) : nil
+    }
+
+    /// The same for a selector or a condition, of which a statement can have thousands.
+    func array(_ column: CompiledColumn, _ work: WorkMeter) throws -> [UInt8]? {
+        let value: [UInt8]? = try array(column)
+        try work.add(value, as: column.type)
+        return value
     }
 
     package func cell(_ column: CompiledColumn) -> SlotValue {

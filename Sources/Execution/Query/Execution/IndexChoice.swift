@@ -19,6 +19,8 @@ extension SelectPlan {
 extension ShardReader {
     /// Up to how many rows are counted for each condition.
     private static var countLimit: Int { 500 }
+    /// How many conditions are counted. The plan lists the most promising ones first.
+    private static var countedConditionLimit: Int { 8 }
     /// How long the rows of one condition are counted at most.
     private static var countNanoseconds: UInt64 { 500_000_000 }
 
@@ -37,7 +39,7 @@ extension ShardReader {
         guard choices.count > 1 || counts, let table = store.table(plan.table.definition.id),
             table.memtableCount + table.sstableCount > 0
         else { return choices }
-        for place in choices.indices {
+        for place in choices.indices.prefix(ShardReader.countedConditionLimit) {
             var search: IndexCommand = IndexCommand(
                 index: choices[place].use.index.target.id, terms: choices[place].terms, partitions: partitions,
                 placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)

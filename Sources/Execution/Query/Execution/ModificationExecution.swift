@@ -193,21 +193,24 @@ package struct ModificationExecution {
 
     // MARK: Cells
 
+    /// Counts the passes over a stored row: one, and more for each change of a list by index or value.
+    func addWork(of changes: [ColumnChange], over row: [UInt8]) throws(CQLError) {
+        if !row.isEmpty { try bindings.work.add(row.count * (1 + 4 * changes.count(where: \.needsRead))) }
+    }
+
     private func cells(_ changes: [ColumnChange], _ current: (any CurrentRow)?) throws(CQLError) -> [PendingCell] {
         var cells: [PendingCell] = []
-        var passes = CollectionPasses()
         for change in changes {
-            guard change.needsRead, !cells.isEmpty else {
-                try add(change, current, to: &cells)
-                continue
+            var before: (any CurrentRow)? = current
+            if change.needsRead, !cells.isEmpty {
+                // A change of a list sees what those before it in the statement have done.
+                try bindings.work.add(cells: cells[...])
+                let stored: any CurrentRow = current ?? StoredRow(now: times.nowSeconds)
+                before = try stored.changed(by: cells, timestamp: times.timestamp)
             }
-            // A change of a list sees what those before it in the statement have done.
-            let before: any CurrentRow = current ?? StoredRow(now: times.nowSeconds)
-            try passes.add(over: change.column) { () throws(CQLError) -> Int in
-                try before.listElements(change.column).reduce(0) { $0 + $1.path.count + $1.value.count }
-                    + cells.reduce(0) { $0 + ($1.path?.count ?? 0) + ($1.value?.count ?? 0) }
-            }
-            try add(change, try before.changed(by: cells, timestamp: times.timestamp), to: &cells)
+            let start: Int = cells.count
+            try add(change, before, to: &cells)
+            try bindings.work.add(cells: cells[start...])
         }
         return cells
     }
@@ -312,6 +315,7 @@ package struct ModificationExecution {
     private func addElements(
         _ bytes: [UInt8], _ column: CompiledColumn, to cells: inout [PendingCell]
     ) throws(CQLError) {
+        if column.hasDecimalPaths { try bindings.work.add(bytes, as: column.type) }
         do throws(DecodingError) {
             switch column.type {
             case .set:
@@ -371,6 +375,7 @@ package struct ModificationExecution {
             return
         }
         for element in elements {
+            if column.hasDecimalPaths { try bindings.work.add(element, as: column.type.parts[0]) }
             do throws(DecodingError) {
                 cells.append(dead(column, path: try path(element.span.bytes, column)))
             } catch { throw .invalid(message: "Invalid value for column \(column.name)") }
@@ -410,6 +415,7 @@ package struct ModificationExecution {
                 let part: String = column.type.kind == .set ? "set element" : "map key"
                 throw .invalid(message: "Invalid \(evaluated == .unset ? "unset" : "null") \(part)")
             }
+            if column.hasDecimalPaths { try bindings.work.add(bytes, as: column.type.parts[0]) }
             do throws(DecodingError) {
                 return try path(bytes.span.bytes, column)
             } catch { throw .invalid(message: "Invalid map key for column \(column.name)") }

@@ -131,7 +131,8 @@ package struct PartitionUpdate: Sendable {
         deletion = deletion.merged(with: later.deletion)
         statics += later.statics
         if !later.staticCounts.cells.isEmpty {
-            staticCounts = (staticCounts.cells + later.staticCounts.cells, later.staticCounts.timestamp)
+            staticCounts.cells += later.staticCounts.cells
+            staticCounts.timestamp = later.staticCounts.timestamp
         }
         rows += later.rows
         ranges += later.ranges
@@ -168,18 +169,16 @@ package struct PartitionUpdate: Sendable {
             return PartitionUpdate.body(
                 marker: nil, deletion: .none, staticCounts.cells, timestamp: staticCounts.timestamp)
         }
-        return statics.isEmpty ? nil : try PartitionUpdate.merged(statics)
+        return statics.isEmpty ? nil : try PartitionUpdate.merged(statics[...])
     }
 
-    private static func merged(_ bodies: [[UInt8]]) throws(CQLError) -> [UInt8] {
-        var result = bodies[0]
-        for body in bodies.dropFirst() {
-            var writer = ByteWriter(capacity: result.count + body.count)
-            do throws(DecodingError) {
-                try RowMerge.merge(result.span.bytes, body.span.bytes, to: &writer)
-            } catch { throw .serverError(message: "A row that was just written cannot be read") }
-            result = writer.array()
-        }
-        return result
+    /// Merges by halves: merging one after the other would copy the growing row each time.
+    private static func merged(_ bodies: ArraySlice<[UInt8]>) throws(CQLError) -> [UInt8] {
+        if bodies.count == 1 { return bodies[bodies.startIndex] }
+        let earlier: [UInt8] = try merged(bodies.prefix(bodies.count / 2))
+        let later: [UInt8] = try merged(bodies.dropFirst(bodies.count / 2))
+        do throws(DecodingError) {
+            return try StoredPartition.merged(earlier, later)
+        } catch { throw .serverError(message: "A row that was just written cannot be read") }
     }
 }

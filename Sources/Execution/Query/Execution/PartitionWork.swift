@@ -46,11 +46,13 @@ struct PartitionWork: Sendable {
         let isSeenByLater: Bool = steps.count > 1 && needsRead
         for step in steps {
             let now: Int64 = step.times.nowSeconds
-            let before: StoredPartition = current
+            try step.addWork(of: step.plan.staticChanges, over: current.staticRow)
             var own = PartitionUpdate(table: table, key: key)
-            try step.apply(to: &own, statics: before.current(before.staticRow, now: now)) {
+            try step.apply(to: &own, statics: current.current(current.staticRow, now: now)) {
                 clustering throws(CQLError) in
-                before.current(before.rows[clustering], now: now)
+                let row: [UInt8]? = current.rows[clustering]
+                try step.addWork(of: step.plan.regularChanges, over: row ?? [])
+                return current.current(row, now: now)
             }
             if isSeenByLater { try current.absorb(own) }
             update.add(own)

@@ -96,6 +96,7 @@ final class RowGroup {
             if first.isEmpty, !output.selector.holdsAggregate, !output.selector.columns.isEmpty {
                 // Without a row its columns are null, and a value that cannot be made of nulls is null too.
                 values.append(try? SelectorEvaluation.value(output.selector, bindings, aggregates: results))
+                try bindings.work.add(0)  // too much work is still an error
             } else {
                 let selector: CompiledSelector = first.isEmpty ? output.selector : first[index]
                 values.append(try budget.keep(SelectorEvaluation.value(selector, bindings, aggregates: results)))

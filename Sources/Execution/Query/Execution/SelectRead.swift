@@ -209,13 +209,13 @@ final class SelectRead: @unchecked Sendable {
     ) async throws -> Bool {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
         while true {
-            switch try run.drive(cursor, endsInside: endsInside) {
-            case .finished:
+            let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)
+            switch progress {
+            case .finished, .pageIsFull:
                 noteEnd(of: cursor, run, rowCount, tombstoneCount)
-                return false
-            case .pageIsFull:
-                noteEnd(of: cursor, run, rowCount, tombstoneCount)
-                return true
+                // The last row was costly, and the next cursor may follow at once.
+                if run.takeWorkSteps() >= SelectRun.stepsInATurn { await Task.yield() }
+                return progress == .pageIsFull
             case .pausing:
                 try beforeWaiting()
                 if deadline.hasPassed(host.time) { throw timeout }

@@ -14,7 +14,7 @@ extension SelectRun {
     /// - Parameter stepCount: grows by about as many steps as take the same time.
     func takeBatch(from cursor: ReadCursor, _ stepCount: inout Int) throws -> Progress? {
         let batch: RowBatch = self.batch
-        try cursor.fill(batch, limit: plan.showsEveryRow ? missingRowCount : .max, now: now)
+        try cursor.fill(batch, limit: plan.showsEveryRow ? missingRowCount : batchRowLimit, now: now)
         var left: UnsafeBufferPointer<RowBatch.Row> = batch.rows
         stepsUntilBatch = left.count > 1 ? 0 : batchPause
         batchPause = left.count > 1 ? 1 : min(batchPause * 2, SelectRun.longestBatchPause)
@@ -41,16 +41,16 @@ extension SelectRun {
             }
             let goesOn: Bool = count > 0 ? !isFull && !isDone : try takeRow(first.clustering, first.body, cursor)
             guard goesOn else { return isDone ? .finished : .pageIsFull }
-            stepCount += 1 + count / 16 + (rows.count - start) >> 12 + takeNumberSteps()
+            stepCount += 1 + count / 16 + (rows.count - start) >> 12 + takeWorkSteps()
             left = UnsafeBufferPointer(rebasing: left[max(1, count)...])
         }
         return nil
     }
 
-    /// The steps that long numbers have cost. A batch cannot pause, so a costly row ends the use of batches.
-    func takeNumberSteps() -> Int {
-        let count: Int = position.numberWork.takeSteps()
-        if count > 0 { stepsUntilBatch = .max }
+    /// Empties the work meter into steps. A batch cannot pause, so a costly row ends the use of batches.
+    func takeWorkSteps() -> Int {
+        let count: Int = bindings.work.reset() >> 13
+        if count >= SelectRun.stepsInATurn { stepsUntilBatch = .max }
         return count
     }
 
@@ -85,5 +85,20 @@ extension SelectRun {
         guard rowCount >= 64, case let each = rows.count / rowCount, rows.capacityByteCount - rows.count < count * each
         else { return }
         rows.reserve(min(min(missingRowCount, 1 << 20) * (each + each / 16 + 1), 2 << 20))
+    }
+}
+
+extension SelectPlan {
+    /// The most rows of a batch, which cannot pause; 0 if a row can cost much more than reading it.
+    var batchRowLimit: Int {
+        let filters: [Filter] = restrictions.filters
+        if filters.count + aggregates.count > 32 || filters.contains(where: { $0.analysis != nil }) { return 0 }
+        if plainColumns == nil {
+            if outputs.count > 256 || grouping.function != nil { return 0 }
+            for case .call in outputs.map(\.selector) + aggregates.compactMap(\.argument) { return 0 }
+        }
+        // Comparing or adding decimals can take time quadratic in their size.
+        let columns: [CompiledColumn] = filters.map(\.column) + aggregates.compactMap(\.argument).flatMap(\.columns)
+        return columns.contains { $0.form.hasDecimals } ? 32 : .max
     }
 }

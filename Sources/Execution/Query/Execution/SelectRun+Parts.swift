@@ -16,6 +16,8 @@ extension SelectRun {
 
     /// A run for one partition, which takes no more than this one could still use.
     func makePart() -> SelectRun {
+        var bindings: Bindings = self.bindings
+        bindings.work = WorkMeter()
         let part = SelectRun(
             plan: plan, bindings: bindings, nearest: nearest, limit: remaining, perPartitionLimit: perPartitionLimit,
             pageSize: pageSize == .max ? -1 : max(1, pageSize - rowCount), resuming: nil, tombstones: tombstones,

@@ -47,6 +47,7 @@ package final class SelectRun: @unchecked Sendable {
     private(set) var lastKey = ByteWriter.unallocated()
     private(set) var lastMark = ByteWriter.unallocated()
     lazy var batch = RowBatch()
+    private(set) lazy var batchRowLimit: Int = plan.batchRowLimit
     /// Set where every live row is one of the result, and its columns are shown as they are.
     private(set) lazy var projection: RowProjection? =
         plan.showsEveryRow ? plan.plainColumns.flatMap { RowProjection($0, position) } : nil
@@ -144,8 +145,7 @@ package final class SelectRun: @unchecked Sendable {
         analysisStepCount = 0
         while stepCount &+ analysisStepCount < SelectRun.stepsInATurn {
             stepCount &+= 1
-            // A batch cannot pause, and analysing all of its rows can take long.
-            if stepsUntilBatch <= 0, !isSuspended, resumedKey == nil, analyzedFilters.isEmpty {
+            if stepsUntilBatch <= 0, !isSuspended, resumedKey == nil, batchRowLimit > 0 {
                 if let end = try takeBatch(from: cursor, &stepCount) { return end }
                 continue
             }
@@ -165,12 +165,12 @@ package final class SelectRun: @unchecked Sendable {
                 if isDone { return .finished }
                 try enterPartition(key: cursor.key, staticRow: cursor.staticRow)
                 noteRanges(of: cursor)
-                stepCount &+= partitionStepCount &+ takeNumberSteps()
+                stepCount &+= partitionStepCount &+ takeWorkSteps()
             case .row:
                 let start: Int = rows.count
                 if try !takeRow(cursor.clustering, cursor.row, cursor) { return isDone ? .finished : .pageIsFull }
                 // A large result, such as the digits of a huge number, took long to compute.
-                stepCount &+= (rows.count &- start) >> 12 &+ takeNumberSteps()
+                stepCount &+= (rows.count &- start) >> 12 &+ takeWorkSteps()
             }
         }
         return .pausing
@@ -334,7 +334,7 @@ package final class SelectRun: @unchecked Sendable {
     private func passes() throws -> Bool {
         var words: AnalyzedFilter.RowWords = []
         for (place, filter) in plan.restrictions.filters.enumerated() {
-            let value: [UInt8]? = try position.array(filter.column)
+            let value: [UInt8]? = try position.array(filter.column, bindings.work)
             if let value, place < analyzedFilters.count, let analyzed = analyzedFilters[place] {
                 analysisStepCount &+= value.count >> 7
                 guard try analyzed.admits(value, &words) else { return false }
@@ -389,7 +389,6 @@ package final class SelectRun: @unchecked Sendable {
         if !plainSlots.isEmpty {
             try writeColumns(to: &rows)
         } else {
-            position.numberWork = NumberWork()
             for output in plan.outputs {
                 SelectRun.write(try SelectorEvaluation.value(output.selector, position, bindings, []), to: &rows)
                 if rows.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
@@ -446,7 +445,6 @@ package final class SelectRun: @unchecked Sendable {
         var functionValue: [UInt8]?
         if let function = plan.grouping.function {
             prefix -= 1
-            position.numberWork = NumberWork()
             functionValue = try SelectorEvaluation.value(function, position, bindings, [])
         }
         return group.starts(
@@ -455,7 +453,6 @@ package final class SelectRun: @unchecked Sendable {
 
     private func add(to group: RowGroup) throws {
         if plan.sortsRows, !group.isOpen { groupOrder = try rowOrder() }
-        position.numberWork = NumberWork()
         try group.add(position, bindings)
         mark()
     }

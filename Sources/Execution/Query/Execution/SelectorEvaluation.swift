@@ -9,8 +9,13 @@ enum SelectorEvaluation {
         _ selector: CompiledSelector, _ position: CurrentPosition, _ bindings: Bindings, _ aggregates: [[UInt8]?]
     ) throws -> [UInt8]? {
         switch selector {
-        case .column(let column): return try position.array(column)
-        case .cellTimes(let times): return try times.value(position, bindings)
+        case .column(let column): return try position.array(column, bindings.work)
+        case .cellTimes(let times):
+            // The cells of a collection are found by walking the row.
+            if times.column.isMultiCell {
+                try bindings.work.add(position.regulars.rowBytes.count + position.statics.rowBytes.count)
+            }
+            return try times.value(position, bindings)
         case .term(let expression): return try expression.evaluate(bindings).bytes
         case .call(let function, let arguments):
             var values: [[UInt8]?] = []
@@ -21,7 +26,6 @@ enum SelectorEvaluation {
                 try budget.add(part, of: function)
                 values.append(part)
             }
-            try position.numberWork.add(function, values)
             return try function.call(values, bindings)
         case .aggregate(let index): return aggregates[index]
         }

@@ -13,9 +13,11 @@ extension ShardExecutor {
     package func requestedTimeout(
         _ statement: PreparedStatement, _ values: [TermValue], _ context: RequestContext
     ) throws(CQLError) -> Duration? {
+        if statement.timeouts.isEmpty { return context.timeout }
+        let bindings: Bindings = self.bindings(values, context)
         var shortest: Duration? = context.timeout
         for expression in statement.timeouts {
-            let value: TermValue = try expression.evaluate(bindings(values, context))
+            let value: TermValue = try expression.evaluate(bindings)
             if case .unset = value { continue }
             let timeout: Duration = try ShardExecutor.timeout(value.bytes)
             shortest = min(shortest ?? timeout, timeout)

@@ -73,6 +73,8 @@ extension ShardWriter {
         var written: [UInt8] = []
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
+                // Contention repeats the evaluation, and must not make it exceed the limit.
+                work.steps.first?.bindings.work.reset()
                 var found = StoredPartition()
                 // What pages hold is in memory, so that nothing has to be waited for.
                 for page in pages { _ = try found.take(page.cursor(isReversed: false)) }

@@ -58,14 +58,19 @@ final class ShardWriter: @unchecked Sendable {
     ) throws {
         let timestamp: Int64 = context.timestamp ?? dataClock.next()
         var places: [PartitionWork.Place: Int] = [:]
+        var meter: WorkMeter?
         for statement in statements {
             let plan: ModificationPlan = statement.plan
             try ConsistencyCheck.validateWrite(context.consistency, plan.table, isConditional: isConditional)
-            let bindings = context.bindings(statement.values, host.time, identifiers)
+            var bindings: Bindings = context.bindings(statement.values, host.time, identifiers)
+            if let meter { bindings.work = meter } else { meter = bindings.work }
             let times = try WriteTimes(plan, bindings, defaultTimestamp: timestamp)
             let isOwn: Bool = context.timestamp == nil && times.isStandard
             if !isOwn { try timestampLimit.check(times.timestamp, now: host.time.wallMicroseconds, plan.table) }
             if isOwn || isConditional { try checkClock(plan.table) }
+            if case .equal(.documentField(let document, let field))? = plan.restrictions.partitionKey.first {
+                bindings.document = try field.parse(document, bindings)
+            }
             let step = ModificationExecution(plan: plan, bindings: bindings, times: times)
             let keys: [[UInt8]] = try plan.restrictions.partitionKeys(plan.table, bindings)
             // With an empty IN there would be no partition in which to evaluate the condition.
@@ -145,6 +150,11 @@ final class ShardWriter: @unchecked Sendable {
             var size = BatchSize(limits)
             for place in works.indices { try size.add(&works[place]) }
             warnings = size.warnings(works, kind)
+        } else if works.count > 1 {
+            // A statement that needs too much work is refused before any partition is written.
+            for place in works.indices where works[place].mutation == nil && !works[place].needsRead {
+                works[place].mutation = try works[place].encoded(after: StoredPartition())
+            }
         }
         context.trace?.add("Determining replicas for \(works.count == 1 ? "mutation" : "\(works.count) mutations")")
         if works.first?.table.isCounter == true {

@@ -28,17 +28,23 @@ enum JSONFunctions {
             guard let bytes = arguments[0], !bytes.isEmpty || !type.isEmptyMeaningless else {
                 return Array("null".utf8)
             }
-            try JSONNesting.check(bytes, limit: limit)
+            try checkSize(bytes, limit: limit)
             return Array(type.json(of: bytes.span.bytes).utf8)
         }
     }
 
+    /// Bounds map keys that are quoted inside map keys, which doubles their backslashes at each level of one call.
+    ///
+    /// - Parameter limit: the `jsonByteLimit` of the value's type.
+    static func checkSize(_ value: [UInt8]?, limit: Int) throws(CQLError) {
+        guard let value, value.count > limit else { return }
+        throw .invalid(message: "The map keys of a value are nested too deeply to convert it to JSON")
+    }
+
     private static func reading(_ name: String, _ type: CQLType) -> ScalarFunction {
-        ScalarFunction(name, [.text], returns: type.frozen) { arguments, _ throws(CQLError) in
+        ScalarFunction(name, [.text], returns: type.frozen) { arguments, bindings throws(CQLError) in
             guard let bytes = arguments[0] else { return nil }
             let text = String(decoding: bytes, as: UTF8.self)
-            var work: NumberWork = NumberWork()
-            try work.add(json: bytes, as: type)
             let document: JSONValue
             do throws(InvalidValue) {
                 document = try JSONValue(parsing: text)
@@ -46,6 +52,7 @@ enum JSONFunctions {
                 throw .functionFailure(
                     name, [.text], "Could not decode JSON string '\(text.prefix(256))': \(error.description)")
             }
+            try bindings.work.add(json: document, as: type)
             do throws(InvalidValue) {
                 return try type.valueBytes(ofWholeJSON: document)
             } catch {

@@ -13,7 +13,7 @@ extension MaskingFunctions {
         }
         let constants: [[UInt8]?] = mask.arguments
         return ScalarFunction(function.name, [type.frozen], returns: type.frozen) { values, bindings throws(CQLError) in
-            try function.call(values + constants, bindings)
+            try function.body(values + constants, bindings)
         }
     }
 

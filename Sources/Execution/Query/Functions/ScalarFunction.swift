@@ -9,12 +9,19 @@ package struct ScalarFunction: Sendable {
     package let name: String
     package let argumentTypes: [CQLType]
     package let returnType: CQLType
-    private let body: Body
+    /// What `WorkMeter` counts for a byte of an argument or of the result.
+    let unitsPerByte: Int
+    /// The function without metering.
+    let body: Body
 
-    package init(_ name: String, _ argumentTypes: [CQLType], returns returnType: CQLType, body: @escaping Body) {
+    package init(
+        _ name: String, _ argumentTypes: [CQLType], returns returnType: CQLType, unitsPerByte: Int = 16,
+        body: @escaping Body
+    ) {
         self.name = name
         self.argumentTypes = argumentTypes
         self.returnType = returnType
+        self.unitsPerByte = unitsPerByte
         self.body = body
     }
 
@@ -23,6 +30,9 @@ package struct ScalarFunction: Sendable {
 
     /// Calls the function; nil is null.
     package func call(_ arguments: [[UInt8]?], _ bindings: borrowing Bindings) throws(CQLError) -> [UInt8]? {
-        try body(arguments, bindings)
+        try bindings.work.add(call: self, arguments)
+        let result: [UInt8]? = try body(arguments, bindings)
+        try bindings.work.add((result?.count ?? 0) * unitsPerByte)
+        return result
     }
 }

@@ -13,7 +13,7 @@ extension ScalarFunction {
             fieldType = definition.fieldTypes[index]
         default: fieldType = type
         }
-        return ScalarFunction("field", [type], returns: fieldType) { arguments, _ throws(CQLError) in
+        return ScalarFunction("field", [type], returns: fieldType, unitsPerByte: 4) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0] else { return nil }
             do throws(DecodingError) {
                 var reader = TupleReader(bytes.span.bytes)
@@ -40,7 +40,8 @@ extension ScalarFunction {
         _ type: CQLType, _ key: CQLType, _ value: CQLType, _ name: String
     ) -> ScalarFunction {
         let form = ComparableForm(key)
-        return ScalarFunction("element", [type, key], returns: value) { arguments, _ throws(CQLError) in
+        return ScalarFunction("element", [type, key], returns: value, unitsPerByte: 4) {
+            arguments, _ throws(CQLError) in
             guard let wanted = arguments[1] else { throw nullKey("element", name) }
             guard let bytes = arguments[0] else { return nil }
             return try entries(bytes).first { form.order($0.key.span.bytes, wanted.span.bytes) == 0 }?.value
@@ -49,7 +50,8 @@ extension ScalarFunction {
 
     private static func setElement(_ type: CQLType, _ element: CQLType, _ name: String) -> ScalarFunction {
         let form = ComparableForm(element)
-        return ScalarFunction("element", [type, element], returns: element) { arguments, _ throws(CQLError) in
+        return ScalarFunction("element", [type, element], returns: element, unitsPerByte: 4) {
+            arguments, _ throws(CQLError) in
             guard let wanted = arguments[1] else { throw nullKey("element", name) }
             guard let bytes = arguments[0] else { return nil }
             return try Membership.elements(bytes).first { form.order($0.span.bytes, wanted.span.bytes) == 0 }
@@ -61,7 +63,7 @@ extension ScalarFunction {
     }
 
     private static func listElement(_ type: CQLType, _ element: CQLType) -> ScalarFunction {
-        ScalarFunction("element", [type, .int], returns: element) { arguments, _ throws(CQLError) in
+        ScalarFunction("element", [type, .int], returns: element, unitsPerByte: 4) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0], let place = arguments[1], place.count == 4 else { return nil }
             let index = Int(place.reduce(Int32(0)) { $0 << 8 | Int32($1) })
             let elements = try Membership.elements(bytes)
@@ -80,7 +82,8 @@ extension ScalarFunction {
         switch type {
         case .map(let key, _, _):
             let form = ComparableForm(key)
-            return ScalarFunction("slice", [type, key, key], returns: type.frozen) { arguments, _ throws(CQLError) in
+            return ScalarFunction("slice", [type, key, key], returns: type.frozen, unitsPerByte: 4) {
+                arguments, _ throws(CQLError) in
                 if isWrong(arguments) { throw nullKey("slice", name) }
                 guard let bytes = arguments[0] else { return nil }
                 let kept = try entries(bytes).filter { isBetween($0.key, arguments[1], arguments[2], form) }
@@ -88,7 +91,7 @@ extension ScalarFunction {
             }
         case .set(let element, _):
             let form = ComparableForm(element)
-            return ScalarFunction("slice", [type, element, element], returns: type.frozen) {
+            return ScalarFunction("slice", [type, element, element], returns: type.frozen, unitsPerByte: 4) {
                 arguments, _ throws(CQLError) in
                 if isWrong(arguments) { throw nullKey("slice", name) }
                 guard let bytes = arguments[0] else { return nil }
@@ -130,7 +133,8 @@ extension ScalarFunction {
             default: types.append(type.parts[0])
             }
         }
-        return ScalarFunction("construct", types, returns: type.frozen) { arguments, _ throws(CQLError) in
+        return ScalarFunction("construct", types, returns: type.frozen, unitsPerByte: 4) {
+            arguments, _ throws(CQLError) in
             switch type {
             case .tuple, .userDefined: return CollectionValue.tuple(arguments)
             default: break
@@ -171,7 +175,7 @@ extension ScalarFunction {
     package static func jsonRow(_ columns: [(name: String, type: CQLType)]) -> ScalarFunction {
         let limits: [Int] = columns.map(\.type.jsonByteLimit)
         return ScalarFunction("json", columns.map(\.type), returns: .text) { arguments, _ throws(CQLError) in
-            for (value, limit) in zip(arguments, limits) { try JSONNesting.check(value, limit: limit) }
+            for (value, limit) in zip(arguments, limits) { try JSONFunctions.checkSize(value, limit: limit) }
             var members: [String] = []
             for (column, value) in zip(columns, arguments) {
                 let name: String = column.name.lowercased() == column.name ? column.name : "\"\(column.name)\""

@@ -13,14 +13,6 @@ struct ValueBudget {
             message: "The arguments of \(function.name) are larger than \(ValueBudget.argumentByteLimit) bytes")
     }
 
-    /// Counts the result of a call in a term.
-    mutating func addResult(_ value: [UInt8]?) throws(CQLError) -> [UInt8]? {
-        byteCount += value?.count ?? 0
-        guard byteCount > ValueBudget.argumentByteLimit else { return value }
-        throw .invalid(
-            message: "The function results in one value are larger than \(ValueBudget.argumentByteLimit) bytes")
-    }
-
     /// Counts a value that is kept for one row of a result.
     mutating func keep(_ value: [UInt8]?) throws(CQLError) -> [UInt8]? {
         byteCount += value?.count ?? 0

@@ -115,7 +115,7 @@ enum ComputedRow {
         var clustering: [UInt8] = []
         var place: Int = table.partitionKey.count
         for column in table.clustering {
-            clustering = try Restrictions.appended(values[place] ?? [], column, to: clustering)
+            clustering = try Restrictions.appended(values[place] ?? [], column, to: clustering, WorkMeter())
             place += 1
         }
         place += table.statics.count

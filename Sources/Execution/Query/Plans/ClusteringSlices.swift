@@ -51,7 +51,7 @@ extension Restrictions {
             var byteCount: Int = 0
             for prefix in prefixes {
                 for choice in choices {
-                    let longer: ClusteringPrefix = try prefix.appending(choice, columns)
+                    let longer: ClusteringPrefix = try prefix.appending(choice, columns, bindings.work)
                     try Restrictions.addKeyBytes(longer.key.count, to: &byteCount)
                     extended.append(longer)
                 }
@@ -71,11 +71,12 @@ extension Restrictions {
         /// Nil unless they are needed.
         var values: [[UInt8]]?
 
-        func appending(_ values: [[UInt8]], _ columns: ArraySlice<CompiledColumn>) throws(CQLError) -> ClusteringPrefix
+        func appending(_ values: [[UInt8]], _ columns: ArraySlice<CompiledColumn>, _ work: WorkMeter) throws(CQLError)
+            -> ClusteringPrefix
         {
             var longer: ClusteringPrefix = self
             for (value, column) in zip(values, columns) {
-                longer.key = try Restrictions.appended(value, column, to: longer.key)
+                longer.key = try Restrictions.appended(value, column, to: longer.key, work)
                 longer.valueByteCount += value.count
                 longer.values?.append(value)
             }
@@ -85,8 +86,10 @@ extension Restrictions {
 
     /// Appends one clustering column to a byte-comparable prefix.
     static func appended(
-        _ value: [UInt8], _ column: CompiledColumn, to prefix: [UInt8]
+        _ value: [UInt8], _ column: CompiledColumn, to prefix: [UInt8], _ work: WorkMeter
     ) throws(CQLError) -> [UInt8] {
+        try work.add(256 + prefix.count / 4)
+        try work.add(value, as: column.type)
         try Expression.check(value, column.validator)
         var writer = ByteWriter(capacity: prefix.count + value.count + 16)
         writer.write(prefix)
@@ -176,7 +179,7 @@ extension Restrictions {
         var slices: [ClusteringSlice] = []
         var equal = prefix
         for (column, value) in zip(columns, values) {
-            let next = try Restrictions.appended(value, column, to: equal)
+            let next = try Restrictions.appended(value, column, to: equal, bindings.work)
             if isLower != column.definition.isDescending {
                 slices.append(ClusteringSlice(start: ClusteringBound.after(next), end: ClusteringBound.after(equal)))
             } else {

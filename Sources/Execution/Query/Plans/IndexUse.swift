@@ -146,10 +146,12 @@ struct IndexPlanner {
         let attached: [CompiledIndex] = table.indexes.filter { $0.definition.family == .attached }
         let unserved: [Filter] = conditions.filter { condition in !attached.contains { $0.serves(condition) } }
         // Cassandra takes all that is sought in one collection as one condition, and any index on a part of it serves that.
-        let searched: [CompiledColumn] = conditions.filter { condition in
+        let served: [Filter] = conditions.filter { condition in
             condition.check.seeksElement && attached.contains { $0.serves(condition) }
-        }.map(\.column)
-        if unserved.allSatisfy({ other in other.check.seeksElement && searched.contains { $0 === other.column } }) {
+        }
+        let searched: Set<ObjectIdentifier> = Set(served.map { ObjectIdentifier($0.column) })
+        if unserved.allSatisfy({ other in other.check.seeksElement && searched.contains(ObjectIdentifier(other.column))
+        }) {
             return true
         }
         return table.indexes.contains { index in
@@ -185,8 +187,11 @@ struct IndexPlanner {
             if let range { uses.append(range) }
         }
         // A pattern is known only when it is bound, so LIKE takes the index that serves every pattern, if there is one.
-        let searched: [CompiledColumn] = uses.filter { $0.isLike && $0.index.findsInfixes }.map(\.index.column)
-        uses.removeAll { use in use.isLike && !use.index.findsInfixes && searched.contains { $0 === use.index.column } }
+        let searched: Set<ObjectIdentifier> = Set(
+            uses.filter { $0.isLike && $0.index.findsInfixes }.map { ObjectIdentifier($0.index.column) })
+        uses.removeAll { use in
+            use.isLike && !use.index.findsInfixes && searched.contains(ObjectIdentifier(use.index.column))
+        }
         return uses.sorted { $0.rank < $1.rank }
     }
 }

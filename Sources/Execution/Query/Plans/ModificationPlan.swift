@@ -134,7 +134,7 @@ public enum FastSource: Sendable {
 
     init?(_ expression: Expression) {
         switch expression {
-        case .marker(let index, _): self = .marker(index)
+        case .marker(let index, _, _): self = .marker(index)
         case .constant(let bytes?): self = .constant(bytes)
         default: return nil
         }
@@ -159,6 +159,7 @@ public struct FastValue: Sendable {
         var values: [FastValue] = []
         for (restriction, column) in zip(restrictions, columns) {
             guard case .equal(let expression) = restriction, let source = FastSource(expression) else { return nil }
+            if column.type.sortsDecimals { return nil }
             values.append(FastValue(source, column))
         }
         return values
@@ -221,6 +222,7 @@ public final class FastWrite: Sendable {
         var unordered: [FastValue] = []
         for change in changes {
             guard let (expression, how) = FastWrite.parts(of: change), change.column.similarity == nil,
+                !change.column.type.sortsDecimals,
                 let source = FastSource(expression), change.column.definition.id != cells.last?.column
             else { return nil }
             let value = FastValue(source, change.column)
@@ -268,5 +270,13 @@ public final class FastWrite: Sendable {
         case .append(let expression): (expression, .append)
         default: nil
         }
+    }
+}
+
+extension CQLType {
+    /// Whether normalising a value compares decimals. That can take long, and the hot path has no `WorkMeter`.
+    fileprivate var sortsDecimals: Bool {
+        if kind == .set || kind == .map, ComparableForm(parts[0]).hasDecimals { return true }
+        return parts.contains { $0.sortsDecimals }
     }
 }

@@ -12,9 +12,8 @@ package enum Membership: Sendable {
         switch self {
         case .expressions(let expressions):
             var values: [[UInt8]] = []
-            var results: ValueBudget = ValueBudget()
             for expression in expressions {
-                let value: TermValue = try expression.evaluate(bindings, &results)
+                let value: TermValue = try expression.evaluate(bindings)
                 guard let bytes = value.bytes else { throw Restrictions.noValue(name, isNull: value.isNull) }
                 values.append(bytes)
             }
@@ -169,6 +168,7 @@ extension Restrictions {
         for key in keys {
             let bytes: [UInt8] = try Restrictions.partitionKey(key, table)
             try Restrictions.addKeyBytes(bytes.count, to: &byteCount)
+            try bindings.work.add(512 + bytes.count)
             encoded.append(bytes)
         }
         return encoded

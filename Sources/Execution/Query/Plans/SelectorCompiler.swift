@@ -16,7 +16,6 @@ package struct SelectorCompiler {
     private(set) package var aggregates: [AggregateUse] = []
     private let resolver: TypeResolver
     private var isInsideAggregate = false
-    private var jsonNesting: JSONNesting = JSONNesting()
 
     package init(_ table: CompiledTable, _ binder: TermBinder, keyspace: KeyspaceDefinition) {
         self.table = table
@@ -230,9 +229,6 @@ package struct SelectorCompiler {
 
     private mutating func call(_ name: QualifiedName, _ arguments: [Selector]) throws(CQLError) -> CompiledItem {
         if AggregateFunctions.isName(name) { return try aggregateCall(name, arguments) }
-        let outer: JSONNesting = jsonNesting
-        jsonNesting = try outer.entering(name.name)
-        defer { jsonNesting = outer }
         let operands = try self.operands(arguments)
         let function: ScalarFunction
         if name.name == "token", name.keyspace == nil || name.keyspace == "system" {

@@ -143,10 +143,9 @@ package struct StatementPreparer {
     ) throws(CQLError) -> BatchPlan {
         var plans: [ModificationPlan] = []
         for inner in statement.statements {
-            var own = markers
-            own.partitionKeyMarkers = []
+            var own: MarkerSpecifications = markers.member
             plans.append(try modification(inner, &own))
-            markers = own
+            markers.absorb(own)
         }
         guard let first = plans.first else {
             return BatchPlan(kind: statement.kind, plans: [], timestamp: nil, timeToLive: nil)

@@ -1,4 +1,4 @@
-package import CQL
+import CQL
 import DataModel
 
 /// One column of a row that is written as a JSON document.
@@ -10,20 +10,25 @@ package struct DocumentField: Sendable {
     /// Whether a column that the document leaves out keeps its value; otherwise it becomes null.
     let leavesUnset: Bool
 
-    package func value(in document: TermValue) throws(CQLError) -> TermValue {
-        guard let bytes = document.bytes else { throw DocumentField.isNull }
+    /// The values of all columns in a document.
+    func parse(_ document: Expression, _ bindings: borrowing Bindings) throws(CQLError) -> [String: JSONValue] {
+        guard let bytes = try document.evaluate(bindings).bytes else { throw DocumentField.isNull }
+        try bindings.work.add(16 * bytes.count)
         let text = String(decoding: bytes, as: UTF8.self)
-        var found: JSONValue?
+        var found: [String: JSONValue] = [:]
         for member in try DocumentField.members(of: text) {
             let own = CQLType.jsonName(member.name)
             guard knownNames.contains(own) else {
                 throw .invalid(message: "JSON values map contains unrecognized column: \(own)")
             }
-            if own == name { found = member.value }
+            found[own] = member.value
         }
-        guard let found else { return leavesUnset ? .unset : .null }
-        var work: NumberWork = NumberWork()
-        try work.add(json: bytes, as: type)
+        return found
+    }
+
+    func value(in document: [String: JSONValue], _ work: WorkMeter) throws(CQLError) -> TermValue {
+        guard let found = document[name] else { return leavesUnset ? .unset : .null }
+        try work.add(json: found, as: type)
         do throws(InvalidValue) {
             return try type.valueBytes(ofWholeJSON: found).map(TermValue.bytes) ?? .null
         } catch { throw .invalid(message: "Error decoding JSON value for \(name): \(error.description)") }

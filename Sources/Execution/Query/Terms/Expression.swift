@@ -23,6 +23,9 @@ package struct Bindings: Sendable {
     package var nowMicroseconds: Int64
     /// Makes a time-based identifier that no other request gets.
     package var timeUUIDs: TimeUUIDSource?
+    var work: WorkMeter = WorkMeter()
+    /// The document of an INSERT JSON by column name, once it is parsed.
+    var document: [String: JSONValue]?
 
     package init(values: [TermValue], nowMicroseconds: Int64, timeUUIDs: TimeUUIDSource?) {
         self.values = values
@@ -44,7 +47,7 @@ package struct Bindings: Sendable {
 package indirect enum Expression: Sendable {
     /// Nil is null.
     case constant([UInt8]?)
-    case marker(Int, ValueValidator)
+    case marker(Int, ValueValidator, CQLType)
     case list([Expression], column: String)
     case set([Expression], element: CQLType, column: String)
     case map([(key: Expression, value: Expression)], key: CQLType, column: String)
@@ -61,41 +64,37 @@ package indirect enum Expression: Sendable {
 
     /// The index of the marker that this is, nothing else; the hot paths read such values where they lie.
     package var markerIndex: Int? {
-        if case .marker(let index, _) = self { return index }
+        if case .marker(let index, _, _) = self { return index }
         return nil
     }
 
     package func evaluate(_ bindings: borrowing Bindings) throws(CQLError) -> TermValue {
-        var results: ValueBudget = ValueBudget()
-        return try evaluate(bindings, &results)
-    }
-
-    /// - Parameter results: counts what functions return. The size of a request bounds its constants and bound values.
-    func evaluate(_ bindings: borrowing Bindings, _ results: inout ValueBudget) throws(CQLError) -> TermValue {
         switch self {
         case .constant(let bytes):
+            try bindings.work.add(32 + (bytes?.count ?? 0))
             return bytes.map(TermValue.bytes) ?? .null
-        case .marker(let index, let validator):
+        case .marker(let index, let validator, let type):
             let value = try bindings.value(index)
+            try bindings.work.add(value.bytes, as: type)
             guard case .bytes(let bytes) = value else { return value }
             do throws(InvalidValue) {
                 return .bytes(try validator.normal(bytes))
             } catch { throw .invalid(message: error.description) }
         case .list(let elements, _):
-            return .bytes(CollectionValue.list(try Expression.elements(elements, bindings, &results)))
+            return .bytes(CollectionValue.list(try Expression.elements(elements, bindings)))
         case .set(let elements, let type, _):
-            return .bytes(CollectionValue.set(try Expression.elements(elements, bindings, &results), of: type))
+            return .bytes(CollectionValue.set(try Expression.elements(elements, bindings), of: type))
         case .map(let entries, let key, _):
             var pairs: [(key: [UInt8], value: [UInt8])] = []
             for entry in entries {
-                let parts = try Expression.elements([entry.key, entry.value], bindings, &results)
+                let parts = try Expression.elements([entry.key, entry.value], bindings)
                 pairs.append((parts[0], parts[1]))
             }
             return .bytes(CollectionValue.map(pairs, keyType: key))
         case .tuple(let fields):
             var values: [[UInt8]?] = []
             for field in fields {
-                let value = try field.evaluate(bindings, &results)
+                let value = try field.evaluate(bindings)
                 if value == .unset {
                     throw .invalid(message: "Invalid unset value for tuple field number \(values.count)")
                 }
@@ -103,7 +102,7 @@ package indirect enum Expression: Sendable {
             }
             return .bytes(CollectionValue.tuple(values))
         case .vector(let elements, let type):
-            let values = try Expression.elements(elements, bindings, &results, inside: "vectors")
+            let values = try Expression.elements(elements, bindings, inside: "vectors")
             do throws(InvalidValue) {
                 return .bytes(try CollectionValue.vector(values, of: type))
             } catch { throw .invalid(message: error.description) }
@@ -119,9 +118,10 @@ package indirect enum Expression: Sendable {
                 try budget.add(value.bytes, of: function)
                 values.append(value.bytes)
             }
-            return try results.addResult(function.call(values, bindings)).map(TermValue.bytes) ?? .null
+            return try function.call(values, bindings).map(TermValue.bytes) ?? .null
         case .documentField(let document, let field):
-            return try field.value(in: try document.evaluate(bindings))
+            if let members = bindings.document { return try field.value(in: members, bindings.work) }
+            return try field.value(in: try field.parse(document, bindings), bindings.work)
         }
     }
 
@@ -137,12 +137,12 @@ package indirect enum Expression: Sendable {
     }
 
     private static func elements(
-        _ elements: [Expression], _ bindings: borrowing Bindings, _ results: inout ValueBudget,
+        _ elements: [Expression], _ bindings: borrowing Bindings,
         inside: String = "collections"
     ) throws(CQLError) -> [[UInt8]] {
         var values: [[UInt8]] = []
         for element in elements {
-            switch try element.evaluate(bindings, &results) {
+            switch try element.evaluate(bindings) {
             case .bytes(let bytes): values.append(bytes)
             case .null: throw .invalid(message: "null is not supported inside \(inside)")
             case .unset: throw .invalid(message: "unset value is not supported inside \(inside)")

@@ -3,22 +3,35 @@ import DataModel
 
 /// What the bind markers of a statement stand for, filled in while it is planned and told to clients that prepare it.
 package struct MarkerSpecifications: Sendable {
-    private var found: [ColumnSpecification?]
+    private var found: [Int: ColumnSpecification] = [:]
     private let names: [String?]
     /// For each column of the partition key, the marker that gives it, when one does.
     package var partitionKeyMarkers: [Int?]
+    /// The work of planning the statement. Copies share it.
+    let work: WorkMeter = WorkMeter()
 
     package init(_ markers: [BindMarker]) {
-        self.found = Array(repeating: nil, count: markers.count)
         self.names = markers.map(\.name)
         self.partitionKeyMarkers = []
     }
 
-    package var count: Int { found.count }
+    package var count: Int { names.count }
+
+    /// A copy for one statement of a batch. It starts empty, so that filling it in does not copy the others' markers.
+    var member: MarkerSpecifications {
+        var own: MarkerSpecifications = self
+        (own.found, own.partitionKeyMarkers) = ([:], [])
+        return own
+    }
+
+    mutating func absorb(_ member: MarkerSpecifications) {
+        found.merge(member.found) { _, later in later }
+        partitionKeyMarkers = member.partitionKeyMarkers
+    }
 
     /// Says what the marker at `index` stands for; a named marker shows its own name.
     package mutating func set(_ index: Int, _ specification: ColumnSpecification) {
-        guard found.indices.contains(index) else { return }
+        guard names.indices.contains(index) else { return }
         var shown = specification
         if let name = names[index] { shown.name = name }
         found[index] = shown
@@ -29,8 +42,8 @@ package struct MarkerSpecifications: Sendable {
     /// All markers; every one must have been reached by now.
     package func complete() throws(CQLError) -> [ColumnSpecification] {
         var all: [ColumnSpecification] = []
-        for specification in found {
-            guard let specification else {
+        for index in names.indices {
+            guard let specification = found[index] else {
                 throw .invalid(message: "Cannot infer type of a bind marker; add a type hint in front of it")
             }
             all.append(specification)

@@ -5,10 +5,9 @@ import Primitives
 /// Turns a term as written into an expression of a wanted type, and learns what its bind markers stand for.
 package struct TermBinder {
     package var markers: MarkerSpecifications
-    private var jsonNesting: JSONNesting = JSONNesting()
     private let table: CompiledTable
     private let resolver: TypeResolver
-    private var numberWork: NumberWork = NumberWork()
+    private var work: WorkMeter { markers.work }
 
     /// - Parameter definition: the table's keyspace, whose types the statement may name.
     package init(markers: MarkerSpecifications, table: CompiledTable, keyspace definition: KeyspaceDefinition) {
@@ -32,11 +31,11 @@ package struct TermBinder {
         case .literal(.string(let word)) where type == .timestamp && word.lowercased() == "now":
             return .call(try ScalarFunctions.resolve(TermBinder.now, [], receiver: type, in: .term), [])
         case .literal(let literal):
-            try numberWork.add(literal, as: type)
+            try work.add(literal: literal, as: type)
             return .constant(try LiteralBinding.bytes(of: literal, as: type, named: name))
         case .bindMarker(let marker):
             markers.set(marker.index, specification(name, type))
-            return .marker(marker.index, ValueValidator(type))
+            return .marker(marker.index, ValueValidator(type), type)
         case .list(let elements):
             return try bindSequence(elements, to: type, named: name)
         case .set(let elements):
@@ -160,6 +159,7 @@ package struct TermBinder {
         guard case .userDefined(let definition, _) = type else {
             throw .invalid(message: "Invalid user type literal for \(name) of type \(type.cqlName)")
         }
+        try work.add(8 * (fields.count + 8) * definition.fieldNames.count)
         for field in fields where !definition.fieldNames.contains(field.field) {
             throw .invalid(
                 message: "Unknown field '\(field.field)' in value of user defined type \(definition.name)")
@@ -204,14 +204,10 @@ package struct TermBinder {
     }
 
     private mutating func call(_ function: ScalarFunction, _ arguments: [Term]) throws(CQLError) -> Expression {
-        let outer: JSONNesting = jsonNesting
-        jsonNesting = try outer.entering(function.shortName)
-        defer { jsonNesting = outer }
         var bound: [Expression] = []
         for (index, argument) in arguments.enumerated() {
             bound.append(try bind(argument, to: function.argumentTypes[index], named: "arg\(index)(\(function.name))"))
         }
-        try numberWork.add(function, bound.map { if case .constant(let bytes) = $0 { bytes } else { [] } })
         return .call(function, bound)
     }
 
@@ -256,8 +252,11 @@ package struct TermBinder {
 
     /// What is known of an argument before its function is.
     private func argument(_ term: Term) throws(CQLError) -> FunctionArgument {
-        if let type = try type(of: term) { return FunctionArgument(text: term.cqlText, type: type) }
-        return FunctionArgument(term)
+        let known: FunctionArgument =
+            try type(of: term).map { FunctionArgument(text: term.cqlText, type: $0) } ?? FunctionArgument(term)
+        // A term is printed again for each call around it.
+        try work.add(8 * known.text.utf8.count)
+        return known
     }
 
     /// The type that a term has by itself; nil when only its receiver can tell.

@@ -16,11 +16,8 @@ import Testing
             let conditions: String = (0..<count).map { "l[0] != '\($0)'" }.joined(separator: " AND ")
             return node.message("UPDATE t SET v = 1 WHERE k = 1 IF \(conditions)")
         }
-        let refusal: String =
-            "The statement has too many element conditions or updates for a collection as large as l; split it into "
-            + "several statements"
         #expect([change(30), check(30)] == [nil, nil])
-        #expect([change(100), check(100)] == [refusal, refusal])
+        for message in [change(1_000), check(1_000)] { #expect(message?.contains("too much CPU time") == true) }
     }
 
     @Test func aLongLikeValueIsFoundAfterPartialMatches() throws {

@@ -19,13 +19,11 @@ import Testing
         [String](repeating: item, count: count).joined(separator: ", ")
     }
 
-    @Test(arguments: ["to_json(", "toJson("]) func deeplyNestedCallsAreRefused(call: String) throws {
+    @Test func deeplyNestedCallsAreRefused() throws {
         let node = try makeNode()
-        let message: String = "At most 8 calls of to_json can be nested"
-        try node.run("SELECT \(list(nested(call, "x", ")", 8), 2)) FROM t")
-        #expect(node.message("SELECT \(nested(call, "max(x)", ")", 9)) FROM t") == message)
-        let term: String = nested(call, "(text)''", ")", 9)
-        #expect(node.message("UPDATE t SET x = \(term) WHERE k = 1") == message)
+        try node.run("SELECT \(nested("to_json(", "x", ")", 9)) FROM t")
+        let text: String = "SELECT \(nested("to_json(", "max(x)", ")", 30)) FROM t"
+        #expect(throws: WorkMeter.exceeded) { try node.run(text) }
     }
 
     @Test func deeplyNestedMapKeysAreNotConvertedToJSON() throws {
@@ -52,7 +50,7 @@ import Testing
         let node = try NodeUnderTest("CREATE TABLE ks.t (k int PRIMARY KEY, s set<blob>)")
         let text: String = "UPDATE t SET s = {\(list("textAsBlob(?)", 65))} WHERE k = 1"
         let value: [UInt8] = [UInt8](repeating: 97, count: 1 << 20)
-        #expect(throws: CQLError.invalid(message: "The function results in one value are larger than 67108864 bytes")) {
+        #expect(throws: WorkMeter.exceeded) {
             try node.run(text, Array(repeating: .bytes(value), count: 65))
         }
     }

@@ -22,7 +22,7 @@ import Testing
             "INSERT INTO t JSON '{\"k\": 1, \"l\": [\(list), \(list)]}'",
         ] {
             let message: String = node.message(text) ?? ""
-            #expect(message.hasPrefix("Too many conversions"))
+            #expect(message.hasPrefix("The request needs too much CPU time"))
         }
     }
 }
