@@ -34,6 +34,7 @@ actor RangeCleaner {
     private var clearingFailure: String?
     private var isStopped = false
     private var isTelling = false
+    private var isDiscarding: Bool = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
 
     /// How long a request to clear ranges is held before it is refused for now.
@@ -106,6 +107,10 @@ actor RangeCleaner {
     /// Deletes what the node holds of ranges that it is already gaining. The writes that it has received as a pending replica
     /// go too; the old replicas met the consistency level without it, and the fetch that follows brings them back.
     func discard(_ ranges: [String: RangeSet]) async throws {
+        // Two discards at once would interrupt each other.
+        while isDiscarding { try await host.time.sleep(for: RangeCleaner.clearingPause) }
+        isDiscarding = true
+        defer { isDiscarding = false }
         var failure: (any Error)?
         do {
             if try await !clean(nil, .regained(ranges)) { failure = RingFailure.interrupted }
@@ -140,7 +145,7 @@ actor RangeCleaner {
                 clearingFailure = nil
                 return "it cannot clean up the ranges that it is regaining: \(failure)"
             }
-            if clearing == nil {
+            if clearing == nil, !isDiscarding {
                 clearing = host.background.run("clear ranges", on: host.loops[0]) { [self] in await runClearing(ranges)
                 }
             }

@@ -44,6 +44,14 @@ struct RingArrivals: Sendable {
         return await keeper.arrive(at: Set(gainers), within: RingArrivals.patience)
     }
 
+    /// Returns once the writes that are in flight now have ended, or have had the time to.
+    func outlastWrites(during id: UUID, isAlive: @Sendable (NodeID) -> Bool) async throws {
+        guard let metadata = log.current, let change = metadata.change(id) else { return }
+        let alive: [NodeID] = metadata.members.filter { $0.state != .left }.map(\.id).filter(isAlive)
+        if await missing(of: change, in: metadata, among: alive).isEmpty { return }
+        try await host.time.sleep(for: RingArrivals.patience)
+    }
+
     /// Asks all of some nodes at once; those that have not said that all has arrived.
     func missing(of change: RingChange, in metadata: ClusterMetadata, among nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = change.id.bytes

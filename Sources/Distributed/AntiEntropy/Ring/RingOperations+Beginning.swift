@@ -116,20 +116,13 @@ extension RingOperations {
 
     /// Has the members that gain ranges delete what they still hold of them from an earlier ownership.
     ///
-    /// - Returns: those that are down, and do it before they fetch.
+    /// - Returns: those that do it before they fetch, because they are down or must spare another keyspace.
     func clearGainers(
         of change: RingChange, in begun: ClusterMetadata, since present: ClusterMetadata
     ) async throws -> [NodeID] {
         guard present.formats >= .replicationChanges else { return [] }
-        var gains: [NodeID: [RingRange]] = [:]
-        for group in plan(change, in: begun).groups where !group.isExpendable {
-            for move in group.moves {
-                for node in move.gainers where present.member(node) != nil {
-                    gains[node, default: []].append(move.range)
-                }
-            }
-        }
-        let wanted: [NodeID: RangeSet] = gains.mapValues { RangeSet($0) }
+        let clearing: ClearingPlan = ClearingPlan(plan(change, in: begun), for: present.members.map(\.id), in: begun)
+        let wanted: [NodeID: RangeSet] = clearing.requests
         var open: [NodeID] = wanted.keys.sorted()
         while case let asked = open.filter(isAlive), !asked.isEmpty {
             let done: [NodeID] = await NodePoll(host: host, name: "clear ranges").agreeing(among: asked) { node in
@@ -142,7 +135,7 @@ extension RingOperations {
             try await host.time.sleep(for: settings.interval)
             try await lookAround(since: present)
         }
-        return open
+        return clearing.deferred.union(open).sorted()
     }
 
     private func isCleared(_ ranges: RangeSet, at node: NodeID, for change: RingChange) async -> Bool {

@@ -218,8 +218,9 @@ extension RingOperations {
         try await recoverVotersIfNeeded(without: node)
         try await clearWay(forLossOf: node)
         if let present = parts.log.current, let member = present.member(node), member.state == .normal {
-            let removal = RingChange(
+            var removal: RingChange = RingChange(
                 id: UUID(high: .max, low: .max), kind: .remove, node: node, tokens: [], driver: local)
+            removal.isWithoutData = true
             // If it cannot begin, the edit below says why.
             if let begun = try? present.beginning(removal, member) {
                 _ = try await clearGainers(of: removal, in: begun, since: present)

@@ -89,8 +89,17 @@ extension RingOperations {
         try await host.time.sleep(for: settings.interval)
     }
 
+    /// Keeps a node from automatically cleaning up the ranges that it loses in the changes that this node drives.
+    func noteBypassed(_ node: NodeID) {
+        for id in drivenThroughout { bypassed[id, default: []].insert(node) }
+    }
+
     private func reception(of id: UUID, at node: NodeID, in metadata: ClusterMetadata) async -> RangeReception? {
-        if node == local { return await receptions.proceed(with: id, in: metadata) }
+        if node == local {
+            let reception: RangeReception? = await receptions.proceed(with: id, in: metadata)
+            await receptions.reportBypassed(in: id) { await self.noteBypassed($0) }
+            return reception
+        }
         guard parts.liveness.isAlive(node) else { return nil }
         do {
             let answer: [UInt8] = try await parts.messenger.request(

@@ -5,14 +5,16 @@ import Primitives
 
 /// Whether a node is dead, in the eyes of others: one that only this node cannot reach must not lose its place.
 extension RingOperations {
-    private static let answerTimeout: Duration = .seconds(2)
+    static let answerTimeout: Duration = .seconds(2)
 
     nonisolated func answerWhoIsHeard() {
         let liveness: Liveness = parts.liveness
-        parts.messenger.handle(.hears) { message in
+        parts.messenger.handle(.hears) { [weak self] message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
                 throw Refusal(code: RingMessages.refusesMalformed, reason: "no id of a node")
             }
+            // A node asks only about those that it cannot reach, and so cannot stream from.
+            await self?.noteBypassed(NodeID(id))
             return [liveness.isAlive(NodeID(id)) ? 1 : 0]
         }
     }

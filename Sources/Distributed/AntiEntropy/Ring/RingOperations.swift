@@ -102,7 +102,7 @@ package actor RingOperations {
     var handedOverAt: [UUID: UInt64] = [:]
     /// Since when the end of each change waits for writes to arrive.
     var arrivalsSince: [UUID: UInt64] = [:]
-    /// The nodes that were down at some time while each change streamed.
+    /// The nodes that were down at some time while each change streamed, in the view of this node or of a receiver.
     var bypassed: [UUID: Set<NodeID>] = [:]
     /// The changes that this process began and has driven ever since. Only for these is `bypassed` complete.
     var drivenThroughout: Set<UUID> = []
@@ -132,11 +132,16 @@ package actor RingOperations {
         self.barrier = RingBarrier(
             host: parts.host, local: parts.local, messenger: parts.messenger, keeper: parts.keeper, isAlive: isAlive,
             behind: { epoch, node in log.observed(epoch: epoch, at: node) })
-        self.arrivals = RingArrivals(
+        let arrivals: RingArrivals = RingArrivals(
             host: parts.host, local: parts.local, messenger: parts.messenger, keeper: parts.keeper, log: log)
+        self.arrivals = arrivals
         self.receptions = RingReceptions(
             host: parts.host, local: parts.local, receiver: parts.receiver, isAlive: isAlive,
-            discard: { try await cleaner.discard($0) })
+            discard: { ranges, id in
+                try await cleaner.discard(ranges)
+                // A write that was just discarded here may still be on its way to the sources.
+                try await arrivals.outlastWrites(during: id, isAlive: isAlive)
+            })
     }
 
     /// Has this node do its part for others. Called once, before messages come.
@@ -147,13 +152,21 @@ package actor RingOperations {
         answerWhoIsHeard()
         let log: MetadataLog = parts.log
         let receptions: RingReceptions = self.receptions
-        parts.messenger.handle(.ringPull) { message in
+        parts.messenger.handle(.ringPull) { [messenger = parts.messenger] message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
                 throw Refusal(code: RingMessages.refusesMalformed, reason: "no id of a change")
             }
             guard let metadata = log.current, let reception = await receptions.proceed(with: id, in: metadata) else {
                 throw Refusal(code: RingMessages.refusesUnknown, reason: "The change \(id) is not known here")
             }
+            do {
+                try await receptions.reportBypassed(in: id) { [driver = message.sender] node in
+                    _ = try await messenger.request(
+                        .hears, node.uuid.bytes, to: driver, timeout: RingOperations.answerTimeout)
+                }
+            } catch MessageFailure.refused(_, TransportFailure.noHandler, _) {
+                // The driver runs a release without this question.
+            } catch { throw Refusal(code: RingMessages.refusesUnsettled, reason: "\(error)") }
             return RingMessages.encode(reception)
         }
     }

@@ -18,13 +18,17 @@ package actor RingReceptions {
         var waitingSinceNanoseconds: UInt64?
         /// What has been deleted of an earlier ownership, by keyspace.
         var discarded: [String: RangeSet] = [:]
+        /// The members that were down, in this node's view, at some time while it chose sources.
+        var bypassed: Set<NodeID> = []
+        /// Those of them that the driver has been told of.
+        var reported: Set<NodeID> = []
     }
 
     private let host: Host
     private let local: NodeID
     private let receiver: any RangeReceiver
     private let isAlive: @Sendable (NodeID) -> Bool
-    private let discard: @Sendable ([String: RangeSet]) async throws -> Void
+    private let discard: @Sendable ([String: RangeSet], _ change: UUID) async throws -> Void
     private var receptions: [UUID: Reception] = [:]
 
     private static let retryNanoseconds: UInt64 = 2_000_000_000
@@ -35,7 +39,7 @@ package actor RingReceptions {
     /// - Parameter discard: deletes what this node holds of ranges, by keyspace.
     package init(
         host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool,
-        discard: @escaping @Sendable ([String: RangeSet]) async throws -> Void = { _ in }
+        discard: @escaping @Sendable ([String: RangeSet], _ change: UUID) async throws -> Void = { _, _ in }
     ) {
         self.discard = discard
         self.host = host
@@ -48,12 +52,13 @@ package actor RingReceptions {
     package func proceed(with id: UUID, in metadata: ClusterMetadata) -> RangeReception? {
         guard let change = metadata.change(id), !change.isAborting else { return nil }
         // The driver is asking, so it is up even if gossip has not noticed its restart. It may be the node that leaves.
-        let changePlan: ChangePlan = ChangePlan(of: change, in: metadata) { [local, isAlive] in
-            $0 == local || $0 == change.driver || isAlive($0)
-        }
+        let others: [Member] = metadata.members.filter { $0.state != .left && $0.id != local && $0.id != change.driver }
+        let down: Set<NodeID> = Set(others.map(\.id).filter { !isAlive($0) })
+        let changePlan: ChangePlan = ChangePlan(of: change, in: metadata) { !down.contains($0) }
         let groups: [ChangePlan.Group] = changePlan.groups
         let now: UInt64 = host.time.monotonicNanoseconds
         var reception: Reception = receptions[id] ?? Reception()
+        reception.bypassed.formUnion(down)
         let waited: UInt64 = now &- (reception.waitingSinceNanoseconds ?? now)
         func sources() -> RangeSources {
             RangeSources(
@@ -101,8 +106,17 @@ package actor RingReceptions {
         if plan.parts.isEmpty, reception.work == nil {
             return RangeReception(state: .waiting, held: held, words: change.advice(waitingFor: plan.missing))
         }
-        return RangeReception(
-            state: reception.work == nil ? .waiting : .running, held: held, words: reception.words)
+        return RangeReception(state: reception.work == nil ? .waiting : .running, held: held, words: reception.words)
+    }
+
+    /// Reports each node that this one may have passed over as a source, once. The driver must know them before it hands
+    /// ranges over, because they may have rows that nobody has fetched.
+    func reportBypassed(in id: UUID, _ report: @Sendable (NodeID) async throws -> Void) async rethrows {
+        guard let reception = receptions[id] else { return }
+        for node in reception.bypassed.subtracting(reception.reported).sorted() {
+            try await report(node)
+            receptions[id]?.reported.insert(node)
+        }
     }
 
     /// The incomplete ranges of which this node stays a replica while others go, by keyspace.
@@ -150,7 +164,7 @@ package actor RingReceptions {
 
     private func discard(_ stale: [String: RangeSet], for id: UUID) async throws {
         if stale.isEmpty { return }
-        try await discard(stale)
+        try await discard(stale, id)
         receptions[id]?.discarded.merge(stale) { $0.union($1) }
     }
 
