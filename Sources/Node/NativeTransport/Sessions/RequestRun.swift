@@ -146,6 +146,8 @@ struct RequestRun {
                 ? try prepared(body, entry.queryOrID)
                 : try executor.parse(try body.span.bytes.text(of: entry.queryOrID), keyspace: batch.context.keyspace)
             try run.add(statement, termValues(entry.values, body), to: &batch)
+            // Each statement that is parsed, and each USING TIMEOUT, has a work limit of its own.
+            if !entry.isPrepared || !statement.timeouts.isEmpty { await Task.yield() }
         }
         return reply(try await run.execute(batch, kind), isSkipped: false, isChanged: false)
     }

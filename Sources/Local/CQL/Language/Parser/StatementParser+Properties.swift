@@ -9,6 +9,8 @@ extension StatementParser {
     }
 
     mutating func appendProperty(to properties: inout [Property]) throws(CQLSyntaxError) {
+        // Far more than exist. The check for duplicates is quadratic.
+        guard properties.count < 1_000 else { throw refusal("A statement can have at most 1000 properties") }
         let property = try property()
         guard !properties.contains(where: { $0.name == property.name }) else {
             throw refusal("Multiple definitions for property '\(property.name)'")
