@@ -141,6 +141,7 @@ package final class ContinuousRepair: Sendable {
         var wait: Duration = tick * (0.5 + jitter)
         var round = Round()
         var plans = Plans()
+        var wasMissed: Bool = false
         while true {
             do throws(CancellationError) {
                 try await parts.host.time.sleep(for: wait)
@@ -152,11 +153,18 @@ package final class ContinuousRepair: Sendable {
             let now: UInt64 = parts.host.time.monotonicNanoseconds
             let seconds: Int64 = parts.host.time.wallSeconds
             let schedule = RepairSchedule(windowSeconds: windowSeconds)
-            let missed: [RepairSchedule.Candidate] = missedCandidates(topology, &plans)
-            if let index = schedule.next(missed, nowSeconds: seconds, isPaced: false) {
-                await verify(missed[index].target, cuts)
-                wait = .milliseconds(100)
-                continue
+            if wasMissed {
+                // Missed ranges may never run out, so a scheduled range whose time has come goes between two of them.
+                wasMissed = false
+                wait = .milliseconds(50)
+            } else {
+                let missed: [RepairSchedule.Candidate] = missedCandidates(topology, &plans)
+                if let index = schedule.next(missed, nowSeconds: seconds, isPaced: false) {
+                    await verify(missed[index].target, cuts)
+                    wasMissed = true
+                    wait = .milliseconds(50)
+                    continue
+                }
             }
             if !round.isFresh(topology, now) { round = makeRound(topology, schedule, seconds, now) }
             let gap = UInt64(schedule.gapSeconds(candidateCount: round.candidateCount) * 1e9)

@@ -66,9 +66,10 @@ package struct RepairSchedule: Sendable {
     }
 
     /// The smallest rank goes first. A range that keeps failing stays the oldest, so it must not be ranked by age alone.
-    /// It gets its next turn within a quarter of the window.
+    /// It gets its next turn within a quarter of the window; a missed range gets it after the other missed ones.
     func rank(of candidate: Candidate) -> Int64 {
-        max(candidate.verifiedAtSeconds, candidate.failedAtSeconds.map { $0 - windowSeconds / 4 } ?? .min)
+        let lead: Int64 = candidate.isMissed ? 0 : windowSeconds / 4
+        return max(candidate.verifiedAtSeconds, candidate.failedAtSeconds.map { $0 - lead } ?? .min)
     }
 
     package func isDue(_ verifiedAtSeconds: Int64, _ nowSeconds: Int64) -> Bool {

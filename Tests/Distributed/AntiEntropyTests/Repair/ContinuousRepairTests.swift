@@ -210,6 +210,29 @@ import Testing
         #expect(counters.rangesVerified > 0)
     }
 
+    @Test(arguments: [false, true]) func missedRangesThatKeepFailingDoNotHoldUpOthers(areOthersMissed: Bool) throws {
+        let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 9).run { test in
+            let node = try #require(test.nodes[0])
+            let unknown: RepairTable = CoordinatedNode.repairTable(UUID(high: 77, low: 77))
+            let other: RepairTable = CoordinatedNode.repairTable(UUID(high: 77, low: 78))
+            // More than can be tried before the first one may be retried.
+            for table in [unknown, other] {
+                for cell in UInt64(0)..<350 { node.missed.note(table.id, Token(ordinal: cell << 55)) }
+            }
+            if areOthersMissed {
+                _ = try await node.repair()
+                node.missed.note(ReplicaWorld.table, node.token("a"))
+            }
+            let repair: ContinuousRepair = node.verifyContinuously(
+                window: .seconds(areOthersMissed ? 1_000_000 : 40), after: [unknown, other])
+            await test.pause(.seconds(areOthersMissed ? 150 : 40))
+            await repair.stop()
+            return repair.counters
+        }
+        #expect(counters.rangesFailed > 0)
+        #expect(counters.rangesVerified > 0)
+    }
+
     @Test func rangesThatWaitForANodeDoNotFillTheRound() throws {
         let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 8).run { test in
             let node = try #require(test.nodes[0])
