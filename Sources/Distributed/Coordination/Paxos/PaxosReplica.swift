@@ -268,9 +268,9 @@ package final class PaxosReplica: @unchecked Sendable {
         _ table: UUID, _ key: [UInt8], _ token: Token
     ) async throws(ReplicaError) -> PaxosTable.Stored {
         var stored: PaxosTable.Stored = try await readRow(table, key, token)
-        if let target = shard.store.table(table),
-            let time = shard.admission.truncations?.paxosCutoff(of: target.definition)
-        {
+        guard let target = shard.store.table(table) else { return stored }
+        stored.expireAcceptedWrite(target.definition.options, now: shard.host.time.wallSeconds)
+        if let time = shard.admission.truncations?.paxosCutoff(of: target.definition) {
             stored.state = stored.state.truncated(at: time)
         }
         return stored

@@ -49,10 +49,23 @@ package struct PaxosTable: Sendable {
     package struct Stored: Sendable, Equatable {
         package var state = PaxosState()
         fileprivate var timestamps: [UInt16: Int64] = [:]
+        fileprivate var acceptedAtSeconds: Int64 = 0
         /// Says which node has recorded the decision: streaming brings the rows of other nodes. Nil from release 1.5.
         package var receipt: UInt32?
 
         package init() {}
+
+        /// Forgets an accepted write before the state of any later ballot can expire, or it would look unfinished again.
+        /// Its own TTL does not ensure that, because `gc_grace_seconds` may have been lowered since.
+        mutating func expireAcceptedWrite(_ options: TableOptions, now: Int64) {
+            guard state.accepted?.isEmpty == false else { return }
+            let floor: Int64 = options.graceFloorMicroseconds / 1_000_000
+            // The grace period may also have been lowered and raised again. A floor in the future comes from a wrong clock.
+            let wasShorter: Bool = floor <= now && acceptedAtSeconds < floor &+ Int64(Lifetime.minimum)
+            let lifetime: Lifetime = Lifetime(
+                now: acceptedAtSeconds, graceSeconds: wasShorter ? 0 : Int(options.gcGraceSeconds))
+            if lifetime.expiry &- Lifetime.marginSeconds <= now { state.accepted = nil }
+        }
     }
 
     /// Reads a row. What has expired is not there any more.
@@ -69,7 +82,9 @@ package struct PaxosTable: Sendable {
                     throw .invalid(offset: cell.valueOffset, what: "an invalid ballot")
                 }
                 stored.state.promised = ballot
-            case accepted: stored.state.accepted = try PaxosProposal(decoding: [UInt8](copying: value))
+            case accepted:
+                stored.state.accepted = try PaxosProposal(decoding: [UInt8](copying: value))
+                stored.acceptedAtSeconds = cell.ttl == 0 ? now : cell.seconds &- Int64(cell.ttl)
             case committed: stored.state.committed = try PaxosProposal(decoding: [UInt8](copying: value))
             case receipt:
                 var bytes = ByteReader(value)
@@ -93,14 +108,17 @@ package struct PaxosTable: Sendable {
             self.seconds = UInt32(max(Lifetime.minimum, min(Lifetime.maximum, graceSeconds)))
         }
 
-        private static let minimum = 3 * 60 * 60
+        /// Allows for clock drift, and for a proposal that arrives after a later ballot has begun elsewhere.
+        fileprivate static let marginSeconds: Int64 = 120
+        fileprivate static let minimum: Int = 3 * 60 * 60
         private static let maximum = 20 * 365 * 24 * 60 * 60
 
         var expiry: Int64 { now &+ Int64(seconds) }
 
-        /// A decision is forgotten everywhere at the same time, counted from its origin.
+        /// A decision is forgotten everywhere at the same time, counted from its ballot. Its origin can be older than
+        /// a proposal that it has superseded.
         func expiry(of decision: PaxosProposal) -> Int64 {
-            min(expiry, decision.origin.microseconds / 1_000_000 &+ Int64(seconds))
+            min(expiry, decision.ballot.microseconds / 1_000_000 &+ Int64(seconds))
         }
     }
 

@@ -99,6 +99,39 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aSupersededProposalDoesNotOutliveALoweredGracePeriod(isRaisedAgain: Bool)
+        throws
+    {
+        try PaxosWorld(seed: 7).run { test in
+            try await Self.alter(test) { $0.gcGraceSeconds = 864_000 }
+            try await Self.decide(test, acceptedBy: [0], committedBy: [])
+            await test.replicas.pause(.seconds(1))
+            try await Self.alter(test) { $0.gcGraceSeconds = 3_600 }
+            // A serial read that has found no row.
+            try await Self.decide(test, [], acceptedBy: [1, 2], committedBy: [])
+            let now: Int64 = try #require(test.node(0)).host.time.wallMicroseconds
+            try await Self.alter(test) { options in
+                guard isRaisedAgain else { return }
+                let former: TableOptions = options
+                options.gcGraceSeconds = 864_000
+                options.noteFormerGrace(of: former, atMicroseconds: now)
+            }
+            for machine in test.replicas.machines { machine.time.jump(byMicroseconds: 4 * 3_600_000_000) }
+            test.replicas.kill(2)
+            #expect(try await test.look("a", through: try #require(test.node(1))) == nil)
+        }
+    }
+
+    @Test func anUnfinishedValueIsKeptForTheGracePeriod() throws {
+        try PaxosWorld(seed: 8).run { test in
+            try await Self.alter(test) { $0.gcGraceSeconds = 864_000 }
+            try await Self.decide(test, acceptedBy: [0, 2], committedBy: [])
+            for machine in test.replicas.machines { machine.time.jump(byMicroseconds: 4 * 3_600_000_000) }
+            test.replicas.kill(2)
+            #expect(try await test.look("a", through: try #require(test.node(1))) == "x")
+        }
+    }
+
     // MARK: Steps
 
     /// Leaves a decision as a coordinator does whose messages have reached only some nodes. By default it writes "x".

@@ -247,12 +247,12 @@ import Testing
         #expect(state == PaxosState(promised: Self.ballot(4), accepted: accepted, committed: decided))
     }
 
-    @Test func statesExpireAndADecisionCountsFromItsOrigin() throws {
+    @Test func statesExpireAndADecisionCountsFromItsBallot() throws {
         let table = try #require(PaxosTable(PaxosWorld.definition))
         let grace = 20_000
         let state = PaxosState(
             promised: PaxosReplicaTests.ballot(1), accepted: PaxosReplicaTests.value(1, "y"),
-            committed: PaxosReplicaTests.value(-5_000, "x"))
+            committed: PaxosReplicaTests.value(-9_000, "x").proposed(with: PaxosReplicaTests.ballot(-5_000)))
         let row = try PaxosReplicaTests.row(table, from: PaxosTable.Stored(), to: state, graceSeconds: grace)
         func read(_ seconds: Int) throws -> PaxosState {
             try table.read(row.span.bytes, now: PaxosReplicaTests.now + Int64(seconds)).state
