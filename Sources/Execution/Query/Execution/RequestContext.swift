@@ -14,6 +14,8 @@ package struct RequestContext: Sendable {
     package var pagingState: [UInt8]?
     /// Microseconds since 1970; nil for the coordinator's own clock.
     package var timestamp: Int64?
+    /// The coordinator's timestamp, taken early by a request that later ones can overtake while it is planned.
+    package var reservedTimestamp: Int64?
     /// Seconds since 1970; nil for the coordinator's own clock.
     package var nowSeconds: Int64?
     package var keyspace: String?

@@ -56,7 +56,7 @@ final class ShardWriter: @unchecked Sendable {
         _ statements: [(plan: ModificationPlan, values: [TermValue])], _ kind: BatchStatement.Kind?,
         isConditional: Bool, _ context: RequestContext, into works: inout [PartitionWork]
     ) throws {
-        let timestamp: Int64 = context.timestamp ?? dataClock.next()
+        let timestamp: Int64 = context.timestamp ?? context.reservedTimestamp ?? dataClock.next()
         var places: [PartitionWork.Place: Int] = [:]
         var meter: WorkMeter?
         for statement in statements {

@@ -139,12 +139,16 @@ struct RequestRun {
         if let simple = body.withUnsafeBytes({ executor.simpleBatch(request, $0, version, batch.context) }) {
             return reply(try await run.execute(batch, kind, encoded: simple), isSkipped: false, isChanged: false)
         }
+        // The schema may change at a yield. With two versions of a table, one partition would be written as two.
+        let preparer: StatementPreparer = StatementPreparer(executor.catalog, keyspace: batch.context.keyspace)
+        var members: [(entry: BatchEntry, prepared: PreparedStatement?)] = []
         var cursor = request.statements(version: version)
         while let entry = cursor.next(in: body.span.bytes) {
-            let statement =
-                entry.isPrepared
-                ? try prepared(body, entry.queryOrID)
-                : try executor.parse(try body.span.bytes.text(of: entry.queryOrID), keyspace: batch.context.keyspace)
+            members.append((entry, entry.isPrepared ? try prepared(body, entry.queryOrID) : nil))
+        }
+        for (entry, known) in members {
+            let text: String = entry.isPrepared ? "" : try body.span.bytes.text(of: entry.queryOrID)
+            let statement: PreparedStatement = try known ?? preparer.prepare(text)
             try run.add(statement, termValues(entry.values, body), to: &batch)
             // Each statement that is parsed, and each USING TIMEOUT, has a work limit of its own.
             if !entry.isPrepared || !statement.timeouts.isEmpty { await Task.yield() }

@@ -137,6 +137,9 @@ package struct StatementRun {
         }
         try batch.context.login?.check(plan)
         batch.context.timeout = try executor.requestedTimeout(statement, values, batch.context)
+        if batch.entries.isEmpty, batch.context.timestamp == nil {
+            batch.context.reservedTimestamp = executor.nextTimestamp()
+        }
         batch.entries.append((plan, values))
     }
 
