@@ -146,12 +146,16 @@ struct RequestRun {
         while let entry = cursor.next(in: body.span.bytes) {
             members.append((entry, entry.isPrepared ? try prepared(body, entry.queryOrID) : nil))
         }
+        var parsedByteCount: Int = 0
         for (entry, known) in members {
             let text: String = entry.isPrepared ? "" : try body.span.bytes.text(of: entry.queryOrID)
             let statement: PreparedStatement = try known ?? preparer.prepare(text)
             try run.add(statement, termValues(entry.values, body), to: &batch)
             // Each statement that is parsed, and each USING TIMEOUT, has a work limit of its own.
-            if !entry.isPrepared || !statement.timeouts.isEmpty { await Task.yield() }
+            parsedByteCount += text.utf8.count
+            guard parsedByteCount >= 4_096 || !statement.timeouts.isEmpty else { continue }
+            parsedByteCount = 0
+            await Task.yield()
         }
         return reply(try await run.execute(batch, kind), isSkipped: false, isChanged: false)
     }
