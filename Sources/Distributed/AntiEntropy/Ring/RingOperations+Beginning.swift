@@ -94,7 +94,9 @@ extension RingOperations {
         if let replaced = change.replaced { try await waitUntilUnheard(replaced) }
         let uncleared: [NodeID] = try await clearGainers(of: change, in: begun, since: present)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
-            guard before.placementEpoch == present.placementEpoch else { throw RingChangeRefused.superseded }
+            guard before.placementEpoch == present.placementEpoch, before.formats == present.formats else {
+                throw RingChangeRefused.superseded
+            }
             var (change, begun): (RingChange, ClusterMetadata) = try propose(before)
             change.uncleared = uncleared
             begun.set(change)

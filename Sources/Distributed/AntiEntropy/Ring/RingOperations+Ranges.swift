@@ -19,10 +19,8 @@ extension RingOperations {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = before
             for (keyspace, node, ranges) in recovered {
-                var entry: RetainedRanges.Entry = after.retained[keyspace, node]
-                entry.unconfirmed = entry.unconfirmed.union(entry.unstreamed.intersection(ranges))
-                entry.unstreamed = entry.unstreamed.subtracting(ranges)
-                after.retained[keyspace, node] = entry
+                let kept: RangeSet = after.retained[keyspace, node].unstreamed.intersection(ranges)
+                after.retainUnconfirmed(kept, of: keyspace, by: node)
             }
             return after
         }

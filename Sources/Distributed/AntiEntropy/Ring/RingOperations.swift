@@ -141,6 +141,9 @@ package actor RingOperations {
                 try await cleaner.discard(ranges)
                 // A write that was just discarded here may still be on its way to the sources.
                 try await arrivals.outlastWrites(during: id, isAlive: isAlive)
+            },
+            recordCleared: { id in
+                _ = try await log.change(timeout: settings.changeTimeout) { $0.clearing(local, for: id) }
             })
     }
 

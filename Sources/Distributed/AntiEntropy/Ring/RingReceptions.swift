@@ -29,6 +29,7 @@ package actor RingReceptions {
     private let receiver: any RangeReceiver
     private let isAlive: @Sendable (NodeID) -> Bool
     private let discard: @Sendable ([String: RangeSet], _ change: UUID) async throws -> Void
+    private let recordCleared: @Sendable (_ change: UUID) async throws -> Void
     private var receptions: [UUID: Reception] = [:]
 
     private static let retryNanoseconds: UInt64 = 2_000_000_000
@@ -36,11 +37,15 @@ package actor RingReceptions {
     /// streams from all the others instead.
     private static let localPatienceNanoseconds: UInt64 = 30_000_000_000
 
-    /// - Parameter discard: deletes what this node holds of ranges, by keyspace.
+    /// - Parameters:
+    ///   - discard: deletes what this node holds of ranges, by keyspace.
+    ///   - recordCleared: removes this node from `RingChange.uncleared` in the metadata.
     package init(
         host: Host, local: NodeID, receiver: any RangeReceiver, isAlive: @escaping @Sendable (NodeID) -> Bool,
-        discard: @escaping @Sendable ([String: RangeSet], _ change: UUID) async throws -> Void = { _, _ in }
+        discard: @escaping @Sendable ([String: RangeSet], _ change: UUID) async throws -> Void = { _, _ in },
+        recordCleared: @escaping @Sendable (_ change: UUID) async throws -> Void = { _ in }
     ) {
+        self.recordCleared = recordCleared
         self.discard = discard
         self.host = host
         self.local = local
@@ -55,6 +60,7 @@ package actor RingReceptions {
         let others: [Member] = metadata.members.filter { $0.state != .left && $0.id != local && $0.id != change.driver }
         let down: Set<NodeID> = Set(others.map(\.id).filter { !isAlive($0) })
         let changePlan: ChangePlan = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+        if change.uncleared.contains(local) { return clear(for: changePlan) }
         let groups: [ChangePlan.Group] = changePlan.groups
         let now: UInt64 = host.time.monotonicNanoseconds
         var reception: Reception = receptions[id] ?? Reception()
@@ -89,9 +95,7 @@ package actor RingReceptions {
         if reception.work == nil, !plan.parts.isEmpty, now >= reception.retryAtNanoseconds {
             reception.words = ""
             // Before formats 5 nobody is asked to clear ranges before a change begins.
-            let isUncleared: Bool =
-                change.uncleared.contains(local)
-                || metadata.formats < .replicationChanges && change.memberState != .joining
+            let isUncleared: Bool = metadata.formats < .replicationChanges && change.memberState != .joining
             reception.work = begin(
                 RangePull(id: id, title: change.title(at: local), parts: plan.parts),
                 discarding: isUncleared ? staleRanges(plan.parts, changePlan, reception) : [:])
@@ -107,6 +111,32 @@ package actor RingReceptions {
             return RangeReception(state: .waiting, held: held, words: change.advice(waitingFor: plan.missing))
         }
         return RangeReception(state: reception.work == nil ? .waiting : .running, held: held, words: reception.words)
+    }
+
+    /// Deletes the stale rows of all ranges that this node gains, whether or not they have a source.
+    ///
+    /// The node holds nothing until the metadata records that. So it never deletes after a restart what may be handed over.
+    private func clear(for plan: ChangePlan) -> RangeReception {
+        let id: UUID = plan.change.id
+        var reception: Reception = receptions[id] ?? Reception()
+        if reception.work == nil, host.time.monotonicNanoseconds >= reception.retryAtNanoseconds {
+            let stale: [String: RangeSet] = staleRanges(nil, plan, reception)
+            reception.words = ""
+            reception.work = host.background.run("discard stale rows", on: host.loops[0]) { [self] in
+                await runClearing(stale, for: id)
+            }
+        }
+        receptions[id] = reception
+        return RangeReception(
+            state: reception.work == nil ? .waiting : .running, held: RangeSet(), words: reception.words)
+    }
+
+    private func runClearing(_ stale: [String: RangeSet], for id: UUID) async {
+        do {
+            try await discard(stale, for: id)
+            try await recordCleared(id)
+            receptions[id]?.work = nil
+        } catch { ended(id, "\(error)") }
     }
 
     /// Reports each node that this one may have passed over as a source, once. The driver must know them before it hands
@@ -147,16 +177,20 @@ package actor RingReceptions {
             + "to see what it needs, or 'nodetool scrub --accept-loss' to continue without the lost data"
     }
 
-    /// The ranges about to be fetched in which this node may still have rows of an earlier ownership, by keyspace.
-    private func staleRanges(_ parts: [RangePull.Part], _ plan: ChangePlan, _ reception: Reception) -> [String:
+    /// The ranges in which this node may still have rows of an earlier ownership, by keyspace.
+    ///
+    /// - Parameter parts: limits them to those about to be fetched; nil for all that are neither held nor handed over.
+    private func staleRanges(_ parts: [RangePull.Part]?, _ plan: ChangePlan, _ reception: Reception) -> [String:
         RangeSet]
     {
         var stale: [String: RangeSet] = [:]
         for group in plan.groups {
             let gained = RangeSet(group.moves.filter { $0.gainers.contains(local) }.map(\.range))
-            let fetched = RangeSet(parts.filter { $0.strategy == group.strategy }.flatMap(\.ranges.ranges))
+            let fetched: [RingRange]? = parts?.filter { $0.strategy == group.strategy }.flatMap(\.ranges.ranges)
+            let done: RangeSet = plan.change.handedOver.union(reception.held[group.strategy] ?? RangeSet())
+            let open: RangeSet = fetched.map { RangeSet($0) } ?? gained.subtracting(done)
             for name in group.keyspaces {
-                stale[name] = gained.intersection(fetched).subtracting(reception.discarded[name] ?? RangeSet())
+                stale[name] = gained.intersection(open).subtracting(reception.discarded[name] ?? RangeSet())
             }
         }
         return stale.filter { !$0.value.isEmpty }

@@ -82,6 +82,8 @@ extension Verb {
     var waitsForPlacement: Bool {
         switch self {
         case .readRow, .readRange, .findPlaces, .readRepair, .counterMutation, .paxosCommit: true
+        // The metadata decides which rows these delete.
+        case .ringPull, .ringClear: true
         default: false
         }
     }

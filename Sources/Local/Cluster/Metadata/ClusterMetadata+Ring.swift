@@ -185,6 +185,15 @@ extension ClusterMetadata {
         affected(by: change).subtracting(change.handedOver)
     }
 
+    /// Records that a node has deleted its stale rows of the ranges that it gains; nil when there is nothing to record.
+    package func clearing(_ node: NodeID, for id: UUID) -> ClusterMetadata? {
+        guard var change = change(id), change.uncleared.contains(node) else { return nil }
+        change.uncleared.removeAll { $0 == node }
+        var after: ClusterMetadata = self
+        after.set(change)
+        return after
+    }
+
     /// Hands tokens over to those that hold them now; nil when they have been.
     package func handingOver(_ id: UUID, _ ranges: RangeSet) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }

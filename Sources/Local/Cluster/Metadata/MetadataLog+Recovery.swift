@@ -43,11 +43,11 @@ extension MetadataLog {
         // The lost voters may have chosen this edit and told a client.
         if let edit = try await acceptedBySurvivors(lost, before) { before = try before.applying(edit) }
         var after: ClusterMetadata = before
-        after.skip(epochs: MetadataLog.recoveryEpochGap)
         if after.formats < .replicationChanges {
             after.formats = .replicationChanges
             after.retainEverything()
         }
+        after.skip(epochs: MetadataLog.recoveryEpochGap)
         after.lostNodes.formUnion(lost.filter { before.member($0).map { $0.state != .left } ?? false })
         after.voters = after.chosenVoters
         if !lost.isDisjoint(with: after.voters) { after.voters = [after.survivors(lost).first ?? identity.id] }

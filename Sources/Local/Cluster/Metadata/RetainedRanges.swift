@@ -80,10 +80,20 @@ extension ClusterMetadata {
                 entry.subtract(RangeSet(ranges))
                 entry.unconfirmed = entry.unconfirmed.union(gained)
                 entry.unstreamed = entry.unstreamed.union(RangeSet(unstreamed[node] ?? []).subtracting(gained))
-                entry.unconfirmed = entry.unconfirmed.union(RangeSet(unconfirmed[node] ?? []))
                 retained[keyspace, node] = entry
+                retainUnconfirmed(RangeSet(unconfirmed[node] ?? []), of: keyspace, by: node)
             }
         }
+    }
+
+    /// Has a former owner keep ranges until an operator cleans up. The writes that it missed there no longer matter, and a
+    /// range that stayed listed as missed would count as gained and be discarded.
+    package mutating func retainUnconfirmed(_ ranges: RangeSet, of keyspace: String, by node: NodeID) {
+        var entry: RetainedRanges.Entry = retained[keyspace, node]
+        missed[keyspace, node] = missed[keyspace, node].subtracting(ranges.subtracting(entry.unconfirmed))
+        entry.unconfirmed = entry.unconfirmed.union(ranges)
+        entry.unstreamed = entry.unstreamed.subtracting(ranges)
+        retained[keyspace, node] = entry
     }
 
     /// Has successors retain the ranges that an abort takes from them, where they may hold rows that nobody else has: writes
@@ -109,7 +119,12 @@ extension ClusterMetadata {
     }
 
     /// Has all nodes retain what they hold: earlier formats do not record how ranges changed their owners.
+    /// Nor was anybody asked to clear ranges for the changes that are under way.
     mutating func retainEverything() {
+        for var change in changes where change.memberState != .joining {
+            change.uncleared = members.filter { $0.state != .left }.map(\.id)
+            set(change)
+        }
         for keyspace in schema.keyspaces.keys where !ClusterMetadata.ownKeyspaces.contains(keyspace) {
             for member in members where member.state != .left {
                 retained[keyspace, member.id].unconfirmed = .wholeRing

@@ -52,7 +52,7 @@ package struct RingChange: Hashable, Sendable {
     package var isForced = false
     /// Whether nobody fetches anything: who comes to own tokens has them without data.
     package var isWithoutData = false
-    /// The nodes that gain ranges and could not clear them before it began, so they may still hold rows of an earlier ownership.
+    /// The nodes that gain ranges and have not cleared them yet, so they may still hold rows of an earlier ownership.
     package var uncleared: [NodeID] = []
 
     package init(

@@ -93,4 +93,30 @@ import Testing
             await receptions.stop()
         }
     }
+
+    /// A restart would otherwise discard ranges that the driver is handing over.
+    @Test func aNodeHoldsNothingWhileTheMetadataListsItAsUncleared() throws {
+        let world = SimulatedWorld(seed: 1)
+        let host: Host = world.makeHost(name: "staying").host
+        try world.run {
+            let (staying, leaving) = (RingReceptionsTests.member(1, 0), RingReceptionsTests.member(2, 100))
+            let receptions = RingReceptions(
+                host: host, local: staying.id, receiver: Receiver(keyspace: "aaa"), isAlive: { _ in true })
+            var ring = ClusterMetadata(
+                founder: staying, clusterID: UUID(high: 1, low: 1), clusterName: "test",
+                schema: RingReceptionsTests.schema(["aaa": 1]))
+            ring.set(leaving)
+            var change = RingChange(
+                id: UUID(high: 2, low: 2), kind: .leave, node: leaving.id, tokens: [], driver: leaving.id)
+            change.uncleared = [staying.id]
+            let begun: ClusterMetadata = try ring.beginning(change, leaving)
+            let cleared = try #require(begun.clearing(staying.id, for: change.id))
+            for metadata in [begun, begun, cleared] {
+                #expect(await receptions.proceed(with: change.id, in: metadata)?.held.isEmpty == true)
+                try await host.time.sleep(for: .seconds(1))
+            }
+            #expect(await receptions.proceed(with: change.id, in: cleared)?.state == .done)
+            await receptions.stop()
+        }
+    }
 }

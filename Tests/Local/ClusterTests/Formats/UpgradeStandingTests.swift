@@ -45,6 +45,18 @@ extension Formats {
         #expect(ready.decider == node(1))
     }
 
+    @Test func aRingChangeThatSpansTheUpgradeStillClearsRegainedRanges() throws {
+        var ring = metadata(3)
+        let leaving: Member = ring.members[2]
+        let change = RingChange(
+            id: UUID(high: 1, low: 1), kind: .leave, node: leaving.id, tokens: [], driver: leaving.id)
+        ring.set(change)
+        ring.formats = .first
+        let ready = UpgradeStandingTests.standing([1: .next, 2: .next, 3: .next])
+        let upgraded = try #require(ready.goingOn(from: ring))
+        #expect(upgraded.change(change.id)?.uncleared == ring.members.map(\.id))
+    }
+
     @Test func itGoesOnOnceAndOnlyFromWhatWasLookedAt() throws {
         let ready = Self.standing([1: .next, 2: .next, 3: .next])
         #expect(try #require(ready.goingOn(from: metadata(3))).formats == .next)

@@ -68,4 +68,50 @@ import Testing
             #expect(try await holdsRows(nodes[former], of: "k"))
         }
     }
+
+    @Test func aNodeThatMissedRangesAndThenLostThemKeepsItsRows() throws {
+        try OperatedCluster.run(["a", "a", "b"], replication: "'a': 2, 'b': 1") { nodes in
+            try await nodes.fill(.all)
+            try await nodes.kill(2)
+            try await nodes.alter("'a': 1, 'b': 1")
+            try await nodes.wait(2)
+            let report = try #require(try await nodes.ring { await $0.reports }.first)
+            _ = try await nodes.ring { try await $0.goOnWithoutMissingReplicas(report) }
+            try await nodes.settle()
+            try await nodes.alter("'a': 1")
+            try await nodes.settle()
+            try await nodes.restart(2)
+            try await nodes.letCleanupRun()
+            #expect(try await holdsRows(nodes[2], of: "k"))
+        }
+    }
+
+    /// Begins to give node 2 the keyspace back while it has its old rows and the only source, node 0, is down.
+    private func regainWithoutSource(_ nodes: OperatedCluster) async throws {
+        try await nodes.fill(.all)
+        try await nodes.kill(2)
+        try await nodes.alter("'a': 1")
+        try await nodes.settle()
+        try await nodes.restart(2)
+        try await nodes.kill(0)
+        try await nodes.alter("'a': 1, 'c': 1", at: 1)
+        let (driver, gainer) = (try nodes.id(1), try nodes.id(2))
+        try await nodes[1].carryOut { node in
+            _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
+                guard let target = before.queuedReplications.first else { return nil }
+                var change = RingChange(id: UUID(high: 1, low: 1), to: target, driver: driver)
+                change.uncleared = [gainer]
+                change.isForced = true
+                return try before.beginning(replication: change)
+            }
+        }
+    }
+
+    @Test(arguments: [1, 3]) func aForcedChangeWithoutASourceServesNoStaleRows(shardCount: Int) throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1, 'c': 1", shardCount: shardCount) { nodes in
+            try await regainWithoutSource(nodes)
+            try await nodes.settle(at: 1)
+            #expect(try await nodes.count(at: 2, .localOne) == 0)
+        }
+    }
 }
