@@ -46,7 +46,9 @@ struct PartitionWork: Sendable {
         let isSeenByLater: Bool = steps.count > 1 && needsRead
         for step in steps {
             let now: Int64 = step.times.nowSeconds
-            try step.addWork(of: step.plan.staticChanges, over: current.staticRow)
+            if !step.plan.staticChanges.isEmpty {
+                try step.addWork(of: step.plan.staticChanges, over: current.staticRow)
+            }
             var own = PartitionUpdate(table: table, key: key)
             try step.apply(to: &own, statics: current.current(current.staticRow, now: now)) {
                 clustering throws(CQLError) in

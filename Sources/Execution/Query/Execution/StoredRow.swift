@@ -11,12 +11,7 @@ final class StoredRow: CurrentRow {
     private let bytes: [UInt8]
     private let now: Int64
 
-    init(_ bytes: UnsafeRawBufferPointer, now: Int64) {
-        self.bytes = [UInt8](bytes)
-        self.now = now
-    }
-
-    /// A row that is not there, or what was made of one.
+    /// Without bytes, it is a row that does not exist.
     init(_ bytes: [UInt8] = [], now: Int64) {
         self.bytes = bytes
         self.now = now
@@ -101,7 +96,7 @@ struct StoredPartition {
 
     func current(_ bytes: [UInt8]?, now: Int64) -> StoredRow? {
         guard let bytes else { return nil }
-        return bytes.withUnsafeBytes { StoredRow($0, now: now) }
+        return StoredRow(bytes, now: now)
     }
 }
 

@@ -27,6 +27,14 @@ import Testing
         #expect(throws: WorkMeter.exceeded) { try node.run("BEGIN BATCH \(members) APPLY BATCH", values) }
     }
 
+    @Test func aStaticRowDoesNotCountForStatementsThatLeaveItAlone() throws {
+        let node = try NodeUnderTest("CREATE TABLE t (k int, c int, b blob static, n int static, PRIMARY KEY (k, c))")
+        try node.run("UPDATE t SET b = ?, n = 0 WHERE k = 1", [mebibyte])
+        let inserts: String = (0..<1_100).map { (row: Int) in "INSERT INTO t (k, c) VALUES (1, \(row)); " }.joined()
+        try node.run("BEGIN BATCH UPDATE t SET n = 1 WHERE k = 1 IF n = 0; \(inserts) APPLY BATCH")
+        #expect(try node.rows("SELECT count(*) FROM t WHERE k = 1") == ["1100"])
+    }
+
     @Test func aRefusedStatementWritesNoPartition() throws {
         let node = try NodeUnderTest(table)
         #expect(throws: WorkMeter.exceeded) {
