@@ -35,7 +35,7 @@ public struct RangeDeletions: Equatable, Sendable {
     /// Takes a list that is sorted and does not overlap already.
     public init(sorted ranges: [RangeDeletion]) {
         self.ranges = ranges
-        expensively { require(isSorted, "range deletions are sorted and do not overlap") }
+        expensively { require(isSorted(in: ranges.indices), "range deletions are sorted and do not overlap") }
     }
 
     public var isEmpty: Bool { ranges.isEmpty }
@@ -79,7 +79,10 @@ public struct RangeDeletions: Equatable, Sendable {
         RangeDeletions.append(RangeDeletion(start: position, end: range.end, deletion: range.deletion), to: &pieces)
         let growth: Int = RangeDeletions.byteCount(pieces[...]) - RangeDeletions.byteCount(ranges[first..<last])
         ranges.replaceSubrange(first..<last, with: pieces)
-        expensively { require(isSorted, "range deletions are sorted and do not overlap") }
+        expensively {
+            let changed: Range<Int> = first..<min(ranges.count, first + pieces.count + 1)
+            require(isSorted(in: changed), "range deletions are sorted and do not overlap")
+        }
         return growth
     }
 
@@ -157,8 +160,8 @@ public struct RangeDeletions: Equatable, Sendable {
         return low
     }
 
-    private var isSorted: Bool {
-        for index in ranges.indices {
+    private func isSorted(in indices: Range<Int>) -> Bool {
+        for index in indices {
             guard ByteOrder.precedes(ranges[index].start, ranges[index].end) else { return false }
             if index > 0, ByteOrder.precedes(ranges[index].start, ranges[index - 1].end) { return false }
         }
