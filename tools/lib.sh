@@ -136,7 +136,7 @@ checked_binaries="$checked_folder/debug"
 build_checked() {
     need_build_tools
     (cd "$root" && MARTLET_TEST_GATE=1 tidied swift build --scratch-path "$checked_folder" -debug-info-format none \
-        --disable-index-store -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
+        -Xswiftc -use-ld=lld "${build_flags[@]}" "$@" >&2)
 }
 
 # is_open PORT [ADDRESS]: whether something accepts connections there, by default at 127.0.0.1.
