@@ -195,7 +195,7 @@ package struct ModificationExecution {
 
     /// Counts the passes over a stored row: one, and more for each change of a list by index or value.
     func addWork(of changes: [ColumnChange], over row: [UInt8]) throws(CQLError) {
-        if !row.isEmpty { try bindings.work.add(row.count * (1 + 4 * changes.count(where: \.needsRead))) }
+        if !row.isEmpty { try bindings.work.add(row.count * (1 + 2 * changes.count(where: \.needsRead))) }
     }
 
     private func cells(_ changes: [ColumnChange], _ current: (any CurrentRow)?) throws(CQLError) -> [PendingCell] {

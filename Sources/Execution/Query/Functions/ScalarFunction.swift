@@ -9,19 +9,19 @@ package struct ScalarFunction: Sendable {
     package let name: String
     package let argumentTypes: [CQLType]
     package let returnType: CQLType
-    /// What `WorkMeter` counts for a byte of an argument or of the result.
-    let unitsPerByte: Int
+    /// Whether it only copies parts of its arguments, which `WorkMeter` counts as less than a conversion.
+    let isAccessor: Bool
     /// The function without metering.
     let body: Body
 
     package init(
-        _ name: String, _ argumentTypes: [CQLType], returns returnType: CQLType, unitsPerByte: Int = 16,
+        _ name: String, _ argumentTypes: [CQLType], returns returnType: CQLType, isAccessor: Bool = false,
         body: @escaping Body
     ) {
         self.name = name
         self.argumentTypes = argumentTypes
         self.returnType = returnType
-        self.unitsPerByte = unitsPerByte
+        self.isAccessor = isAccessor
         self.body = body
     }
 
@@ -32,7 +32,7 @@ package struct ScalarFunction: Sendable {
     package func call(_ arguments: [[UInt8]?], _ bindings: borrowing Bindings) throws(CQLError) -> [UInt8]? {
         try bindings.work.add(call: self, arguments)
         let result: [UInt8]? = try body(arguments, bindings)
-        try bindings.work.add((result?.count ?? 0) * unitsPerByte)
+        try bindings.work.add((result?.count ?? 0) * (isAccessor ? 1 : WorkMeter.unitsPerByte))
         return result
     }
 }

@@ -13,7 +13,7 @@ extension ScalarFunction {
             fieldType = definition.fieldTypes[index]
         default: fieldType = type
         }
-        return ScalarFunction("field", [type], returns: fieldType, unitsPerByte: 4) { arguments, _ throws(CQLError) in
+        return ScalarFunction("field", [type], returns: fieldType, isAccessor: true) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0] else { return nil }
             do throws(DecodingError) {
                 var reader = TupleReader(bytes.span.bytes)
@@ -40,7 +40,7 @@ extension ScalarFunction {
         _ type: CQLType, _ key: CQLType, _ value: CQLType, _ name: String
     ) -> ScalarFunction {
         let form = ComparableForm(key)
-        return ScalarFunction("element", [type, key], returns: value, unitsPerByte: 4) {
+        return ScalarFunction("element", [type, key], returns: value, isAccessor: true) {
             arguments, _ throws(CQLError) in
             guard let wanted = arguments[1] else { throw nullKey("element", name) }
             guard let bytes = arguments[0] else { return nil }
@@ -50,7 +50,7 @@ extension ScalarFunction {
 
     private static func setElement(_ type: CQLType, _ element: CQLType, _ name: String) -> ScalarFunction {
         let form = ComparableForm(element)
-        return ScalarFunction("element", [type, element], returns: element, unitsPerByte: 4) {
+        return ScalarFunction("element", [type, element], returns: element, isAccessor: true) {
             arguments, _ throws(CQLError) in
             guard let wanted = arguments[1] else { throw nullKey("element", name) }
             guard let bytes = arguments[0] else { return nil }
@@ -63,7 +63,7 @@ extension ScalarFunction {
     }
 
     private static func listElement(_ type: CQLType, _ element: CQLType) -> ScalarFunction {
-        ScalarFunction("element", [type, .int], returns: element, unitsPerByte: 4) { arguments, _ throws(CQLError) in
+        ScalarFunction("element", [type, .int], returns: element, isAccessor: true) { arguments, _ throws(CQLError) in
             guard let bytes = arguments[0], let place = arguments[1], place.count == 4 else { return nil }
             let index = Int(place.reduce(Int32(0)) { $0 << 8 | Int32($1) })
             let elements = try Membership.elements(bytes)
@@ -82,7 +82,7 @@ extension ScalarFunction {
         switch type {
         case .map(let key, _, _):
             let form = ComparableForm(key)
-            return ScalarFunction("slice", [type, key, key], returns: type.frozen, unitsPerByte: 4) {
+            return ScalarFunction("slice", [type, key, key], returns: type.frozen, isAccessor: true) {
                 arguments, _ throws(CQLError) in
                 if isWrong(arguments) { throw nullKey("slice", name) }
                 guard let bytes = arguments[0] else { return nil }
@@ -91,7 +91,7 @@ extension ScalarFunction {
             }
         case .set(let element, _):
             let form = ComparableForm(element)
-            return ScalarFunction("slice", [type, element, element], returns: type.frozen, unitsPerByte: 4) {
+            return ScalarFunction("slice", [type, element, element], returns: type.frozen, isAccessor: true) {
                 arguments, _ throws(CQLError) in
                 if isWrong(arguments) { throw nullKey("slice", name) }
                 guard let bytes = arguments[0] else { return nil }
@@ -133,7 +133,7 @@ extension ScalarFunction {
             default: types.append(type.parts[0])
             }
         }
-        return ScalarFunction("construct", types, returns: type.frozen, unitsPerByte: 4) {
+        return ScalarFunction("construct", types, returns: type.frozen, isAccessor: true) {
             arguments, _ throws(CQLError) in
             switch type {
             case .tuple, .userDefined: return CollectionValue.tuple(arguments)

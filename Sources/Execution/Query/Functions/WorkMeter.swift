@@ -10,6 +10,8 @@ import Synchronization
 /// of a read that runs in parallel has its own.
 final class WorkMeter: Sendable {
     static let limit: Int = 1 << 30
+    /// What a function costs for each byte that it converts.
+    static let unitsPerByte: Int = 16
     /// Numbers of up to this many bytes cost no more than other values.
     private static let shortByteCount: Int = 64
     /// Atomic because the partitions of one write can be on several shards.
@@ -37,7 +39,7 @@ final class WorkMeter: Sendable {
     /// Counts a value that is copied, validated, compared or encoded as a key.
     func add(_ value: [UInt8]?, as type: CQLType) throws(CQLError) {
         guard let value, value.count > WorkMeter.shortByteCount else { return try add(WorkMeter.shortByteCount) }
-        try add(value.count * (type.isCollection ? 4 : 1))
+        try add(WorkMeter.walking(value, type))
         if type.holds(.decimal) { try addNumbers(in: value, type) }
     }
 
@@ -66,7 +68,7 @@ final class WorkMeter: Sendable {
         var count: Int = 256
         for (type, argument) in zip(function.argumentTypes, arguments) {
             guard let argument else { continue }
-            count += argument.count * function.unitsPerByte
+            count += function.isAccessor ? WorkMeter.walking(argument, type) : argument.count * WorkMeter.unitsPerByte
             if isPrinted, argument.count > WorkMeter.shortByteCount {
                 try addNumbers(in: argument, type)
             } else if type.isBigNumber, Number.types.contains(function.returnType) {
@@ -77,6 +79,13 @@ final class WorkMeter: Sendable {
             }
         }
         try add(count)
+    }
+
+    /// The units of going through a value once. A collection begins with the number of its elements.
+    private static func walking(_ value: [UInt8], _ type: CQLType) -> Int {
+        guard type.isCollection else { return value.count }
+        let elementCount: Int = value.prefix(4).reduce(0) { $0 << 8 | Int($1) }
+        return value.count / 8 + 64 * min(elementCount, value.count / 4)
     }
 
     /// The units of converting a number to or from digits.
