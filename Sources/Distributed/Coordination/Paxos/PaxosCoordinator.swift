@@ -87,7 +87,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         var results: [Ballot: Result] = [:]
         while true {
             let round: PrepareRound = try await promises(run)
-            switch round.step(attempts: run.attempts) {
+            switch round.step(attempts: run.attempts.map(\.origin)) {
             case .applied(let origin):
                 if let result = try await settled(results[origin], origin, round, run) { return result }
             case .lostSight:
@@ -110,6 +110,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
             try await commit(decision, run)
         } else {
             release(round.ballot, run)
+            // Only a serial quorum is known to have its rows, which may not meet the request's level.
+            if let own = run.attempts.first(where: { $0.origin == origin }) { try await commit(own, run) }
         }
         return result
     }
@@ -152,7 +154,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         let proposal = PaxosProposal(ballot: round.ballot, ancestors: round.lineage, mutation: mutation)
         let answers: ProposeRound = try await propose(proposal, round, run)
         guard answers.isChosen else {
-            if !mutation.isEmpty, answers.mayBeAccepted { run.attempts.append(round.ballot) }
+            if !mutation.isEmpty, answers.mayBeAccepted { run.attempts.append(proposal) }
             return false
         }
         // What was proposed before with lesser ballots can not be decided any more.

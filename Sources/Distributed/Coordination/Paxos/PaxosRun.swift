@@ -19,8 +19,8 @@ final class PaxosRun: @unchecked Sendable {
     var highest: Ballot = .none
     var pause = ContentionPause()
     var contentionCount = 0
-    /// Ballots with which values were proposed whose fate is not known.
-    var attempts: [Ballot] = []
+    /// The proposals of this request whose fate is not known.
+    var attempts: [PaxosProposal] = []
     /// How many have answered the last message as was wished.
     var received = 0
     /// See `PaxosPropose.truncation`; of the present ballot.

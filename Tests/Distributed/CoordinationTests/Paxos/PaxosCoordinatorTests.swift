@@ -127,6 +127,38 @@ import Testing
         }
     }
 
+    @Test func aValueThatAnotherCoordinatorFinishedStillNeedsItsCommitLevel() throws {
+        let test = PaxosWorld(seed: 12)
+        try test.run { test in
+            let node = try #require(test.node(0))
+            let other = try #require(test.node(1))
+            _ = try await test.change("a", through: node, .serial, .all) { _, _ in "w" }
+            let tally = Tally()
+            let timeouts = PaxosTimeouts(contention: .seconds(5), write: .milliseconds(700))
+            node.host.background.run("overtaken", on: node.host.loops[0]) {
+                do {
+                    _ = try await test.change("a", through: node, .serial, .all, timeouts: timeouts) { _, _ in
+                        // All accept the value, but their answers do not arrive.
+                        let machines = test.replicas.machines
+                        for index in 1...2 { test.replicas.world.network.cut(from: machines[index], to: machines[0]) }
+                        return "x"
+                    }
+                    tally.add("acknowledged")
+                } catch CoordinationFailure.writeTimedOut(.simple, .all, _, _) {
+                    tally.add("commit timed out")
+                } catch { tally.add("\(error)") }
+            }
+            await test.replicas.pause(.milliseconds(300))
+            let next = try await test.change("a", through: other) { _, _ in "y" }
+            #expect(next.seen == "x")
+            await test.replicas.pause(.milliseconds(600))
+            test.replicas.world.network.heal(from: test.replicas.machines[1], to: test.replicas.machines[0])
+            while tally.counts.isEmpty { await test.replicas.pause(.milliseconds(10)) }
+            #expect(tally.counts == ["commit timed out": 1])
+            #expect(try await test.look("a", through: other) == "y")
+        }
+    }
+
     @Test func localSerialAsksItsOwnDatacenterAlone() throws {
         let test = PaxosWorld(
             seed: 10, nodes: 6, datacenters: ["dc1", "dc1", "dc1", "dc2", "dc2", "dc2"],
