@@ -2,6 +2,7 @@ import Administration
 import Cluster
 import DataModel
 import NodeCore
+import Primitives
 import Query
 
 /// Finds the tables that have SSTables.
@@ -31,8 +32,13 @@ enum StoredTables {
 
 extension PartsSource {
     /// The stored tables that a request names with `keyspace` and any number of `table`, with `keyspaces`, or
-    /// with `tables` as `keyspace.table`; all when it names none.
+    /// with `tables` as `keyspace.table`; all when it names none. Each table is listed once.
     func chosenTables(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {
+        var seen: Set<UUID> = []
+        return try namedTables(request).filter { seen.insert($0.id).inserted }
+    }
+
+    private func namedTables(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {
         let schema: Schema = LiveSchema.whole(try current().metadata.schema)
         var chosen: [TableDefinition] = []
         for name in request.parameters("tables") {

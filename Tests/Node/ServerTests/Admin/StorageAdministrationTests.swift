@@ -145,6 +145,14 @@ import Testing
         }
     }
 
+    @Test func aSnapshotTakesATableThatIsNamedTwiceOnce() throws {
+        try StorageAdministrationTests.started().run { cluster in
+            let query = StorageAdministrationTests.parameters(["keyspace": "k", "table": "t", "tables": "k.t"])
+            let made = try await StorageAdministrationTests.client(cluster).operate("/snapshot", query) { _ in }
+            #expect(made.result["tables"] == .integer(1))
+        }
+    }
+
     @Test func settingsAreChangedWhileTheNodeRuns() throws {
         let cluster = try StorageAdministrationTests.started()
         try cluster.run { cluster in
