@@ -59,6 +59,7 @@ package final class SchemaChanges: Sendable {
             context.defaultCompaction = defaultCompaction
             context.dataCenterAlias = dataCenterAlias
             let schema: Schema = LiveSchema.whole(before.schema)
+            if let creator { try SchemaChanges.authorize(statement, keyspace, by: creator, before.access, schema) }
             let transition: SchemaTransition? = try SchemaTransition.applying(statement, to: schema, context: context)
             if let transition { try SchemaChanges.checkRing(before, transition.schema) }
             made.withLock { $0 = transition }
@@ -94,6 +95,17 @@ package final class SchemaChanges: Sendable {
                     + "'nodetool ringchanges' shows the progress.")
         }
         return QueryResult(.schemaChange(event), warnings: warnings)
+    }
+
+    /// Checks permissions against the metadata that is being changed. It may be newer than what the shard checked, and a
+    /// name may refer to another index or table in it.
+    private static func authorize(
+        _ statement: Statement, _ keyspace: String?, by actor: Actor, _ rules: AccessRules, _ schema: Schema
+    ) throws(CQLError) {
+        let newest: Actor = Actor(actor.role, rules, isChecked: actor.isChecked)
+        for need in AccessNeed.of(statement, keyspace, schema) {
+            try newest.require(need.permission, on: need.resource)
+        }
     }
 
     private static func optionWarnings(_ transition: SchemaTransition) -> [String] {

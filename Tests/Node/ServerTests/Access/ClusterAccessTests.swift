@@ -80,6 +80,19 @@ import Testing
         }
     }
 
+    @Test func droppingAnIndexThatANodeHasNotHeardOfRequiresPermission() throws {
+        try Self.cluster().run { cluster in
+            let root = try await cluster.logIn("cassandra")
+            let bob = try await cluster.logIn("bob", at: 2)
+            let others: [SimulatedMachine] = [cluster.nodes[0].machine, cluster.nodes[1].machine]
+            cluster.world.network.split([cluster.nodes[2].machine], from: others)
+            _ = try await root.query("CREATE INDEX i ON k.t (v)")
+            cluster.world.network.healAll()
+            #expect(try await Self.refusal("DROP INDEX k.i", bob)?.code == 0x2100)
+            #expect(try await Self.refusal("DROP INDEX k.i", root) == nil)
+        }
+    }
+
     /// A node may hear of a role later than of the statement that changes it.
     @Test func aPasswordIsKeptForARoleThatANodeHasNotHeardOfYet() throws {
         let cluster = try Self.cluster()
