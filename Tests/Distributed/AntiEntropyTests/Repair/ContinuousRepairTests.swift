@@ -6,6 +6,7 @@ import Environment
 import Primitives
 import SimulatedHost
 import Storage
+import Synchronization
 import Testing
 
 @testable import CoordinationTests
@@ -235,8 +236,11 @@ import Testing
 
     @Test func rangesThatWaitForANodeDoNotFillTheRound() throws {
         let counters: ContinuousRepair.Counters = try CoordinatedWorld(seed: 8).run { test in
-            let node = try #require(test.nodes[0])
+            // At replication factor 2, node 1 is the first replica of the ranges that it shares with node 0.
+            let node = try #require(test.nodes[1])
             test.kill(2)
+            let survivors: Set<NodeID> = Set(test.nodes.compactMap { $0?.id })
+            for survivor in test.nodes { survivor?.ownersSeen.withLock { $0 = { _ in survivors } } }
             let waiting: [RepairTable] = (0..<300).map { CoordinatedNode.repairTable(UUID(high: 77, low: $0)) }
             let possible: RepairTable = CoordinatedNode.repairTable(
                 ReplicaWorld.table, replication: ReplicaWorld.replication.merging(["replication_factor": "2"]) { $1 })
