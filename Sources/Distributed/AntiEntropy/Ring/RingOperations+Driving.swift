@@ -61,8 +61,11 @@ extension RingOperations {
 
     /// Asks those who gain how far they are, and hands over what all of them hold.
     private func gather(_ change: RingChange, _ remaining: RangeSet, in metadata: ClusterMetadata) async throws {
-        let gains: [(node: NodeID, ranges: RangeSet)] = plan(change, in: metadata).gains
-        bypassed[change.id, default: []].formUnion(metadata.members.map(\.id).filter { !isAlive($0) })
+        // Liveness is read once: a node that is asked for only some of its ranges would count as having streamed all.
+        let down: Set<NodeID> = Set(metadata.members.map(\.id).filter { !isAlive($0) })
+        let gains: [(node: NodeID, ranges: RangeSet)] = ChangePlan(of: change, in: metadata) { !down.contains($0) }
+            .gains
+        bypassed[change.id, default: []].formUnion(down)
         var open = RangeSet()
         var words: [String] = []
         var fetching: [NodeID] = []

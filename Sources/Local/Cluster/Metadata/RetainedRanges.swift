@@ -110,8 +110,10 @@ extension ClusterMetadata {
                 for node in move.gainers { given[node, default: []].append(move.range) }
             }
             for (node, ranges) in given {
-                let kept: RangeSet = RangeSet(ranges).intersection(change.handedOver)
+                let handedOver: RangeSet = RangeSet(ranges).intersection(change.handedOver)
                 for keyspace in keyspacesWithData(among: keyspaces) {
+                    // A node that has not heard of a gain has only stale rows of it.
+                    let kept: RangeSet = handedOver.subtracting(gainedRanges(of: keyspace, by: node))
                     retained[keyspace, node].unstreamed = retained[keyspace, node].unstreamed.union(kept)
                 }
             }

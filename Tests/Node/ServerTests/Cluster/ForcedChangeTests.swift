@@ -102,6 +102,24 @@ import Testing
         }
     }
 
+    /// Unstreamed ranges are never discarded, and a rebuild fetches them.
+    @Test func anAbortDoesNotRetainTheStaleRowsOfASuccessorThatWasDown() throws {
+        try OperatedCluster.run(["a", "a", "b"], replication: "'a': 1, 'b': 1") { nodes in
+            let (dead, successor, driver) = (try nodes.id(0), try nodes.id(1), try nodes.id(2))
+            let present = try #require(nodes[2].running?.parts.metadata.current)
+            let owned = try await nodes.ring(at: 0) { $0.owned(in: present) }
+            let ranges: RangeSet = try #require(owned["k"])
+            let removal = RingChange(id: UUID(high: 1, low: 1), kind: .remove, node: dead, tokens: [], driver: driver)
+            var begun = try present.beginning(removal, try #require(present.member(dead)))
+            begun.noteGained(ranges, by: successor, of: ["k"])
+            let handed = try #require(try begun.handingOver(removal.id, .wholeRing))
+            let aborting = try #require(try handed.aborting(removal.id))
+            let back = try aborting.givingBack(removal.id, after: try #require(aborting.change(removal.id)).stepEpoch)
+            #expect(back.retained["k", successor].unstreamed.isEmpty)
+            #expect(back.gainedRanges(of: "k", by: successor) == ranges)
+        }
+    }
+
     @Test func replicasThatStayAfterARemovalExchangeTheirRows() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             let dead = try nodes.id(2)
