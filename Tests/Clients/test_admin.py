@@ -220,7 +220,7 @@ def test_concurrent_switches_of_the_native_transport_run_in_turn(make_node):
     clients = [http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=60) for _ in range(4)]
 
     def together(*paths):
-        for client, path in zip(clients, paths):
+        for client, path in zip(clients, paths, strict=False):
             client.request("POST", path)
         return [json.loads(client.getresponse().read().splitlines()[-1]) for client in clients[: len(paths)]]
 
