@@ -28,8 +28,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     package private(set) var latestCommit: PaxosProposal?
     private var commitBallots: [Int: Ballot] = [:]
     private var lastAccepted: PaxosProposal?
-    /// The same among the proposals that write something.
-    private var lastAcceptedWrite: PaxosProposal?
+    private var acceptedWrites: [PaxosProposal] = []
     private var refused: UInt64 = 0
     private var failedPositions: UInt64 = 0
 
@@ -73,9 +72,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
             promised |= bit
             if let page { pages[position] = page }
             if let accepted, accepted.ballot > lastAccepted?.ballot ?? .none { lastAccepted = accepted }
-            if let accepted, !accepted.isEmpty, accepted.ballot > lastAcceptedWrite?.ballot ?? .none {
-                lastAcceptedWrite = accepted
-            }
+            if let accepted, !accepted.isEmpty { acceptedWrites.append(accepted) }
             if let committed {
                 commitBallots[position] = committed.ballot
                 let latest: Ballot = latestCommit?.ballot ?? .none
@@ -117,9 +114,11 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     }
 
     /// Whether every participant there is has promised and nobody knows of anything unfinished: then no older proposal
-    /// can be decided any more, and nothing needs to be proposed to make sure of it. A later empty proposal does not
-    /// settle a write, because it may have reached only a minority.
-    package var isClean: Bool { promised & rule.members == rule.members && ifUndecided(lastAcceptedWrite) == nil }
+    /// can be decided any more, and nothing needs to be proposed to make sure of it. A later proposal that is empty or
+    /// repeats the last decision does not settle a write, because it may have reached only a minority.
+    package var isClean: Bool {
+        promised & rule.members == rule.members && acceptedWrites.allSatisfy { ifUndecided($0) == nil }
+    }
 
     /// What a new value has for ancestors.
     package var lineage: [Ballot] { latestCommit?.lineage ?? [.none] }

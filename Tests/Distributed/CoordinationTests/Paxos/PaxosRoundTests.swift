@@ -80,6 +80,15 @@ import Testing
         #expect(round([(value(2), nil), (empty, value(3)), (nil, value(3))]).isClean)
     }
 
+    @Test func aDecisionRepeatedOnAMinorityDoesNotSettleTheNextWrite() {
+        let next = value(2, ancestors: [1, 0])
+        let repeated = value(3, origin: 1)
+        // A quorum without the second replica would still finish it.
+        #expect(round([(next, value(1)), (value(1), nil)]).step(attempts: []) == .finish(next))
+        #expect(!round([(next, value(1)), (repeated, nil), (value(1), nil)]).isClean)
+        #expect(round([(nil, value(1)), (repeated, nil), (value(1), nil)]).isClean)
+    }
+
     @Test func theFateOfAValueFollowsFromWhatWasDecidedSince() {
         #expect(PaxosProposal?.none.fate(of: ballot(5)) == .undecided)
         #expect(PaxosProposal?.some(value(4)).fate(of: ballot(5)) == .undecided)
