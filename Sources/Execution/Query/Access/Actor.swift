@@ -19,6 +19,16 @@ package struct Actor: Sendable {
         self.isChecked = isChecked
     }
 
+    /// The same role under newer rules.
+    ///
+    /// - Throws: when the role has been dropped, even if another one has its name now.
+    func renewed(under newer: AccessRules) throws(CQLError) -> Actor {
+        guard let current = newer.roles[role], current.madeEpoch == rules.roles[role]?.madeEpoch else {
+            throw Actor.anonymous
+        }
+        return Actor(role, newer, isChecked: isChecked)
+    }
+
     /// Whether nothing is kept from him.
     package var isUnlimited: Bool { isSuperuser || !isChecked }
 

@@ -60,8 +60,7 @@ package final class RoleChanges: Sendable {
         let made = Mutex<RoleTransition?>(nil)
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
             try RoleChanges.checkFormats(of: before)
-            let newest = Actor(actor.role, before.access, isChecked: actor.isChecked)
-            guard newest.rules.roles[actor.role] != nil else { throw Actor.anonymous }
+            let newest: Actor = try actor.renewed(under: before.access)
             let context = RoleTransition.Context(actor: newest, keyspace: keyspace, passwordHash: secret.hashOrMark)
             let transition: RoleTransition? = try RoleTransition.applying(statement, to: before, context)
             made.withLock { $0 = transition }

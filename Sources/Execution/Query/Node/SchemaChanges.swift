@@ -102,7 +102,7 @@ package final class SchemaChanges: Sendable {
     private static func authorize(
         _ statement: Statement, _ keyspace: String?, by actor: Actor, _ rules: AccessRules, _ schema: Schema
     ) throws(CQLError) {
-        let newest: Actor = Actor(actor.role, rules, isChecked: actor.isChecked)
+        let newest: Actor = try actor.renewed(under: rules)
         for need in AccessNeed.of(statement, keyspace, schema) {
             try newest.require(need.permission, on: need.resource)
         }

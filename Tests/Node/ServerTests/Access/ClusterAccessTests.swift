@@ -93,6 +93,25 @@ import Testing
         }
     }
 
+    @Test(arguments: ["ALTER ROLE bob WITH PASSWORD = 'old'", "DROP INDEX k.i"])
+    func aDroppedRoleDoesNotActAsANewRoleOfTheSameName(_ text: String) throws {
+        try Self.cluster().run { cluster in
+            let root = try await cluster.logIn("cassandra")
+            let bob = try await cluster.logIn("bob", at: 2)
+            let others: [SimulatedMachine] = [cluster.nodes[0].machine, cluster.nodes[1].machine]
+            cluster.world.network.split([cluster.nodes[2].machine], from: others)
+            _ = try await root.query("CREATE INDEX i ON k.t (v)")
+            _ = try await root.query("DROP ROLE bob")
+            _ = try await root.query("CREATE ROLE bob WITH LOGIN = true AND SUPERUSER = true AND PASSWORD = 'new'")
+            cluster.world.network.healAll()
+            // The statement is refused, or the connection is closed first.
+            _ = try? await bob.query(text)
+            try await cluster.clients.sleep(for: .seconds(10))
+            #expect(try await cluster.logIn("bob", "new", at: 0).isOpen)
+            #expect(try await Self.refusal("DROP INDEX k.i", root) == nil)
+        }
+    }
+
     /// A node may hear of a role later than of the statement that changes it.
     @Test func aPasswordIsKeptForARoleThatANodeHasNotHeardOfYet() throws {
         let cluster = try Self.cluster()
