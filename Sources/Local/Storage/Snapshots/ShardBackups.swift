@@ -13,6 +13,8 @@ final class ShardBackups: @unchecked Sendable {
     private let host: Host
     private let options: StorageOptions
     private let health: StorageHealth
+    /// Concurrent compactions, flushes and streams of a shard would write the same temporary files.
+    private let writers: SerialGate = SerialGate()
     /// Where flushed files get a second name; nil when that is not wanted.
     var backupFolder: String?
     /// How tables are written as statements, for snapshots.
@@ -78,6 +80,8 @@ final class ShardBackups: @unchecked Sendable {
 
     private func writeSchema(of table: TableStore, into directory: String) async throws(DiskError) {
         guard let text = tableText.function?(table.definition) else { return }
+        await writers.enter()
+        defer { writers.leave() }
         try await host.disk.replace(SnapshotManifest.schemaName, with: text + "\n", in: directory, shard: index)
     }
 
@@ -129,6 +133,8 @@ final class ShardBackups: @unchecked Sendable {
         _ files: [LiveSSTable], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
         if files.isEmpty { return }
+        await writers.enter()
+        defer { writers.leave() }
         do throws(DiskError) {
             try await safetySnapshots.keep(
                 files.map { ($0.table.path, CopyName.of($0, shard: index)) }, of: table.definition,

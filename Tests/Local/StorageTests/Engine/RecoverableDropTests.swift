@@ -43,6 +43,22 @@ import Testing
         }
     }
 
+    @Test func concurrentCompactionsOfAShardShareASnapshot() throws {
+        try RestartedEngine().run { test in
+            try await test.write(0..<40)
+            try await test.engine.flush()
+            let shard: ShardStore = test.engine.shards[0]
+            let writers: [LoopWork<Void, any Error>] = (0..<4).map { _ in
+                LoopWork("keep", on: shard.loop, of: test.host) {
+                    guard let table = shard.table(EngineChange.table) else { return }
+                    try await shard.backups.keepRecoverable(table.sstables, of: table, for: .cleanup)
+                }
+            }
+            for writer in writers { try await writer.value() }
+            #expect(try await test.engine.snapshots().count == 1)
+        }
+    }
+
     @Test func aLateWriteToAForeignRangeIsRemovedWithItsFlush() throws {
         var node = RestartedEngine()
         node.options.isCompactionEnabled = true
