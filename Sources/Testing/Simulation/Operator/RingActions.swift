@@ -113,8 +113,9 @@ struct RingActions {
         var leaving: [Int] = [site.generator.pick(dispensableNodes())]
         let others: [Int] = dispensableNodes(besides: leaving)
         if !others.isEmpty, site.generator.oneIn(2) { leaving.append(site.generator.pick(others)) }
+        let firstID: UUID? = cluster.nodes[leaving[0]].running?.hostID
         if site.generator.oneIn(4) { try await checkThatWaitIsExplained(leaving[0]) }
-        try await console.underFaults { try await decommission(leaving) }
+        try await console.underFaults { try await decommission(leaving, firstID: firstID) }
     }
 
     /// Removes a dead node. With one replica the command must be refused, and the node comes back.
@@ -197,12 +198,17 @@ struct RingActions {
     }
 
     /// Gives the command again until it has worked: it is refused while a conflicting change runs.
-    private func decommission(_ nodes: [Int]) async throws {
+    ///
+    /// - Parameter firstID: the host ID of the first node, if it may have left already: then it does not start again.
+    private func decommission(_ nodes: [Int], firstID: UUID? = nil) async throws {
         console.note("decommission \(OperatorConsole.names(nodes))")
         site.hasMovedRanges = true
         var leaving: [(node: Int, id: UUID)] = []
         try await console.wait(until: "the leaving nodes are up") {
-            leaving = nodes.compactMap { node in cluster.nodes[node].running.map { (node, $0.hostID) } }
+            leaving = nodes.compactMap { node in
+                if node == nodes.first, let firstID, hasLeft(firstID) { return (node, firstID) }
+                return cluster.nodes[node].running.map { (node, $0.hostID) }
+            }
             return leaving.count == nodes.count ? nil : "a node is down"
         }
         try await console.wait(until: "decommission ends") {
