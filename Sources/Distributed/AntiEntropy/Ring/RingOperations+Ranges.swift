@@ -44,8 +44,13 @@ extension RingOperations {
             let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
             var pull: RangePull = RangePull(id: id, title: "Rebuild", parts: plan.parts)
             pull.heldKeyspaces = plan.retainedKeyspaces.sorted()
-            try await parts.receiver.pull(pull) { _, _ in }
-            fetched = (plan, metadata.placementEpoch)
+            do {
+                try await parts.receiver.pull(pull) { _, _ in }
+                fetched = (plan, metadata.placementEpoch)
+            } catch StreamFailure.cancelled where parts.log.current?.placementEpoch != metadata.placementEpoch {
+                // A cleanup has cancelled it, because this node has lost some of the ranges.
+                fetched = nil
+            }
         }
     }
 

@@ -16,13 +16,16 @@ struct FetchedUnit: Sendable {
 final class PullControl: Sendable {
     let id: UUID
     let title: String
+    /// The tokens that it fetches, by table.
+    let wanted: [UUID: TokenRanges]
     private let startedMicroseconds: Int64
     private let cancelled = Atomic<Bool>(false)
     private let peers = Mutex<[NodeID: StreamProgress]>([:])
     private let fetched = Mutex<[FetchedUnit]>([])
 
-    init(id: UUID, title: String, startedMicroseconds: Int64) {
+    init(id: UUID, title: String, wanted: [UUID: TokenRanges], startedMicroseconds: Int64) {
         self.startedMicroseconds = startedMicroseconds
+        self.wanted = wanted
         self.id = id
         self.title = title
     }

@@ -106,7 +106,11 @@ package final class StreamReceiver: Sendable {
     package func pull(
         _ pull: Pull, held: @escaping @Sendable (_ part: Int, _ ranges: [RingRange]) async -> Void
     ) async throws {
-        try await run(pull.id, pull.title) { control in
+        var runs: [UUID: [RingRange]] = [:]
+        for part in pull.parts {
+            for table in part.tables { runs[table, default: []] += part.ranges }
+        }
+        try await run(pull.id, pull.title, runs.mapValues { TokenRanges($0) }) { control in
             for part in pull.parts {
                 let count: Int = part.tables.count + (pull.includesPaxos && paxosTable != nil ? 1 : 0)
                 for source in part.sources { control.note(source) { $0.tableTotal += count } }
@@ -127,7 +131,7 @@ package final class StreamReceiver: Sendable {
         var past = StreamedPast()
         watermarks?.holds.begin(table)
         defer { watermarks?.holds.end(table) }
-        try await run(id, title) { control in
+        try await run(id, title, [table: ranges]) { control in
             control.note(source) { $0.tableTotal += 1 }
             let unit = FetchedUnit(table: table, source: source, ranges: ranges)
             past = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
@@ -139,8 +143,10 @@ package final class StreamReceiver: Sendable {
     }
 
     /// Runs a pull so that operators can see and cancel it.
-    private func run(_ id: UUID, _ title: String, _ body: (PullControl) async throws -> Void) async throws {
-        let control = PullControl(id: id, title: title, startedMicroseconds: host.time.wallMicroseconds)
+    private func run(
+        _ id: UUID, _ title: String, _ wanted: [UUID: TokenRanges], _ body: (PullControl) async throws -> Void
+    ) async throws {
+        let control = PullControl(id: id, title: title, wanted: wanted, startedMicroseconds: host.time.wallMicroseconds)
         let isNew: Bool = state.withLock { state in
             guard !state.running.contains(where: { $0.id == id }) else { return false }
             state.running.append(control)
@@ -173,6 +179,22 @@ package final class StreamReceiver: Sendable {
         let control: PullControl? = state.withLock { state in state.running.first { $0.id == id } }
         control?.cancel()
         return control != nil
+    }
+
+    /// Cancels the pulls that fetch tokens of these tables outside `kept`. This node no longer gets the deletions of those
+    /// tokens, so their rows must not arrive after a cleanup.
+    package func cancelPulls(of tables: [UUID], outside kept: TokenRanges) {
+        for control in state.withLock({ $0.running }) {
+            let runs: [ClosedRange<Token>] = tables.flatMap { control.wanted[$0]?.runs ?? [] }
+            if !runs.allSatisfy({ kept.contains($0) }) { control.cancel() }
+        }
+    }
+
+    /// Returns once no cancelled pull can make rows live any more.
+    package func waitForCancelledPulls() async throws {
+        while state.withLock({ $0.running.contains(where: \.isCancelled) }) {
+            try await host.time.sleep(for: settings.pause)
+        }
     }
 
     /// Of the pulls that run, and of the last that ended.

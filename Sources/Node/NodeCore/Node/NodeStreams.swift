@@ -86,6 +86,7 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
         let schema: Schema = metadata.current?.schema ?? Schema()
         for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
             let ranges: TokenRanges? = owned?[keyspace.name].map { TokenRanges($0.ranges) }
+            if let ranges { receiver.cancelPulls(of: tables(of: keyspace.name, schema), outside: ranges) }
             do {
                 try await engine.setOwnedRanges(ranges, tables: tables(of: keyspace.name, schema))
             } catch {
@@ -95,6 +96,7 @@ package struct NodeStreams: RangeReceiver, RangeKeeper {
     }
 
     package func cleanup(_ keyspaces: [String]?) async throws {
+        try await receiver.waitForCancelledPulls()
         let schema: Schema = metadata.current?.schema ?? Schema()
         let names: [String] = keyspaces ?? schema.sortedKeyspaces.filter { !$0.isVirtual }.map(\.name)
         try await engine.cleanup(tables: names.flatMap { tables(of: $0, schema) })

@@ -4,6 +4,7 @@ import DataModel
 import Environment
 import Primitives
 import Simulation
+import Storage
 import Testing
 
 @testable import NodeCore
@@ -43,6 +44,34 @@ import Testing
             }
             try await nodes.ring(at: 2) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             #expect(try await nodes.count(at: 2, .one) == OperatedCluster.rowCount)
+        }
+    }
+
+    @Test func aRebuildBringsNoOldRowsIntoRangesThatWereLostAndRegained() throws {
+        try OperatedCluster.run(["east", "west"], replication: "'east': 1, 'west': 1") { nodes in
+            try await nodes.fillLarge()
+            try await nodes.query("ALTER TABLE k.large WITH gc_grace_seconds = 0")
+            try await nodes[0].carryOut {
+                await $0.parts.streams.source.setThroughput(bytesPerSecond: 65_536, interDatacenter: 65_536)
+            }
+            let host = nodes.cluster.clients.host
+            let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
+                try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            }
+            try await nodes.wait(2)
+            try await nodes.alter("'east': 1")
+            try await nodes.settle()
+            for id in 0..<40 { try await nodes.query("DELETE FROM k.large WHERE id = \(id)") }
+            try await nodes.wait(2)
+            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "large")).id
+            try await nodes[0].carryOut {
+                try await $0.parts.engine.flush()
+                try await $0.parts.engine.compact(table: table)
+            }
+            try await nodes.alter("'east': 1, 'west': 1")
+            try await nodes.settle()
+            try await rebuild.value()
+            #expect(try await nodes.count("k.large", .all) == 0)
         }
     }
 
