@@ -128,6 +128,14 @@ import Testing
 
     /// The sentence with which somebody is refused; nil when he is not.
     private func refusal(_ text: String, by actor: Actor, isPrepared: Bool = false) throws -> String? {
+        // A schema change is checked again, against the rules in the metadata.
+        try node.world.run { [log = node.log] in
+            _ = try await log.change(timeout: .seconds(10)) { before in
+                var after = before
+                after.access = actor.rules
+                return before.access == actor.rules ? nil : after
+            }
+        }
         let group: ShardGroup = node.group
         do {
             try node.world.run {

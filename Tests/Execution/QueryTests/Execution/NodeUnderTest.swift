@@ -15,6 +15,7 @@ final class NodeUnderTest: Sendable {
     let world: SimulatedWorld
     let group: ShardGroup
     let node: NodeContext
+    let log: MetadataLog
 
     /// - Parameter statements: run first, with `ks` as the session's keyspace, which exists.
     init(shards: Int = 2, seed: UInt64 = 1, _ statements: String...) throws {
@@ -23,7 +24,7 @@ final class NodeUnderTest: Sendable {
         let host: Host = machine.host
         let schema = SystemTables.installed(in: Schema())
         let catalog = Catalog(schema, localDatacenter: "dc1")
-        let (group, node) = try world.run {
+        let (group, node, log) = try world.run {
             try await host.disk.createDirectory("data/metadata")
             var options = StorageOptions(dataDirectory: "data", commitLogDirectory: "data/commitlog")
             options.segmentByteCount = 4 << 20
@@ -45,11 +46,12 @@ final class NodeUnderTest: Sendable {
                 do { try await live.follow(metadata.schema) } catch { Issue.record(error) }
             }
             _ = try await log.start(seeds: [], timeout: .seconds(10))
-            return (group, node)
+            return (group, node, log)
         }
         self.world = world
         self.group = group
         self.node = node
+        self.log = log
         try run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
         for statement in statements { try run(statement) }
     }

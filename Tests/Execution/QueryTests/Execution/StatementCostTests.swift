@@ -6,7 +6,7 @@ import Testing
 @Suite struct StatementCostTests {
     @Test func manyPassesOverALargeCollectionAreRefused() throws {
         let node = try NodeUnderTest("CREATE TABLE t (k int PRIMARY KEY, v int, l list<text>)")
-        let large = String(repeating: "a", count: 4_000_000)
+        let large = String(repeating: "a", count: 1_900_000)
         try node.run("INSERT INTO t (k, l) VALUES (1, ['a', '\(large)'])")
         func change(_ count: Int) -> String? {
             node.message(
@@ -17,7 +17,7 @@ import Testing
             return node.message("UPDATE t SET v = 1 WHERE k = 1 IF \(conditions)")
         }
         #expect([change(30), check(30)] == [nil, nil])
-        for message in [change(1_000), check(3_000)] { #expect(message?.contains("too much CPU time") == true) }
+        for message in [change(1_000), check(6_000)] { #expect(message?.contains("too much CPU time") == true) }
     }
 
     @Test func hundredsOfElementsOfALargeMapCanBeSelected() throws {
