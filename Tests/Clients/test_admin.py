@@ -28,6 +28,16 @@ ROLES = {
 }
 
 
+def started(node, **settings):
+    """Starts a node and waits for the end of its startup, which comes after its client port opens."""
+    offset = node.log.stat().st_size if node.log.exists() else 0
+    node.start(**settings)
+    while b"Startup complete" not in node.log.read_bytes()[offset:]:
+        assert node.is_running, node.end_of_log()
+        time.sleep(0.02)
+    return node
+
+
 def ask(node, method, path, body=None, user=None, certified=False):
     """Returns the status and the last line of the response."""
     if "admin_tls_key" in node.settings:
@@ -60,7 +70,7 @@ def audited(node, kind):
 
 @pytest.fixture
 def with_roles(make_node):
-    node = make_node(**LOGIN, **ROLES, **AUDIT).start()
+    node = started(make_node(**LOGIN, **ROLES, **AUDIT))
     run(
         node, "CREATE ROLE ops WITH LOGIN = true", "GRANT EXECUTE ON ALL MBEANS TO ops",
         "ADD IDENTITY 'spiffe://martlet.test/client' TO ROLE ops",
@@ -74,7 +84,8 @@ def test_a_node_without_passwords_refuses_them_at_the_admin_port(with_roles):
         "key": CERTIFICATES / "server.key", "trusted_certificates": CERTIFICATES / "authority.pem",
     }
     with_roles.stop()
-    with_roles.start(
+    started(
+        with_roles,
         authenticator="MutualTlsAuthenticator",
         **{f"client_encryption_options.{key}": value for key, value in encryption.items()},
     )
@@ -89,7 +100,7 @@ def test_a_change_is_audited_under_the_role_of_the_certificate(with_roles):
 
 
 def test_a_failed_login_is_audited_after_its_client_has_gone(make_node):
-    node = make_node(**LOGIN, **AUDIT).start()
+    node = started(make_node(**LOGIN, **AUDIT))
     with wire.WireClient(node.port, options=False) as client:
         client.request(wire.STARTUP, b"\0\1" + wire.string("CQL_VERSION") + wire.string("3.0.0"))
         client.send(wire.AUTH_RESPONSE, wire.value(b"\0cassandra\0wrong"))
@@ -104,7 +115,7 @@ def test_a_failed_login_is_audited_after_its_client_has_gone(make_node):
 
 
 def test_a_failed_batch_is_audited_whichever_keyspace_comes_first(make_node):
-    node = make_node(**AUDIT, **{"audit_logging_options.included_keyspaces": "b"}).start()
+    node = started(make_node(**AUDIT, **{"audit_logging_options.included_keyspaces": "b"}))
     for name in "ab":
         run(
             node, connections.CREATE_KEYSPACE.replace(connections.KEYSPACE, name),
@@ -119,7 +130,7 @@ def test_a_failed_batch_is_audited_whichever_keyspace_comes_first(make_node):
 
 
 def test_an_empty_filter_deletes_nothing(make_node):
-    node = make_node().start()
+    node = started(make_node())
     run(node, connections.CREATE_KEYSPACE, "CREATE TABLE tests.t (k int PRIMARY KEY)")
     assert ask(node, "POST", "/snapshot?tag=kept&keyspace=tests")[1]["state"] == "done"
     assert len(ask(node, "GET", "/listsnapshots")[1]["snapshots"]) == 1
@@ -132,14 +143,14 @@ def test_an_empty_filter_deletes_nothing(make_node):
 
 
 def test_a_switch_takes_only_true_or_false(make_node):
-    node = make_node().start()
+    node = started(make_node())
     for path in ["/hints/datacenter?name=datacenter1&enabled=", "/repair/continuous?enabled="]:
         assert [ask(node, "POST", path + value)[0] for value in ["False", "yes"]] == [200, 400]
     assert not ask(node, "GET", "/repair/status")[1]["enabled"]
 
 
 def test_concurrent_changes_of_settings_all_take_effect(make_node):
-    node = make_node(shards=2).start()
+    node = started(make_node(shards=2))
     names = ["read_request_timeout", "write_request_timeout", "range_request_timeout"]
     clients = {name: http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=60) for name in names}
     for value in range(7001, 7051):
@@ -155,7 +166,7 @@ def test_concurrent_changes_of_settings_all_take_effect(make_node):
 
 @pytest.fixture
 def with_snapshot(make_node):
-    node = make_node().start()
+    node = started(make_node())
     run(
         node, connections.CREATE_KEYSPACE, "CREATE TABLE tests.t (k int PRIMARY KEY, v int, w int)",
         "INSERT INTO tests.t (k, v) VALUES (1, blobAsInt(0x))",
@@ -195,7 +206,7 @@ def test_a_view_that_cannot_be_read_is_an_error(with_snapshot):
 
 
 def test_switches_are_shown_in_the_settings(make_node):
-    node = make_node(continuous_repair="true").start()
+    node = started(make_node(continuous_repair="true"))
     switches = {"hinted_handoff_enabled": "/hints/disable", "continuous_repair": "/repair/continuous?enabled=false"}
     for name, path in switches.items():
         assert ask(node, "POST", path)[0] == 200
@@ -203,7 +214,7 @@ def test_switches_are_shown_in_the_settings(make_node):
 
 
 def test_a_drained_node_refuses_ring_changes(make_node):
-    node = make_node().start()
+    node = started(make_node())
     assert ask(node, "POST", "/drain")[1]["state"] == "done"
     for path in ["/ring/decommission?wait=false", "/ring/move?token=5&wait=false"]:
         assert ask(node, "POST", path)[0] == 503, path
@@ -216,7 +227,7 @@ def test_an_empty_object_counts_as_no_body(with_snapshot):
 
 
 def test_concurrent_switches_of_the_native_transport_run_in_turn(make_node):
-    node = make_node(shards=2).start()
+    node = started(make_node(shards=2))
     clients = [http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=60) for _ in range(4)]
 
     def together(*paths):
@@ -235,6 +246,6 @@ def test_concurrent_switches_of_the_native_transport_run_in_turn(make_node):
 
 
 def test_a_change_of_this_node_refuses_the_name_of_another(make_node):
-    node = make_node().start()
+    node = started(make_node())
     for path in ["/ring/decommission?node=127.0.0.2", "/ring/move?token=5&node=127.0.0.2"]:
         assert ask(node, "POST", path)[0] == 400, path
