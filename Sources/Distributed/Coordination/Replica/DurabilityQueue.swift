@@ -19,8 +19,8 @@ public protocol DurabilityWaiter: AnyObject {
 /// those who have read it. In the order of positions.
 ///
 /// Hot: one entry for each write in the synced modes of the commit log. Time is counted in ticks, so that no write reads
-/// the clock.
-public struct DurabilityQueue {
+/// the clock. It is a class because a waiter may join the queue again while it is being notified.
+public final class DurabilityQueue {
     private struct Entry {
         let position: LogPosition
         let waiter: any DurabilityWaiter
@@ -41,7 +41,7 @@ public struct DurabilityQueue {
     package init() {}
 
     /// - Parameter ticks: how many ticks there are to wait; one more may pass.
-    public mutating func add(
+    public func add(
         _ position: LogPosition, _ waiter: any DurabilityWaiter, tag: UInt64, ticks: UInt64 = DurabilityQueue.forever
     ) {
         let entry = Entry(position: position, waiter: waiter, tag: tag, lastTick: tick &+ ticks)
@@ -50,7 +50,7 @@ public struct DurabilityQueue {
     }
 
     /// Puts in somebody who waits for less than others do, as readers may.
-    private mutating func insert(_ entry: Entry) {
+    private func insert(_ entry: Entry) {
         var low: Int = first
         var high: Int = entries.count
         while low < high {
@@ -63,7 +63,7 @@ public struct DurabilityQueue {
     package var isEmpty: Bool { first == entries.count }
 
     /// Tells everyone whose write is covered by `position`.
-    package mutating func advance(to position: LogPosition) {
+    package func advance(to position: LogPosition) {
         while first < entries.count, entries[first].position <= position {
             // Those that follow each other are mostly of one connection.
             let waiter: any DurabilityWaiter = entries[first].waiter
@@ -77,7 +77,7 @@ public struct DurabilityQueue {
     }
 
     /// Tells everyone that the log has failed.
-    package mutating func fail(_ failure: StorageError) {
+    package func fail(_ failure: StorageError) {
         let failed = entries[first...]
         entries = []
         first = 0
@@ -85,7 +85,7 @@ public struct DurabilityQueue {
     }
 
     /// Lets time pass, and tells those that have waited too long.
-    package mutating func passTick() {
+    package func passTick() {
         tick &+= 1
         var late: [Entry] = []
         var kept: [Entry] = []
@@ -98,7 +98,7 @@ public struct DurabilityQueue {
         for entry in late { entry.waiter.writeEnded(entry.tag, .timedOut) }
     }
 
-    private mutating func compact() {
+    private func compact() {
         if first == entries.count {
             entries.removeAll(keepingCapacity: true)
             first = 0

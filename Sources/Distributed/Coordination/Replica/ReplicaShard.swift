@@ -61,7 +61,7 @@ public final class ReplicaShard: @unchecked Sendable {
     package var repairWatermark: (@Sendable (UUID, Token) -> Int64)?
     /// Wakes the writes that wait for a schema.
     private let schema = AppliedEpoch()
-    private var durability = DurabilityQueue()
+    private let durability = DurabilityQueue()
     /// How long writes wait for the log, in ticks of the queue.
     private var writeTicks: UInt64
     private var counterWriteTicks: UInt64

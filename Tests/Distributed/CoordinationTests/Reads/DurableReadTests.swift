@@ -112,7 +112,7 @@ import Testing
             var tags: [UInt64] = []
             func writeEnded(_ tag: UInt64, _ end: WriteEnd) { tags.append(tag) }
         }
-        var queue = DurabilityQueue()
+        let queue = DurabilityQueue()
         let told = Told()
         for position: UInt64 in [4, 6, 2, 6, 1, 9, 5] { queue.add(LogPosition(position), told, tag: position) }
         queue.advance(to: LogPosition(5))
@@ -122,6 +122,23 @@ import Testing
         #expect(told.tags == [1, 2, 4, 5, 6, 6, 7])
         queue.advance(to: LogPosition(20))
         #expect(told.tags.last == 9 && queue.isEmpty)
+    }
+
+    @Test func aWaiterMayJoinAgainWhileItIsNotified() {
+        final class Persistent: DurabilityWaiter {
+            let queue = DurabilityQueue()
+            var tags: [UInt64] = []
+            func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
+                tags.append(tag)
+                if tag < 4 { queue.add(LogPosition(tag + 1), self, tag: tag + 1, ticks: 0) }
+            }
+        }
+        let waiter = Persistent()
+        waiter.queue.add(LogPosition(1), waiter, tag: 1, ticks: 0)
+        waiter.queue.passTick()
+        waiter.queue.fail(.closed)
+        waiter.queue.advance(to: LogPosition(4))
+        #expect(waiter.tags == [1, 2, 3, 4] && waiter.queue.isEmpty)
     }
 }
 
