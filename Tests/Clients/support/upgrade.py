@@ -2,7 +2,8 @@
 
     python support/upgrade.py OLD_BINARY NEW_BINARY [FOLDER]
 
-Clients work at QUORUM all the while, and nothing of theirs may fail or be missing. `tools/try-upgrade` runs it.
+Clients work at QUORUM all the while, and nothing of theirs may fail or be missing, but for `OLD_FAULTS`.
+`tools/try-upgrade` runs it.
 """
 
 import contextlib
@@ -10,6 +11,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -34,6 +36,10 @@ SCHEMA = [
     "CREATE TABLE up.left (id int PRIMARY KEY, v int)",
     "CREATE TABLE up.right (id int PRIMARY KEY, v int)",
 ]
+# Releases before 1.8 can fail the logged batch that is in flight when a node stops, and the counter update that is in flight
+# when its range moves. So few such errors are accepted while a node runs the old release.
+OLD_FAULTS = re.compile(r"Batches: WriteTimeout: .*BATCH_LOG|Counts: (WriteFailure|Unavailable): ")
+OLD_FAULT_LIMIT = 4
 
 
 class Steps:
@@ -172,6 +178,7 @@ class Upgrade:
         self.cluster.port = PORTS[1]
         self.running = {}
         self.workers, self.counts = [], [0] * 5
+        self.had_old_node = True
 
     def run(self, binary, *arguments, check=True):
         os.environ["MARTLET_BINARY"] = str(binary)
@@ -308,6 +315,11 @@ class Upgrade:
         problems = [f"{type(worker).__name__}: {problem}" for worker in self.workers for problem in worker.problems]
         for worker in self.workers:
             worker.problems = []
+        known = [problem for problem in problems if OLD_FAULTS.match(problem)]
+        if known and self.had_old_node and len(known) <= OLD_FAULT_LIMIT:
+            self.steps.say(f"  known errors of the old release: {known}")
+            problems = [problem for problem in problems if problem not in known]
+        self.had_old_node = self.old in self.running.values()
         idle = [type(w).__name__ for w, now, then in zip(self.workers, counts, self.counts) if now == then]
         if idle:
             problems.append(f"nothing was done by {idle}")
@@ -375,6 +387,8 @@ def main(old, new, folder):
             upgrade.look_at_standing(2, [])
             upgrade.go_on(old)
             upgrade.look_at_clients("while the cluster went on")
+            upgrade.join(new)
+            upgrade.look_at_clients("while a node joined and left the upgraded cluster")
             upgrade.end(session)
     finally:
         with contextlib.suppress(Exception):

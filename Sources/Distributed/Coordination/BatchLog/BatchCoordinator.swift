@@ -49,16 +49,28 @@ package final class BatchCoordinator: @unchecked Sendable {
     }
 
     /// Has the batch kept, and again whenever a keeper knows of a newer truncation: the client is still waiting, so the
-    /// batch may come after it.
+    /// batch may come after it. A keeper whose connection breaks, as in a rolling restart, is left out of the next attempt.
     private func keep(
         _ batch: [PartitionWrite], _ level: Consistency, _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> (id: UUID, keepers: [NodeID]) {
-        for _ in 0..<BatchCoordinator.attemptLimit {
+        let start: UInt64 = host.time.monotonicNanoseconds
+        var lost: Set<NodeID> = []
+        for attempt in 0..<BatchCoordinator.attemptLimit {
+            let spent: UInt32 = UInt32(clamping: (host.time.monotonicNanoseconds &- start) / 1_000_000)
+            guard spent <= timeoutMilliseconds else { break }
             let stored = StoredBatch(
                 id: identifier(), mutations: batch.map(\.mutation),
                 schemaEpoch: view.messages.checksWrites ? ticket.schemaEpoch : nil, truncation: log.truncations?.newest)
-            if let keepers = try await store(stored, level, timeoutMilliseconds, trace) { return (stored.id, keepers) }
+            do throws(CoordinationFailure) {
+                if let keepers = try await store(stored, level, &lost, timeoutMilliseconds - spent, trace) {
+                    return (stored.id, keepers)
+                }
+            } catch {
+                // UNAVAILABLE would deny that an earlier attempt may still be applied.
+                guard attempt > 0, case .unavailable = error else { throw error }
+                break
+            }
         }
         throw .writeTimedOut(.batchLog, .one, received: 0, required: 1)
     }
@@ -112,13 +124,14 @@ package final class BatchCoordinator: @unchecked Sendable {
         return ordered
     }
 
-    /// - Returns: nil when a keeper knows of a newer truncation.
+    /// - Returns: nil when a keeper knows of a newer truncation, or has been added to `lost`.
     private func store(
-        _ batch: StoredBatch, _ level: Consistency, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
+        _ batch: StoredBatch, _ level: Consistency, _ lost: inout Set<NodeID>, _ timeoutMilliseconds: UInt32,
+        _ trace: RequestTrace?
     ) async throws(CoordinationFailure) -> [NodeID]? {
         let gather = KeeperGather()
         var keepers: [NodeID] = []
-        for node in try candidates(level) where keepers.count < BatchPlaces.count {
+        for node in try candidates(level) where keepers.count < BatchPlaces.count && !lost.contains(node) {
             if begin(batch, at: node, gather, timeoutMilliseconds, trace) { keepers.append(node) }
         }
         guard !keepers.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
@@ -133,6 +146,10 @@ package final class BatchCoordinator: @unchecked Sendable {
         case .kept: return keepers
         case .truncated(let stamp):
             log.truncations?.hear(stamp)
+            forget(batch.id, keepers, trace)
+            return nil
+        case .lost(let node):
+            lost.insert(node)
             forget(batch.id, keepers, trace)
             return nil
         case .timedOut:
@@ -188,6 +205,7 @@ package final class BatchCoordinator: @unchecked Sendable {
 private enum KeeperGatherEnd: Sendable {
     case kept, timedOut, failed
     case truncated(Int64)
+    case lost(NodeID)
 }
 
 /// Waits for those that keep a batch. Confined to its loop; `Sendable` is unchecked for that reason.
@@ -219,6 +237,7 @@ private final class KeeperGather: Awaited<KeeperGatherEnd>, ReplyReceiver, @unch
         switch failure {
         case .refused(_, let code, _): fail(node, ReplicaFailure(rawValue: code) ?? .unknown)
         // It may have been kept before the connection broke.
+        case .unreachable: finish(.lost(node))
         default: timeIsUp()
         }
     }

@@ -111,6 +111,8 @@ package final class CounterCoordinator: @unchecked Sendable {
                 failure = try CounterAnswer.read(body.span.bytes, level)
             } catch { throw unknown }
             if let failure { throw failure }
+        case .failure(.refused(_, TransportFailure.stalePlacement, _)):
+            throw .unavailable(level, required: rule.needed, alive: 0)
         case .failure(.refused(_, let code, _)):
             let reason: ReplicaFailure = ReplicaFailure(rawValue: code) ?? .unknown
             throw .writeFailed(.counter, level, received: 0, required: rule.needed, failures: [leader: reason])
@@ -137,7 +139,8 @@ package final class CounterCoordinator: @unchecked Sendable {
         do throws(DecodingError) {
             deltas = try CounterDeltas(bytes)
         } catch { throw outcome.failure(.unknown) }
-        guard plan.isLocalReader else { throw outcome.failure(.unknown) }
+        // The range has moved since the coordinator chose this node. It asks another replica.
+        guard plan.isLocalReader else { throw .unavailable(level, required: rule.needed, alive: 0) }
         guard let table = replica.store.table(deltas.table) else { throw outcome.failure(.incompatibleSchema) }
         if table.isIncomplete(deltas.token) { throw .unavailable(level, required: rule.needed, alive: 0) }
         trace?.add("Reading and incrementing counter values")

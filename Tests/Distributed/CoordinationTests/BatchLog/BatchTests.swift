@@ -109,6 +109,23 @@ import Testing
         }
     }
 
+    @Test(arguments: [[1], [1, 2]]) func keepersThatStopAreLeftOut(victims: [Int]) throws {
+        let test = CoordinatedWorld(seed: 6)
+        try test.run { test in
+            let node = try #require(test.nodes[0])
+            try await node.writeBatch(BatchTests.values(2, "x"), at: test.time, .all)
+            for victim in victims {
+                test.kill(victim)
+                node.liveness.set(ReplicaWorld.id(victim), alive: true)
+            }
+            let unknown = CoordinationFailure.writeTimedOut(.batchLog, .one, received: 0, required: 1)
+            await CounterTests.expect(victims.count == 1 ? nil : unknown) {
+                try await node.writeBatch(BatchTests.values(2, "y"), at: test.time, .quorum)
+            }
+            #expect(try await node.own("k0") == (victims.count == 1 ? "y" : "x"))
+        }
+    }
+
     @Test func whatAReplicaMissedIsWrittenByTheKeepersAfterTheCoordinatorsDeath() throws {
         let test = CoordinatedWorld(seed: 7, places: BatchTests.racks, replication: BatchTests.single)
         try test.run { test in

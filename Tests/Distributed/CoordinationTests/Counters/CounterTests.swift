@@ -43,6 +43,22 @@ import Testing
         }
     }
 
+    @Test func aNodeThatIsNoReplicaRefusesToLeadSoThatAnotherIsAsked() throws {
+        let test = CoordinatedWorld(seed: 2, replication: CounterTests.others)
+        try test.run { test in
+            let node = try #require(test.nodes[try CounterTests.holders("a", test).stranger])
+            let index = node.shard("a")
+            await CounterTests.expect(.unavailable(.one, required: 1, alive: 0)) {
+                try await node.replica.run(on: index) { _ in
+                    try await node.counters[index].lead(
+                        CoordinatedNode.deltas("a", [("", 1)]),
+                        try node.views[index].plan(for: node.replication, node.token("a")), .one,
+                        timeoutMilliseconds: 1_000)
+                }
+            }
+        }
+    }
+
     @Test func severalRowsAndTheStaticRowAreCountedInOneWrite() throws {
         let test = CoordinatedWorld(seed: 3)
         try test.run { test in
