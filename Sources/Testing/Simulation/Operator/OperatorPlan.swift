@@ -12,9 +12,12 @@ package enum OperatorAction: String, Sendable, CaseIterable {
     case loseFiles = "lose-files"
     case loseLog = "lose-log"
     case loseVoters = "lose-voters"
+    case abort, unstreamed
 
     /// Whether it may destroy what one node of a datacenter has stored.
-    var destroysData: Bool { [.removeDatacenter, .remove, .replace, .loseFiles, .loseLog].contains(self) }
+    var destroysData: Bool {
+        [.removeDatacenter, .remove, .replace, .loseFiles, .loseLog, .abort, .unstreamed].contains(self)
+    }
 }
 
 /// The cluster that the operator starts with.

@@ -174,5 +174,14 @@ final class OperatorSite: @unchecked Sendable {
         }
     }
 
+    /// Returns when every replica counts toward ALL.
+    func waitForHealing() async throws {
+        try await console.waitForStableRing()
+        try await audit(traffic.ledger, at: [])
+        for table in traffic.all.flatMap(\.tableNames) {
+            _ = try await console.read("SELECT count(*) FROM \(table)", .all)
+        }
+    }
+
     func skip(_ reason: String) { console.note("skipped: \(reason)") }
 }

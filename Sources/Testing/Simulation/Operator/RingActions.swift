@@ -12,7 +12,7 @@ struct RingActions {
     private static let largestFactor = 4
     private static let datacenterNames: [String] = ["east", "west", "north", "south"]
     /// Long enough for faults to hit a change that begins only once a dead node counts as down.
-    private static let removalSeconds = 12
+    static let removalSeconds = 12
 
     // MARK: Replication
 
@@ -174,7 +174,7 @@ struct RingActions {
         }
     }
 
-    private func dispensableNodes(besides leaving: [Int] = []) -> [Int] {
+    func dispensableNodes(besides leaving: [Int] = []) -> [Int] {
         let staying: [Int] = cluster.present.filter { !leaving.contains($0) }
         guard staying.count > OperatorSite.leastNodeCount else { return [] }
         return staying.filter { node in
@@ -183,14 +183,14 @@ struct RingActions {
         }
     }
 
-    private func makeNodeDispensable() async throws {
+    func makeNodeDispensable() async throws {
         guard dispensableNodes().isEmpty else { return }
         try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: true)
         try await console.waitForStableRing()
     }
 
     /// Returns the host IDs of the nodes.
-    private func destroy(_ nodes: [Int]) -> [UUID] {
+    func destroy(_ nodes: [Int]) -> [UUID] {
         console.note("\(OperatorConsole.names(nodes)) lost with the disk")
         let ids: [UUID] = nodes.compactMap { cluster.nodes[$0].running?.hostID }
         for node in nodes { site.retire(node) }
@@ -228,7 +228,7 @@ struct RingActions {
     }
 
     /// Starts a ring change without waiting for its end, and describes the state of the node's changes.
-    private func begin(_ path: String, _ parameters: [(String, String)], at node: Int) async -> String {
+    func begin(_ path: String, _ parameters: [(String, String)], at node: Int) async -> String {
         do {
             _ = try await console.request(.post, path, parameters + [("wait", "false")], at: node)
             return "node\(node + 1) reports \(try await console.ringChanges(at: node))"
@@ -236,7 +236,7 @@ struct RingActions {
     }
 
     /// Asks the node with the newest metadata.
-    private func hasLeft(_ id: UUID) -> Bool {
+    func hasLeft(_ id: UUID) -> Bool {
         let others: [Node] = cluster.present.compactMap { cluster.nodes[$0].running }.filter { $0.hostID != id }
         return others.max { $0.metadataEpoch < $1.metadataEpoch }.map { !$0.owners.contains(id) } ?? false
     }

@@ -97,11 +97,7 @@ struct StorageActions {
             ledger.releaseUnreplicatedRows()
             try await RingActions(site: site).replace(refusing)
         }
-        try await console.waitForStableRing()
-        try await site.audit(ledger, at: [])
-        for table in site.traffic.all.flatMap(\.tableNames) {
-            _ = try await console.read("SELECT count(*) FROM \(table)", .all)
-        }
+        try await site.waitForHealing()
     }
 
     private func sstables(of node: Int) -> [String] {

@@ -123,6 +123,8 @@ package final class OperatorRun: @unchecked Sendable {
         case .remove: try await ring.remove()
         case .replace: try await ring.replace()
         case .loseVoters: try await ring.loseVoters()
+        case .abort: try await UnusualRingActions(site: site).abort()
+        case .unstreamed: try await UnusualRingActions(site: site).skipStreaming()
         case .truncate: try await schema.truncate()
         case .recreate: try await schema.recreate()
         case .columns: try await schema.recreateColumn()

@@ -28,6 +28,7 @@ extension RunTests {
         OperatorCase(layout: .plain, actions: [.recreate, .grace, .nonDurable], seed: 3),
         OperatorCase(layout: .plain, actions: [.loseFiles], seed: 3),
         OperatorCase(layout: .pair, actions: [.expiry], seed: 2),
+        OperatorCase(layout: .many, actions: [.abort, .unstreamed]),
     ]
 
     @Test(arguments: operatorCases) func noOperationLosesARowOrBringsOneBack(run: OperatorCase) throws {

@@ -1,0 +1,87 @@
+import NodeCore
+import Primitives
+
+/// Ring changes that the operator aborts, and those that skip streaming.
+struct UnusualRingActions {
+    let site: OperatorSite
+
+    private var console: OperatorConsole { site.console }
+    private var ring: RingActions { RingActions(site: site) }
+
+    /// Begins a move, a decommission or a removal and aborts it at a random moment, which may be too late.
+    func abort() async throws {
+        let variant: Int = site.generator.below(site.survivesLoss(of: 1) ? 3 : 2)
+        if variant > 0 { try await ring.makeNodeDispensable() }
+        let node: Int = site.generator.pick(variant > 0 ? ring.dispensableNodes() : site.cluster.present)
+        guard let id = site.cluster.nodes[node].running?.hostID else { return site.skip("the node is down") }
+        site.hasMovedRanges = true
+        switch variant {
+        case 0:
+            let tokens: [(String, String)] = (0..<4).map { _ in ("token", "\(Int64(bitPattern: site.generator.next()))")
+            }
+            try await abort("/ring/move", tokens, at: node, of: (node, id))
+        case 1: try await abort("/ring/decommission", [], at: node, of: (node, id))
+        default:
+            try await site.prepareForLoss()
+            try await site.whileDown([node]) {
+                try await site.idle(milliseconds: 20_000)
+                try await abort("/ring/removenode", [("node", "\(id)")], at: console.someNode(), of: (node, id))
+            }
+        }
+        try await site.waitForHealing()
+    }
+
+    private func abort(
+        _ path: String, _ parameters: [(String, String)], at driver: Int, of subject: (node: Int, id: UUID)
+    ) async throws {
+        try await console.underFaults {
+            console.note("\(path) for node\(subject.node + 1): \(await ring.begin(path, parameters, at: driver))")
+            await console.rest(milliseconds: site.generator.below(8 << site.generator.below(8)))
+            console.note("abort: \(await ring.begin("/ring/abort", [("node", "\(subject.id)")], at: driver))")
+        }
+        // A command with an unknown outcome may still be on its way.
+        await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
+        try await console.wait(until: "the change ends") {
+            for node in site.cluster.present where node != subject.node {
+                if let change = try await console.ringChanges(at: node).first { return "\(change)" }
+            }
+            return nil
+        }
+        guard ring.hasLeft(subject.id) else { return }
+        console.note("node\(subject.node + 1) has left")
+        site.retire(subject.node)
+    }
+
+    /// Assassinates a node, or has one join with `auto_bootstrap: false` and rebuilds it.
+    ///
+    /// Consistency levels do not hold meanwhile, so clients are paused. Afterwards no row may be missing.
+    func skipStreaming() async throws {
+        let assassinates: Bool = site.survivesLoss(of: 1) && site.generator.oneIn(2)
+        if assassinates {
+            try await ring.makeNodeDispensable()
+            try await site.prepareForLoss()
+        }
+        try await site.traffic.paused {
+            if assassinates { try await assassinate() } else { try await joinAndRebuild() }
+            try await site.waitForHealing()
+        }
+    }
+
+    private func assassinate() async throws {
+        for id in ring.destroy([site.generator.pick(ring.dispensableNodes())]) {
+            console.note("assassinate \(id)")
+            try await console.underFaults(seconds: RingActions.removalSeconds) {
+                try await console.wait(until: "assassinate ends") {
+                    if ring.hasLeft(id) { return nil }
+                    return await ring.begin("/ring/assassinate", [("node", "\(id)")], at: console.someNode())
+                }
+            }
+        }
+    }
+
+    private func joinAndRebuild() async throws {
+        let node: Int = try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: false)
+        try await console.waitForStableRing()
+        try await console.underFaults { try await console.command(.work, "/ring/rebuild", on: [node]) }
+    }
+}
