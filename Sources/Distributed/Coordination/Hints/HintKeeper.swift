@@ -19,21 +19,24 @@ final class HintKeeper: HintSink {
     }
 
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64) {
+        keep(mutation, for: node, madeAt: madeAt, graceSeconds: .max)
+    }
+
+    func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
+        let grace: UInt32 = min(graceSeconds, grace(of: mutation))
         do throws(HintRefusal) {
-            try store.append(
-                for: node, created: madeAt, grace: grace(of: mutation), mutation: mutation,
-                on: replica.store.loop.index)
+            try store.append(for: node, created: madeAt, grace: grace, mutation: mutation, on: replica.store.loop.index)
         } catch {
             // The store counts what it refuses; the replica needs a repair of the range.
             missed?.note(mutation)
         }
     }
 
-    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64) {
+    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
         store.forwardedCount.add(1, ordering: .relaxed)
         do throws(HintRefusal) {
             try store.append(
-                for: node, created: madeAt, grace: grace(of: mutation), mutation: mutation,
+                for: node, created: madeAt, grace: min(graceSeconds, grace(of: mutation)), mutation: mutation,
                 on: replica.store.loop.index, isInherited: true)
         } catch {
             switch error {

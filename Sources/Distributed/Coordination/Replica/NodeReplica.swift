@@ -73,8 +73,7 @@ package final class NodeReplica: Sendable {
                 return
             }
             // The partition may have moved while the hint waited.
-            guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
-            passOn(hint.mutation, on: index, madeAt: hint.createdMicroseconds)
+            if !handover.isEmpty, handover[index].isForThisNode(hint) { handover[index].passOn(hint) }
         }
     }
 
@@ -85,8 +84,7 @@ package final class NodeReplica: Sendable {
         return WriteTicket(.hint, schemaEpoch: admission.schemaEpoch, truncation: truncations?.begun(table) ?? 0)
     }
 
-    /// Has those who are about to own a partition get what was applied here past the coordinators of writes. On the loop of
-    /// the shard.
+    /// Has those who are about to own a partition get the rows that a repair has applied here. On the loop of the shard.
     package func passOn(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
         if !handover.isEmpty { handover[shard].passOn(mutation, madeAt: madeAt) }
     }

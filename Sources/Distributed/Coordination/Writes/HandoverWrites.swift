@@ -31,17 +31,36 @@ package final class HandoverWrites: @unchecked Sendable {
     /// - Returns: whether it is for this node.
     func isForThisNode(_ hint: Hint) -> Bool {
         guard let set = replicas(of: hint.mutation), set.position(of: view.local) == nil else { return true }
-        for node in set.natural { hints.forward(hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds) }
+        for node in set.natural {
+            hints.forward(
+                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds)
+        }
         return false
     }
 
-    /// Has those who come to own a partition get what was applied here just now.
+    /// Has those who come to own a partition get a hint that was applied here just now.
+    func passOn(_ hint: Hint) {
+        for node in gainers(of: hint.mutation) {
+            hints.keep(
+                hint.mutation.span.bytes, for: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds)
+        }
+    }
+
+    /// The same for the rows of a repair.
     func passOn(_ mutation: [UInt8], madeAt: Int64? = nil) {
-        guard let set = replicas(of: mutation) else { return }
+        let nodes: [NodeID] = gainers(of: mutation)
+        guard !nodes.isEmpty, let table = UUID(mutation.span.bytes).flatMap(tables) else { return }
+        let madeAt: Int64 = madeAt ?? view.clock.current
+        let life: UInt32 = RepairedRows.hintSeconds(
+            mutation.span.bytes, madeAt: madeAt, graceSeconds: table.graceSeconds)
+        for node in nodes { hints.keep(mutation.span.bytes, for: node, madeAt: madeAt, graceSeconds: life) }
+    }
+
+    private func gainers(of mutation: [UInt8]) -> [NodeID] {
+        guard let set = replicas(of: mutation) else { return [] }
         let (losing, gaining): ([NodeID], [NodeID]) =
             set.isHandedOver ? (set.pending, set.natural) : (set.natural, set.pending)
-        guard losing.contains(view.local) else { return }
-        for node in gaining { hints.keep(mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.current) }
+        return losing.contains(view.local) ? gaining : []
     }
 
     /// Nil where nobody owns it: its table is gone.
