@@ -26,6 +26,8 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// The ring changed during a cleanup.
     case interrupted
     case cannotForceDecommission
+    /// The node died during its decommission.
+    case isDecommissioning(NodeID)
 
     package var description: String {
         switch self {
@@ -38,6 +40,9 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
                 + "Run 'nodetool rebuild' on the new owners, or 'nodetool cleanup --force' here to delete the ranges anyway"
         case .cannotForceDecommission:
             "Forcing a decommission would lose data. Start the nodes that it waits for, or run 'nodetool abortdecommission'"
+        case .isDecommissioning(let node):
+            "The node \(node) is leaving. Start it to finish its decommission, or run 'nodetool abortdecommission \(node)' "
+                + "and then remove it"
         case .interrupted: "The ring changed during the cleanup; run it again when 'nodetool ringchanges' shows none"
         case .isAlive(let node):
             "Node \(node) is alive and owns this ID. Use decommission command to remove it from the ring"
@@ -122,6 +127,7 @@ extension RingOperations {
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
         try await begin(within: settings.beginTimeout) { before in
             guard let member = before.member(node) else { throw RingChangeRefused.unknownNode(node) }
+            if before.change(of: node)?.kind == .leave { throw RingFailure.isDecommissioning(node) }
             guard member.state == .normal else { throw RingChangeRefused.wrongState(node, member.state) }
             try before.checkDeparture(of: node, isForced: true)
             let endangered: [String] = before.keyspaces(heldOnlyBy: node)

@@ -97,6 +97,21 @@ import Testing
         }
     }
 
+    @Test func theRemovalOfANodeThatDiedWhileLeavingNamesTheAbort() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3") { nodes in
+            let dead = try nodes.id(2)
+            try await nodes.kill(3)
+            let change = try await nodes.ring(at: 2) { try await $0.decommission(isForced: false) }
+            try await nodes.kill(2)
+            try await nodes.restart(3)
+            let failure = await #expect(throws: RingFailure.self) { try await nodes.ring { try await $0.remove(dead) } }
+            #expect(failure?.description.contains("nodetool abortdecommission \(dead.uuid)") == true)
+            try await nodes.ring { try await $0.abort(change) }
+            try await nodes.settle()
+            #expect(try await nodes[0].carryOut { try await $0.remove(dead.uuid) })
+        }
+    }
+
     @Test func aDeadDatacenterIsRemovedWhileASurvivorIsIncomplete() throws {
         try OperatedCluster.run(["east", "east", "west", "west", "north"], replication: "'east': 2, 'west': 2") {
             nodes in
