@@ -137,8 +137,10 @@ package final class StreamReceiver: Sendable {
             past = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
                 try await fetch(unit, control, host.loops[0], willTakeIncomplete: willTakeIncomplete)
             }.value()
+            try await adopt(past.truncation, of: table)
+            // Otherwise the caller would go on to its next source after a cleanup.
+            if control.isCancelled { throw StreamFailure.cancelled }
         }
-        try await adopt(past.truncation, of: table)
         return SalvagedRanges(lacking: past.lacking, watermarks: past.watermarks)
     }
 

@@ -24,6 +24,7 @@ package final class StreamSource: @unchecked Sendable {
     let truncate: @Sendable (UUID) async throws -> Void
     private let truncations: TruncationTimes?
     private let watermarks: RepairWatermarks?
+    private let verifyFailed: @Sendable (_ path: String, StorageError) -> Void
 
     private var sessions: [UUID: StreamSession] = [:]
     /// Sessions whose files are being gathered.
@@ -47,12 +48,15 @@ package final class StreamSource: @unchecked Sendable {
     ///   - isRemote: whether a node is in another data centre.
     ///   - truncate: empties a table of this node, for another that has emptied it and had given it to this one.
     ///   - truncations, watermarks: what whoever fetches here takes over.
+    ///   - verifyFailed: is told when an SSTable that a peer has not taken is corrupt or cannot be checked.
     package init(
         engine: StorageEngine, host: Host, messenger: any Messenger, settings: StreamSettings = StreamSettings(),
         appliedEpoch: @escaping @Sendable () -> UInt64, isRemote: @escaping @Sendable (NodeID) -> Bool = { _ in false },
         truncate: @escaping @Sendable (UUID) async throws -> Void, truncations: TruncationTimes? = nil,
-        watermarks: RepairWatermarks? = nil
+        watermarks: RepairWatermarks? = nil,
+        verifyFailed: @escaping @Sendable (_ path: String, StorageError) -> Void = { _, _ in }
     ) {
+        self.verifyFailed = verifyFailed
         self.truncations = truncations
         self.watermarks = watermarks
         self.engine = engine
@@ -192,7 +196,9 @@ package final class StreamSource: @unchecked Sendable {
         guard verifying.insert(path).inserted else { return }
         host.background.run("verify a streamed SSTable", on: host.loops[0]) { [self] in
             // Storage sets a corrupt SSTable aside. If the check itself fails, the peer's next attempt repeats it.
-            _ = try? await engine.verify(table: table, only: path)
+            do throws(StorageError) {
+                for failure in try await engine.verify(table: table, only: path).damages { verifyFailed(path, failure) }
+            } catch { verifyFailed(path, error) }
             await host.loops[0].value { [self] in _ = verifying.remove(path) }
         }
     }

@@ -56,7 +56,12 @@ extension NodeStart {
             appliedEpoch: { applied.epoch },
             isRemote: { metadata.current?.member($0).map { $0.datacenter != datacenter } ?? false },
             truncate: { try await truncation.truncateForSource($0) }, truncations: truncations,
-            watermarks: repair.watermarks)
+            watermarks: repair.watermarks,
+            verifyFailed: { [log = logs.logger("storage")] path, error in
+                log.warning(
+                    "The check of an SSTable that another node did not accept has failed; run nodetool verify",
+                    metadata: ["sstable.path": "\(path)", "reason": "\(error)"])
+            })
         source.register()
         truncation.whenEmptied { try await source.truncated($0) }
         let receiver = StreamReceiver(

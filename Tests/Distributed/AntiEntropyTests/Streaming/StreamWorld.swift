@@ -123,6 +123,7 @@ final class StreamNode: Messenger, @unchecked Sendable {
     private unowned let world: StreamWorld
     var handlers: [Verb: @Sendable (IncomingMessage) async throws -> [UInt8]] = [:]
     var isDead = false
+    var unverifiedPaths: [String] = []
     var appliedEpoch: UInt64 = 5
     private var made: (source: StreamSource, receiver: StreamReceiver)?
     let truncations: TruncationTimes
@@ -165,7 +166,7 @@ final class StreamNode: Messenger, @unchecked Sendable {
             engine: engine, host: host, messenger: self, settings: world.settings,
             appliedEpoch: { [unowned self] in appliedEpoch }, isRemote: { $0 == StreamWorld.id(9) },
             truncate: { [engine] in try await engine.truncate(id: $0) }, truncations: truncations,
-            watermarks: watermarks)
+            watermarks: watermarks, verifyFailed: { [unowned self] path, _ in unverifiedPaths.append(path) })
         source.register()
         let receiver = StreamReceiver(
             engine: engine, host: host, messenger: self, settings: world.settings, paxosTable: StreamWorld.paxos,

@@ -110,6 +110,41 @@ import Testing
         }
     }
 
+    @Test func aSalvageThatIsCancelledWhileItCommitsFails() throws {
+        try StreamWorld(seed: 23).run(shards: [1, 1]) { test in
+            let (source, target) = (test.nodes[0], test.nodes[1])
+            try await source.write(0)
+            try await source.engine.markIncomplete(
+                TokenRanges([Token.maximum...Token.maximum]), tables: [StreamWorld.table], isGained: false,
+                reason: "lost")
+            await #expect(throws: StreamFailure.cancelled) {
+                try await target.receiver.salvage(StreamWorld.table, .all, from: source.id, title: "Self-healing") {
+                    target.receiver.cancelPulls(of: [StreamWorld.table], outside: .none)
+                }
+            }
+        }
+    }
+
+    @Test func aSourceReportsTheFailedCheckOfARejectedSSTable() throws {
+        let world = StreamWorld(seed: 24)
+        world.settings.wholeByteCount = 1
+        try world.run(shards: [1, 1]) { test in
+            let (source, target) = (test.nodes[0], test.nodes[1])
+            for number in 0..<50 { try await source.write(number, rows: 0..<30) }
+            try await source.engine.flush()
+            let token: Token = StreamedDeletionTests.token(StreamedTable.key(0))
+            let path: String = try #require(try await source.engine.files(of: StreamWorld.table, holding: token).first)
+            let file: any DiskFile = try await source.host.disk.open(path, .update)
+            try await file.write([UInt8](repeating: 0x55, count: 8), at: file.byteCount / 3)
+            await file.close()
+            await #expect(throws: StreamFailure.self) {
+                try await target.receiver.pull(test.pull([.wholeRing]), held: StreamedDeletionTests.silent)
+            }
+            try await source.host.time.sleep(for: .seconds(5))
+            #expect(source.unverifiedPaths == [path])
+        }
+    }
+
     @Test func aCorruptSourceRefusesAPullAndGivesWhatItHasToASalvage() throws {
         try StreamWorld(seed: 22).run(shards: [1, 2]) { test in
             let (source, target) = (test.nodes[0], test.nodes[1])
