@@ -44,10 +44,13 @@ package final class MissedWrites: Sendable {
     package func note(_ table: UUID, _ token: Token) {
         let width: UInt64 = .max >> MissedWrites.cellBits
         let first: UInt64 = token.ordinal & ~width
-        let cell: ClosedRange<Token> = Token(ordinal: first)...Token(ordinal: first | width)
+        note(table, tokens: Token(ordinal: first)...Token(ordinal: first | width))
+    }
+
+    package func note(_ table: UUID, tokens: ClosedRange<Token>) {
         let now: Int64 = time.wallSeconds
         marks.change(table) { known in
-            if known.smallest(in: cell) < now { known.raise(cell, to: now + MissedWrites.aheadSeconds) }
+            if known.smallest(in: tokens) < now { known.raise(tokens, to: now + MissedWrites.aheadSeconds) }
         }
     }
 

@@ -62,6 +62,7 @@ package final class DamageMender: Sendable {
         var answers: [NodeID: SalvagedRanges] = [:]
         var lost = TokenRanges.none
         var unstreamed: TokenRanges = .none
+        var tokensToRepair: [ClosedRange<Token>] = []
         var obstacle: (any Error)?
     }
 
@@ -238,6 +239,7 @@ package final class DamageMender: Sendable {
         let outcome: Attempt = attempt.withLock { $0 }
         // Whatever else differs there is found soon.
         for tokens in outcome.lost.runs { parts.repair.missed.note(file.table, tokens.lowerBound) }
+        for tokens in outcome.tokensToRepair { parts.repair.missed.note(file.table, tokens: tokens) }
         if mode != .acceptingLoss, !outcome.unstreamed.isEmpty {
             parts.log.warning(
                 "Restored the owned ranges of a corrupt SSTable; ranges that were never streamed stay incomplete",
@@ -319,6 +321,7 @@ package final class DamageMender: Sendable {
         attempt.unstreamed = plan.unstreamed
         if sources == .allReplicas {
             attempt.answers = fetched
+            attempt.tokensToRepair = plan.tokensToRepair(streamed: Set(fetched.keys))
             attempt.obstacle = obstacle(plan, fetched.mapValues(\.lacking), file.table).map { failure ?? $0 }
         } else if let failure {
             attempt.obstacle = failure
@@ -354,7 +357,7 @@ package final class DamageMender: Sendable {
         let keepers: [HealingPlan.Holder] = own.flatMap { parts.keepers($0.keyspace) }
         return HealingPlan(
             lost, placements, local: parts.local, givenUp: parts.givenUp(), keepers: keepers, gained: gained,
-            in: topology)
+            in: topology, isAlive: { parts.gossip.liveness.isAlive($0) })
     }
 
     /// Paxos state, traces and the repair history wait for replicas that are down, but never for an operator.

@@ -30,8 +30,10 @@ struct HealingPlan: Sendable {
         let tokens: TokenRanges
         let replicas: [NodeID]
         let strategy: ReplicationStrategy
-        /// The replicas in datacenters that a change of replication is removing. That change does not wait for them when they
-        /// are down, but it does wait for this node to be complete.
+        /// Whether `replicas` leaves out a node that is being removed or replaced.
+        let omitsDead: Bool
+        /// The replicas in datacenters that are completely down and that a change of replication is removing. That change
+        /// does not wait for them, but it does wait for this node to be complete.
         let departing: [NodeID]
         /// The former replicas that retain some of the tokens.
         let keepers: [Holder]
@@ -53,7 +55,7 @@ struct HealingPlan: Sendable {
     ///   - gained: when this node became a replica of the tokens that it has not streamed.
     init(
         _ lost: TokenRanges, _ placements: [Placement], local: NodeID, givenUp: Set<NodeID>, keepers: [Holder],
-        gained: TokenSeconds, in topology: Topology
+        gained: TokenSeconds, in topology: Topology, isAlive: (NodeID) -> Bool
     ) {
         self.gained = gained
         self.givenUp = givenUp
@@ -70,8 +72,9 @@ struct HealingPlan: Sendable {
                 let tokens = TokenRanges(TokenRanges([placed.range]).runs.flatMap { wanted.clamped(to: $0).runs })
                 if tokens.isEmpty { continue }
                 let departing: [NodeID] = set.natural.filter { node in
-                    !set.isHandedOver
-                        && set.transition?.strategy.factor(in: topology.member(node)?.datacenter ?? "") == 0
+                    let datacenter: String = topology.member(node)?.datacenter ?? ""
+                    return !set.isHandedOver && set.transition?.strategy.factor(in: datacenter) == 0
+                        && !topology.members(in: datacenter).contains { $0.id == local || isAlive($0.id) }
                 }
                 let former: [Holder] = keepers.compactMap { node, kept -> Holder? in
                     let common = TokenRanges(tokens.runs.flatMap { kept.clamped(to: $0).runs })
@@ -79,7 +82,8 @@ struct HealingPlan: Sendable {
                 }
                 pieces.append(
                     Piece(
-                        tokens: tokens, replicas: set.natural, strategy: set.strategy, departing: departing,
+                        tokens: tokens, replicas: set.natural, strategy: set.strategy, omitsDead: set.omitsDead,
+                        departing: departing,
                         keepers: former))
             }
         }
@@ -126,9 +130,11 @@ struct HealingPlan: Sendable {
                 piece.tokens.runs.contains { lacking[node]?.intersects($0) ?? false }
             }
             let gone: [NodeID] = (piece.departing + others.filter(givenUp.contains)).filter { lacking[$0] == nil }
+            // The dead node counts toward the size of the quorums that it was part of.
+            let dead: [NodeID] = piece.omitsDead ? [NodeID.none] : []
             missing.formUnion(
                 QuorumCover(
-                    replicas: piece.replicas, for: local, lost: Set(incomplete + gone + [local]),
+                    replicas: piece.replicas + dead, for: local, lost: Set(incomplete + gone + [local]).union(dead),
                     strategy: piece.strategy,
                     in: topology, isAlive: { lacking[$0] != nil }
                 ).missing)
@@ -152,6 +158,12 @@ struct HealingPlan: Sendable {
             }
         }
         return missing.isEmpty ? lasting : .unavailable(missing.sorted())
+    }
+
+    /// The tokens with a replica that has not streamed. If it returns, it may have the only copy of writes that this node lost.
+    func tokensToRepair(streamed: Set<NodeID>) -> [ClosedRange<Token>] {
+        pieces.filter { $0.omitsDead || $0.replicas.contains { $0 != local && !streamed.contains($0) } }
+            .flatMap(\.tokens.runs)
     }
 
     private func isLocal(_ node: NodeID) -> Bool {
