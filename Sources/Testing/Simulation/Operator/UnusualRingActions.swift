@@ -42,7 +42,9 @@ struct UnusualRingActions {
         // A command with an unknown outcome may still be on its way.
         await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
         try await console.wait(until: "the change ends") {
-            for node in site.cluster.present where node != subject.node {
+            // Only its driver knows of a change that waits to begin.
+            let isDriving: Bool = driver == subject.node && !ring.hasLeft(subject.id)
+            for node in site.cluster.present where node != subject.node || isDriving {
                 if let change = try await console.ringChanges(at: node).first { return "\(change)" }
             }
             return nil
