@@ -26,6 +26,8 @@ for try await bird in birds.decode(Bird.self) {
     print(bird.name, bird.wingspan ?? 0)
 }
 
+try await session.execute("DELETE FROM guide.birds WHERE family = \("Raphidae")", consistency: .all)
+
 var options = ClusterOptions()
 options.connection.credentials = Credentials(user: "anna", password: "secret")
 options.routing.localDataCenter = "datacenter1"
