@@ -123,6 +123,7 @@ package final class Login: @unchecked Sendable {
             for need in AccessNeed.of(change, keyspace, schema) {
                 try actor.require(need.permission, on: need.resource)
             }
+        case .cancel: break  // depends on whose statement it is
         case .access, .use, .describe, .nothing: break
         }
     }
@@ -144,11 +145,12 @@ extension CompiledTable {
 }
 
 extension SystemKeyspaceNames {
-    /// What every driver reads when it connects, and so everybody may.
+    /// What every driver reads when it connects, and so everybody may; and the views that check permissions themselves.
     static func isReadable(_ keyspace: String, _ table: String) -> Bool {
         switch keyspace {
         case schema, virtualSchema: true
         case system: ["local", "peers", "peers_v2"].contains(table)
+        case views: [RunningStatementsTable.definition.name, AvailabilityTable.definition.name].contains(table)
         default: false
         }
     }

@@ -130,6 +130,7 @@ final class NearestReading: @unchecked Sendable {
 
     /// Searches what a command reads: all of it at once, or part by part where a node does not answer.
     private func search(_ command: ReadCommand, _ vector: [UInt8], _ count: Int) async throws -> [IndexAnswer] {
+        try read.cancellation?.check()
         var search = IndexCommand(
             index: nearest.index.target.id, terms: [], partitions: command.partitions, placeLimit: count)
         search.nearestTo = vector

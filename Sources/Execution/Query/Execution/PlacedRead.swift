@@ -62,6 +62,13 @@ extension ReadProxy {
     func placed(
         _ commands: [ReadCommand], of table: CompiledTable, _ level: Consistency
     ) throws -> [PlacedRead] {
+        let parts: [PlacedRead] = try placed(commands, of: table)
+        try checkReaders(parts, level)
+        return parts
+    }
+
+    /// Reads by the present placement, whether or not their replicas are up.
+    func placed(_ commands: [ReadCommand], of table: CompiledTable) throws -> [PlacedRead] {
         let view: ClusterView = coordination.view
         let entry: PlacementCache.Entry = try placements.entry(of: table)
         var parts: [PlacedRead] = []
@@ -73,7 +80,6 @@ extension ReadProxy {
                 parts += PlacedRead.parts(of: command, over: entry.scanRanges) { view.plan(for: $0, table.replicas) }
             }
         }
-        try checkReaders(parts, level)
         return parts
     }
 

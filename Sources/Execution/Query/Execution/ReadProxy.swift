@@ -138,6 +138,7 @@ final class ReadProxy: @unchecked Sendable {
         _ search: IndexCommand, _ replicas: ReplicaPlan?, _ table: CompiledTable, _ read: SelectRead,
         _ context: RequestContext
     ) async throws -> IndexAnswer {
+        try read.cancellation?.check()
         let left: UInt32 = read.deadline.leftMilliseconds(host.time)
         let timeout: CQLError = .readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
         guard left > 0 else { throw timeout }

@@ -188,6 +188,7 @@ final class ReplicaReading: @unchecked Sendable {
         request.partitionRowLimit = sizing.partitionRowLimit
         let wantedCount: Int = request.rowLimit
         while true {
+            try read.cancellation?.check()
             let page: MergedPage = try await proxy.page(request, part.plan, level, table, read.deadline, trace)
             guard request.rowLimit < SelectRun.largestInnerPageSize, try isShort(page, of: request, wanted: wantedCount)
             else { return page }

@@ -31,6 +31,8 @@ package struct RequestContext: Sendable {
     package var staleness: StaleMetadata?
     /// The value of USING TIMEOUT; nil for the configured timeouts.
     package var timeout: Duration?
+    /// Set for a read that a client can cancel.
+    package var cancellation: ReadCancellation?
 
     package init(
         consistency: Consistency = .one, serialConsistency: Consistency = .serial, pageSize: Int = -1,

@@ -22,6 +22,7 @@ final class SelectRead: @unchecked Sendable {
     let consistency: Consistency
     /// When the client stops waiting.
     let deadline: Deadline
+    let cancellation: ReadCancellation?
     private let host: Host
 
     var isEmpty: Bool { commands.isEmpty }
@@ -40,6 +41,7 @@ final class SelectRead: @unchecked Sendable {
         self.plan = plan
         self.consistency = context.consistency
         self.host = host
+        self.cancellation = context.cancellation
         self.deadline = Deadline(
             plan.restrictions.namesPartitions ? timeouts.read : timeouts.range, requested: context.timeout, host.time)
         let limit: Int = try SelectRead.limit(plan.limit, bindings)
@@ -209,6 +211,7 @@ final class SelectRead: @unchecked Sendable {
     ) async throws -> Bool {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
         while true {
+            try cancellation?.check()
             let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)
             switch progress {
             case .finished, .pageIsFull:

@@ -49,6 +49,8 @@ public final class ShardExecutor: @unchecked Sendable {
     let proxy: ReadProxy
     let reader: ShardReader
     let writer: ShardWriter
+    /// Set once, at start.
+    package var registry: (any StatementRegistry)?
 
     package var catalog: Catalog { configuration.catalog }
 
@@ -138,6 +140,10 @@ public final class ShardExecutor: @unchecked Sendable {
             return try await modify(batch.plans.map { ($0, values) }, kind: batch.kind, own)
         case .truncate(let table):
             return try await writer.truncate(table, within: context.timeout ?? configuration.timeouts.truncate)
+        case .cancel(let plan):
+            let id: UUID = try plan.statementID(bindings(values, context))
+            try await RunningStatementsTable(group: group, context: context).cancel(id)
+            return .void
         case .use(let keyspace):
             guard catalog.schema.keyspace(keyspace) != nil else {
                 throw CQLError.invalid(message: "Keyspace '\(keyspace)' does not exist")

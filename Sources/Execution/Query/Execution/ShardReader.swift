@@ -106,8 +106,9 @@ final class ShardReader: @unchecked Sendable {
                 estimates = try await SizeEstimator(view: coordination.view, group: group)
                     .estimates(read.commands, of: plan.table, in: configuration.catalog.schema)
             }
-            let rows: Memtable = try await node.computedRows(
-                plan.table, configuration.catalog.schema, read.commands, sizeEstimates: estimates)
+            let rows: Memtable = try node.computedRows(
+                plan.table, configuration.catalog.schema, read.commands, sizeEstimates: estimates,
+                live: try await liveRows(of: plan.table, read.commands, context))
             read.isComplete = true
             for command in read.commands {
                 let cursor = ReadCursor(sources: [rows.makeCursor(command)], isReversed: command.isReversed)
@@ -121,6 +122,19 @@ final class ShardReader: @unchecked Sendable {
             try await readStored(read, plan, context)
         }
         try read.run.finish()
+    }
+
+    private func liveRows(
+        of table: CompiledTable, _ commands: [ReadCommand], _ context: RequestContext
+    ) async throws -> [LiveViews.Row] {
+        guard LiveViews.contains(table.keyspace, table.name) else { return [] }
+        switch table.name {
+        case RunningStatementsTable.definition.name:
+            return try await RunningStatementsTable(group: group, context: context).rows()
+        case AvailabilityTable.definition.name:
+            return try await AvailabilityTable.rows(commands, context, on: group.executors[index])
+        default: return try await node.liveRows(table.name)
+        }
     }
 
     /// Takes one page of what a SELECT reads.

@@ -88,8 +88,9 @@ public final class NodeContext: @unchecked Sendable {
     /// The rows of a table that is made up on reading, in the form that stored tables are read from: at least those
     /// that `commands` ask for.
     package func computedRows(
-        _ table: CompiledTable, _ schema: Schema, _ commands: [ReadCommand], sizeEstimates: [SizeEstimate] = []
-    ) async throws -> Memtable {
+        _ table: CompiledTable, _ schema: Schema, _ commands: [ReadCommand], sizeEstimates: [SizeEstimate],
+        live: [LiveViews.Row]
+    ) throws -> Memtable {
         let memtable = Memtable(table: table.definition.id)
         guard let computed = SystemTables.computedTable(table.keyspace, table.name) else { return memtable }
         let (local, peers) = present(schema)
@@ -97,7 +98,7 @@ public final class NodeContext: @unchecked Sendable {
             schema: SchemaScope.of(commands, in: schema, table: table), local: local, peers: peers,
             settings: liveSettings() ?? settings, clients: clients(), sizeEstimates: sizeEstimates)
         if table.keyspace == SystemKeyspaceNames.auth { context.access = access() }
-        if LiveViews.contains(table.keyspace, table.name) { context.live = try await liveRows(table.name) }
+        context.live = live
         for row in computed.rows(context) {
             var writer = ByteWriter()
             try ComputedRow.write(row, of: table, to: &writer)

@@ -7,6 +7,7 @@ package enum StatementPlan: Sendable {
     case modification(ModificationPlan)
     case batch(BatchPlan)
     case truncate(CompiledTable)
+    case cancel(CancelPlan)
     case use(String)
     /// A change of the schema; it is checked against the schema when it runs.
     case schema(Statement)
@@ -108,6 +109,14 @@ public final class PreparedStatement: Sendable {
         }
     }
 
+    /// Whether it only reads data, and so can be stopped at any point.
+    package var isCancellable: Bool {
+        switch plan {
+        case .select, .explain: true
+        default: false
+        }
+    }
+
     /// Whether a plan holds under a schema: tables that it names are the same.
     package func holds(in catalog: Catalog) -> Bool {
         if epoch == catalog.epoch { return true }
@@ -120,7 +129,7 @@ public final class PreparedStatement: Sendable {
         case .batch(let batch):
             return batch.plans.allSatisfy { catalog.table($0.table.keyspace, $0.table.name) === $0.table }
         case .truncate(let table): return catalog.table(table.keyspace, table.name) === table
-        case .use, .schema, .describe, .access, .nothing, .unavailable: return true
+        case .cancel, .use, .schema, .describe, .access, .nothing, .unavailable: return true
         }
     }
 }

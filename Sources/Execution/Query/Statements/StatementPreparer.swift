@@ -67,7 +67,7 @@ package struct StatementPreparer {
         case .insert(let insert): return .modification(try modification(.insert(insert), &markers))
         case .insertJSON(let insert): return .modification(try modification(.insertJSON(insert), &markers))
         case .update(let update): return .modification(try modification(.update(update), &markers))
-        case .delete(let delete): return .modification(try modification(.delete(delete), &markers))
+        case .delete(let delete): return try self.delete(delete, &markers)
         case .batch(let batch): return .batch(try self.batch(batch, &markers))
         case .truncate(let name, _):
             let table = try self.table(name)
@@ -101,6 +101,19 @@ package struct StatementPreparer {
         let plan = try planner.plan(statement)
         markers = planner.binder.markers
         return plan
+    }
+
+    private func delete(
+        _ statement: DeleteStatement, _ markers: inout MarkerSpecifications
+    ) throws(CQLError) -> StatementPlan {
+        let table: CompiledTable = try self.table(statement.table)
+        guard table.isComputed, table.name == RunningStatementsTable.definition.name else {
+            return .modification(try modification(.delete(statement), &markers))
+        }
+        var binder: TermBinder = TermBinder(markers: markers, table: table, keyspace: try keyspace(table))
+        let plan: CancelPlan = try CancelPlan(statement, table, &binder)
+        markers = binder.markers
+        return .cancel(plan)
     }
 
     private func table(_ name: QualifiedName) throws(CQLError) -> CompiledTable {

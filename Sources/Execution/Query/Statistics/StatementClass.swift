@@ -51,7 +51,7 @@ extension ShardExecutor {
             return plan.restrictions.namesPartitions ? .read : .range
         case .modification(let plan): return plan.condition.isPresent ? .conditionalWrite : .write
         case .batch(let batch): return batch.plans.contains(where: \.condition.isPresent) ? .conditionalWrite : .write
-        case .truncate, .use, .schema, .describe, .explain, .access, .nothing, .unavailable: return nil
+        case .truncate, .cancel, .use, .schema, .describe, .explain, .access, .nothing, .unavailable: return nil
         }
     }
 }

@@ -43,6 +43,7 @@ package enum LiveViews {
     static let definitions: [TableDefinition] =
         work + files + cluster + latencies("read") + latencies("write") + latencies("scan") + [
             perRead("rows_per_read", "rows per read"), perRead("tombstones_per_read", "tombstones per read"),
+            RunningStatementsTable.definition, AvailabilityTable.definition,
         ]
 
     /// Whether the node makes the rows of a table.

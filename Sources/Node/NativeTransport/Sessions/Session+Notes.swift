@@ -23,3 +23,9 @@ extension Session {
         scheduleFlush()
     }
 }
+
+extension Session: CancellationRecipient {
+    package func answerCancelled(_ stream: Int16) {
+        finish(stream, .failure(ReadCancellation.error))
+    }
+}

@@ -336,13 +336,15 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
             default: .statement
             }
         let request: RunningRequest = statements.arrived(kind, from: connection?.remoteAddress)
+        request.recipient = (self, header.stream)
         unbegunCount += 1
         executor.host.background.run("request", on: executor.loop) { [self] in
             unbegunCount -= 1
             let answer: Answer = await RequestRun(self, header, body, isDrawn: isDrawn).answer(
                 request, beginningBy: latest)
             end(body.count)
-            finish(header.stream, answer)
+            // A cancelled request has had its response, but the flush also resumes a session that waited for its end.
+            if request.recipient.take() == nil { scheduleFlush() } else { finish(header.stream, answer) }
         }
         pauseIfFull()
     }

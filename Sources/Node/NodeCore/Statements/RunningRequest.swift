@@ -1,18 +1,19 @@
 import CQL
+package import DataModel
 package import Environment
-import Query
+package import Query
 
 /// A request of the general path from when its bytes came until it is answered.
 ///
 /// Confined to the loop of its session; `Sendable` is unchecked for that reason.
-package final class RunningRequest: @unchecked Sendable {
+package final class RunningRequest: RunningStatement, @unchecked Sendable {
     package enum Kind: Sendable {
         case statement, prepare, batch
     }
 
     let kind: Kind
     let number: UInt64
-    let arrivedNanoseconds: UInt64
+    package let arrivedNanoseconds: UInt64
     /// Nil while it waits for its turn.
     var beganNanoseconds: UInt64?
     /// What the client wants; empty before that is read.
@@ -21,12 +22,35 @@ package final class RunningRequest: @unchecked Sendable {
     package internal(set) var client: SocketAddress?
     /// Its statements, as far as they are known: one, or those of a batch.
     var statements: [PreparedStatement] = []
+    package internal(set) var login: Login?
+    package internal(set) var consistency: Consistency?
+    package internal(set) var cancellation: ReadCancellation?
+    /// Where the response is still owed. Cancelling sends it at once, since the read may be waiting for a replica.
+    package var recipient: (connection: any CancellationRecipient, stream: Int16)?
+
+    private static let textByteCount: Int = 4_096
 
     init(_ number: UInt64, _ kind: Kind = .statement, arrivedNanoseconds: UInt64) {
         self.kind = kind
         self.number = number
         self.arrivedNanoseconds = arrivedNanoseconds
     }
+
+    package var shownText: String {
+        String(decoding: StatementSecrets.hidden(text).utf8.prefix(RunningRequest.textByteCount), as: UTF8.self)
+    }
+
+    package func cancel() {
+        guard let cancellation else { return }
+        cancellation.cancel()
+        if let (connection, stream) = recipient.take() { connection.answerCancelled(stream) }
+    }
+}
+
+/// A client connection whose requests can be cancelled.
+package protocol CancellationRecipient: AnyObject {
+    /// Responds with `ReadCancellation.error`.
+    func answerCancelled(_ stream: Int16)
 }
 
 /// A request that is being worked on, as `system_views.queries` shows it.
@@ -36,15 +60,11 @@ package struct RequestInProgress: Sendable, Hashable {
     package let runningMicroseconds: Int
     package let text: String
 
-    private static let textByteCount = 4_096
-
     init(_ request: RunningRequest, now: UInt64) {
         let began: UInt64 = request.beganNanoseconds ?? now
         number = request.number
         queuedMicroseconds = Int(clamping: (began &- request.arrivedNanoseconds) / 1_000)
         runningMicroseconds = Int(clamping: (now &- began) / 1_000)
-        let whole: String = StatementSecrets.hidden(request.text)
-        let isLong: Bool = whole.utf8.count > RequestInProgress.textByteCount
-        text = isLong ? String(decoding: whole.utf8.prefix(RequestInProgress.textByteCount), as: UTF8.self) : whole
+        text = request.shownText
     }
 }

@@ -177,6 +177,7 @@ package struct StatementRun {
     }
 
     private mutating func describe(_ request: String, _ query: String, _ context: RequestContext) {
+        running.consistency = context.consistency
         guard trace != nil else { return }
         told?.request = request
         told?.parameters = [
@@ -189,6 +190,11 @@ package struct StatementRun {
         _ statement: PreparedStatement, _ values: [TermValue], _ context: RequestContext
     ) async throws -> QueryResult {
         let executor: ShardExecutor = self.executor
+        var context: RequestContext = context
+        if statement.isCancellable {
+            context.cancellation = ReadCancellation()
+            running.cancellation = context.cancellation
+        }
         return counted(
             try await executor.measured(statement, context) { try await executor.execute(statement, values, context) })
     }

@@ -45,7 +45,7 @@ package final class StatementService: @unchecked Sendable {
     var closingCount: Int = 0
     /// By role, for as long as the rules are the same.
     private var logins: [String: Login] = [:]
-    private var running: [UInt64: RunningRequest] = [:]
+    private let running: RunningRequests
     private var nextRequest: UInt64 = 0
     private var failures: LogLimiter = LogLimiter()
 
@@ -54,6 +54,8 @@ package final class StatementService: @unchecked Sendable {
         self.authenticator = authenticator
         self.time = executor.host.time
         self.log = log
+        self.running = RunningRequests(executor)
+        executor.registry = running
     }
 
     // MARK: Permissions
@@ -97,7 +99,7 @@ package final class StatementService: @unchecked Sendable {
         nextRequest &+= 1
         let request: RunningRequest = RunningRequest(nextRequest, kind, arrivedNanoseconds: time.monotonicNanoseconds)
         request.client = client
-        running[nextRequest] = request
+        running.byNumber[nextRequest] = request
         return request
     }
 
@@ -117,8 +119,11 @@ package final class StatementService: @unchecked Sendable {
             // Before a statement is looked up or parsed, so that it is planned against the newer schema.
             run.staleness = await executor.catchUp()
             try client.confirmLogin()
+            request.login = client.login
             try await body(&run)
         } catch { failure = StorageFailure.cqlError(error) }
+        // The read may have been cancelled after its last check. From here on its outcome is fixed.
+        if request.cancellation.take()?.isCancelled == true { failure = ReadCancellation.error }
         run.endTrace(failure)
         await audit?.note(request, failure, role: client.login?.actor.role, keyspace: client.keyspace)
         ended(request, rowCount: run.rowCount)
@@ -136,7 +141,7 @@ package final class StatementService: @unchecked Sendable {
     /// The requests that are being worked on, oldest first.
     package var requestsInProgress: [RequestInProgress] {
         let now: UInt64 = time.monotonicNanoseconds
-        return running.values.map { RequestInProgress($0, now: now) }.sorted { $0.number < $1.number }
+        return running.byNumber.values.map { RequestInProgress($0, now: now) }.sorted { $0.number < $1.number }
     }
 
     /// Keeps slow requests from now on; none with a threshold of 0.
@@ -146,7 +151,7 @@ package final class StatementService: @unchecked Sendable {
     }
 
     private func ended(_ request: RunningRequest, rowCount: Int?) {
-        running[request.number] = nil
+        running.byNumber[request.number] = nil
         let duration: UInt64 = time.monotonicNanoseconds &- request.arrivedNanoseconds
         guard duration >= slowNanoseconds else { return }
         let queued: UInt64 = (request.beganNanoseconds ?? request.arrivedNanoseconds) &- request.arrivedNanoseconds

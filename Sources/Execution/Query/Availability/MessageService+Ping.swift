@@ -1,0 +1,22 @@
+package import Cluster
+package import Environment
+
+extension MessageService {
+    /// The nodes that do not answer a ping in time. The failure detector takes seconds to notice a stalled node.
+    package func silentNodes(among nodes: [NodeID], within timeout: Duration, _ host: Host) async -> Set<NodeID> {
+        let pings: [LoopWork<Void, any Error>] = nodes.map { node in
+            LoopWork("ping", on: host.loops[0], of: host) {
+                _ = try await self.request(.ping, [], to: node, timeout: timeout)
+            }
+        }
+        var silent: Set<NodeID> = []
+        for (node, ping) in zip(nodes, pings) {
+            do {
+                try await ping.value()
+            } catch MessageFailure.refused {
+                // A ping without a heartbeat is refused, which is an answer too.
+            } catch { silent.insert(node) }
+        }
+        return silent
+    }
+}

@@ -1,0 +1,21 @@
+package import CQL
+import Synchronization
+
+/// Tells all shards that work on a read that it has been cancelled. They check it between steps.
+package final class ReadCancellation: Sendable {
+    /// INVALID, because drivers retry OVERLOADED, SERVER_ERROR and some timeouts.
+    package static let error: CQLError = .invalid(
+        message: "The statement was cancelled through system_views.running_statements")
+
+    private let flag: Atomic<Bool> = Atomic(false)
+
+    package init() {}
+
+    package var isCancelled: Bool { flag.load(ordering: .relaxed) }
+
+    package func cancel() { flag.store(true, ordering: .relaxed) }
+
+    package func check() throws(CQLError) {
+        if isCancelled { throw ReadCancellation.error }
+    }
+}

@@ -1,0 +1,93 @@
+import CQL
+import DataModel
+import Environment
+import Primitives
+
+/// `system_views.running_statements`: SELECT lists the statements that this node coordinates, and DELETE cancels a read.
+///
+/// Every role sees and cancels its own. Those of other roles need the SELECT and MODIFY permissions on the table.
+struct RunningStatementsTable: Sendable {
+    static let definition: TableDefinition = LiveViews.view(
+        "running_statements", "statements that this node is coordinating; DELETE cancels a read",
+        partition: [("id", .uuid)],
+        [
+            ("address", .inet), ("cancellable", .boolean), ("cancelled", .boolean), ("consistency", .text),
+            ("elapsed_ms", .bigint), ("port", .int), ("same_connection", .boolean), ("statement", .text),
+            ("username", .text),
+        ])
+
+    let group: ShardGroup
+    /// The request that reads the table, or deletes from it.
+    let context: RequestContext
+
+    /// The visible statements, except the one that asks.
+    func rows() async throws -> [LiveViews.Row] {
+        let seesAll: Bool = isGranted(.select)
+        var rows: [LiveViews.Row] = []
+        for shard in group.executors.indices {
+            rows += try await group.run(on: shard) { executor in
+                (executor.registry?.statements ?? []).compactMap { id, statement -> LiveViews.Row? in
+                    if let own = context.cancellation, own === statement.cancellation { return nil }
+                    return seesAll || isOwn(statement) ? row(id, statement) : nil
+                }
+            }
+        }
+        return rows
+    }
+
+    /// Cancels a read. Once this has returned, that read cannot succeed.
+    func cancel(_ id: UUID) async throws {
+        for shard in group.executors.indices {
+            let isFound: Bool = try await group.run(on: shard) { executor in
+                guard let found = executor.registry?.statements.first(where: { $0.id == id }) else { return false }
+                try cancel(found.statement, id)
+                return true
+            }
+            if isFound { return }
+        }
+        throw CQLError.invalid(
+            message: "Statement \(id) is not running on this node: it has finished, or has another coordinator")
+    }
+
+    private func cancel(_ statement: any RunningStatement, _ id: UUID) throws(CQLError) {
+        if !isOwn(statement) { try context.login?.actor.require(.modify, on: RunningStatementsTable.resource) }
+        guard statement.cancellation != nil else {
+            throw .invalid(
+                message: "Statement \(id) was not cancelled and may take effect: only a read that is executing can be "
+                    + "cancelled")
+        }
+        statement.cancel()
+    }
+
+    private static var resource: AccessResource { .table(keyspace: definition.keyspace, name: definition.name) }
+
+    /// Ignores the SELECT permission that every role has on this table without a grant.
+    private func isGranted(_ permission: PermissionSet) -> Bool {
+        guard let actor = context.login?.actor, !actor.isUnlimited else { return true }
+        return actor.rules.permissions(of: actor.roles, on: RunningStatementsTable.resource).contains(permission)
+    }
+
+    private func isOwn(_ statement: any RunningStatement) -> Bool {
+        guard let actor = context.login?.actor else { return true }
+        // A role that was dropped and created again is another one.
+        return (try? statement.login?.actor.renewed(under: actor.rules))?.role == actor.role
+    }
+
+    private func row(_ id: UUID, _ statement: any RunningStatement) -> LiveViews.Row {
+        let elapsed: UInt64 = group.host.time.monotonicNanoseconds &- statement.arrivedNanoseconds
+        var row: LiveViews.Row = [
+            "id": .uuid(id), "statement": .text(statement.shownText),
+            "elapsed_ms": .bigint(Int(clamping: elapsed / 1_000_000)),
+            "cancellable": .boolean(statement.cancellation != nil),
+            "cancelled": .boolean(statement.cancellation?.isCancelled == true),
+            "username": .text(statement.login?.actor.role ?? "anonymous"),
+        ]
+        row["consistency"] = statement.consistency.map { .text($0.name) }
+        if let client = statement.client {
+            row["address"] = InetAddress(bytes: client.host).map { .inet($0) }
+            row["port"] = .int(Int(client.port))
+            row["same_connection"] = .boolean(client == context.client && isOwn(statement))
+        }
+        return row
+    }
+}
