@@ -4,6 +4,9 @@ import Driver
 
 /// Errors in the words that scripts around cqlsh look for.
 package enum ErrorText {
+    /// For a read whose cancellation the server has confirmed.
+    static let cancelledOnServer: String = "Cancelled: the statement was stopped on the server"
+
     /// For example `InvalidRequest: Error from server: code=2200 [Invalid query] message="…"`.
     package static func text(_ error: any Error) -> String {
         switch error {

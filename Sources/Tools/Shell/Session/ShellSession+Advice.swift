@@ -1,11 +1,20 @@
 import CQL
 import Driver
+import Environment
 
 /// Errors of statements, and for people what they can do about them.
 extension ShellSession {
+    static var followUpTimeout: Duration { .seconds(3) }
+    /// In a script, replicas are examined only for this many errors: each examination can take seconds.
+    private static var examinedErrorLimit: Int { 5 }
+
     /// Tells an error as scripts know it, and behind it where and what was probably meant.
     func complain(_ error: any Error, of statement: String) async {
+        if error is CancellationError, await cancelOnServer(statement) { return complain(ErrorText.cancelledOnServer) }
         complain(ErrorText.text(error))
+        if case ClientError.timedOut = error, await cancelOnServer(statement) {
+            terminal.writeError(ErrorText.cancelledOnServer + "\n")
+        }
         if let advice = await advice(on: error, statement) { terminal.writeError(advice + "\n") }
     }
 
@@ -19,8 +28,33 @@ extension ShellSession {
         case CQLError.invalid(let message):
             guard let missing = StatementAdvice.Missing(message) else { return nil }
             return await advice(on: missing, statement)
-        default: return nil
+        default: return await replicaAdvice(on: error, statement)
         }
+    }
+
+    private func replicaAdvice(on error: any Error, _ statement: String) async -> String? {
+        guard let advice = AvailabilityAdvice(error), !Task.isCancelled, !StatementSecrets.areIn(statement),
+            errorPlace == nil || complaintCount <= ShellSession.examinedErrorLimit
+        else { return nil }
+        let lines: [String]? = await followUp { client in
+            try advice.lines(Array(try await client.query(AvailabilityAdvice.query, values: [statement]).rows))
+        }
+        guard let lines, !lines.isEmpty else { return nil }
+        return lines.joined(separator: "\n")
+    }
+
+    /// Sends further requests about a failed statement, also after Ctrl-C has cancelled this task.
+    ///
+    /// - Returns: nil when they are slow or fail, as on servers without the tables. The statement's own error then stands.
+    func followUp<Value: Sendable>(_ body: @escaping @Sendable (CQLSession) async throws -> Value) async -> Value? {
+        guard let client else { return nil }
+        let host: Host = self.host
+        let work: LoopWork<Value?, any Error> = LoopWork("follow up", on: host.loops[0], of: host) {
+            try await host.within(ShellSession.followUpTimeout, on: host.loops[0], "follow up") {
+                try await body(client)
+            }
+        }
+        return try? await work.value()
     }
 
     private func advice(on missing: StatementAdvice.Missing, _ statement: String) async -> String? {
