@@ -11,6 +11,11 @@ package enum ProcessZone {
         guard let bytes = try? SmallFiles.read(path, limit: 1 << 20), bytes.starts(with: "TZif".utf8),
             setenv("TZ", ":" + path, 1) == 0
         else { return nil }
+        return current
+    }
+
+    /// The UTC offset in the zone of `TZ`, or else of `/etc/localtime`.
+    package static var current: @Sendable (Int64) -> Int {
         tzset()
         return { instant in
             var seconds = time_t(instant)
