@@ -68,6 +68,21 @@ struct ShellCommand: AsyncParsableCommand {
         help: "With --ssl: trust the CA certificates in this PEM file (certfile in the [ssl] section of cqlshrc).")
     var cafile: String?
 
+    @Option(help: "With --ssl: the client certificate, in PEM.")
+    var cert: String?
+
+    @Option(help: "The client's private key, in PEM (default: the --cert file).")
+    var key: String?
+
+    @Flag(help: "Stop a script at its first error.")
+    var stopOnError: Bool = false
+
+    @Flag(help: "Show the elapsed time of each statement.")
+    var timing: Bool = false
+
+    @Option(help: "The time zone of timestamps, such as Europe/Paris (default: local at the prompt, UTC in scripts).")
+    var timezone: String?
+
     @Flag(help: "Print only the rows, as CSV with a header.")
     var csv = false
 
@@ -143,6 +158,10 @@ struct ShellCommand: AsyncParsableCommand {
             guard options.usesTLS else { throw ValidationError("--cafile requires --ssl") }
             options.security.trustFile = cafile
         }
+        if cert != nil || key != nil {
+            guard options.usesTLS else { throw ValidationError("--cert and --key require --ssl") }
+            options.security.identify(certificate: cert, key: key)
+        }
         if let encoding {
             guard let known = TextEncoding(named: encoding) else {
                 throw ValidationError("'\(encoding)' is not a supported encoding; use one of \(TextEncoding.names)")
@@ -150,6 +169,8 @@ struct ShellCommand: AsyncParsableCommand {
             options.encoding = known == .utf8 ? nil : known
         }
         options.statements = execute
+        options.stopsOnError = stopOnError
+        options.tellsElapsed = timing
         options.file = file
         if let keyspace { options.keyspace = keyspace }
         options.isTerminalForced = tty
@@ -191,23 +212,36 @@ struct ShellCommand: AsyncParsableCommand {
         var options = ShellOptions()
         let path: String =
             cqlshrc ?? (ProcessResources.environmentVariable("HOME") ?? "") + "/.cassandra/cqlshrc"
+        options.localZone = ProcessZone.current
         do {
-            // Only a file that was named has to be there.
-            let file: ShellConfiguration? =
-                cqlshrc == nil
-                ? try? ShellCommand.configuration(path) : try ShellCommand.configuration(path)
-            if let file { try options.apply(file, findZone: ProcessZone.select) }
+            let file: ShellConfiguration? = try configuration(path, warnings: &options.warnings)
+            // Selecting the file's zone would change what --timezone local means.
+            if let file { try options.apply(file) { timezone == nil ? ProcessZone.select($0) : ProcessZone.current } }
             options.login = try login.find(file, at: path)
         } catch let fault as ShellOptions.ConfigurationFault {
             throw ValidationError(fault.message)
         } catch {
             throw ValidationError("\(error)")
         }
+        if let timezone, !options.readZone(timezone, findZone: ProcessZone.select) {
+            throw ValidationError("'\(timezone)' is not a time zone; use local, UTC or a name in /usr/share/zoneinfo")
+        }
         return options
     }
 
-    private static func configuration(_ path: String) throws -> ShellConfiguration {
-        ShellConfiguration(String(decoding: try TextDecoder.decode(try SmallFiles.read(path)), as: UTF8.self))
+    /// Reads cqlshrc. Only a file that was named has to exist and be readable.
+    private func configuration(_ path: String, warnings: inout [String]) throws -> ShellConfiguration? {
+        do {
+            return ShellConfiguration(
+                String(decoding: try TextDecoder.decode(try SmallFiles.read(path)), as: UTF8.self))
+        } catch DiskError.notFound where cqlshrc == nil {
+            return nil
+        } catch {
+            let problem: String = error is DiskError ? "\(error)" : "\(path): \(error); save the file as UTF-8"
+            guard cqlshrc == nil else { throw ValidationError(problem) }
+            warnings.append("cqlshrc is not used: \(problem).")
+            return nil
+        }
     }
 
     private func seconds(_ number: Double, _ name: String) throws -> Duration {

@@ -1,3 +1,4 @@
+import Environment
 import Shell
 import SystemHost
 
@@ -8,6 +9,7 @@ final class SystemTerminal: ShellTerminal {
     var isInputTerminal: Bool { Terminal.isTerminal(.input) }
     var isOutputTerminal: Bool { Terminal.isTerminal(.output) }
     var columnCount: Int? { Terminal.size?.columns }
+    var rowCount: Int? { Terminal.size?.rows }
 
     func environmentVariable(_ name: String) -> String? {
         ProcessResources.environmentVariable(name)
@@ -31,6 +33,21 @@ final class SystemTerminal: ShellTerminal {
 
     func ask(_ question: String, isSecret: Bool) -> String? {
         Terminal.ask(question, isSecret: isSecret)
+    }
+
+    func edit(_ text: [UInt8], with command: String, on disk: any Disk) async throws -> (status: Int32, text: [UInt8]) {
+        let directory: String = try TemporaryDirectory.make()
+        let path: String = directory + "/statement.cql"
+        let result: Result<(status: Int32, text: [UInt8]), any Error> = Result {
+            try SmallFiles.write(text, to: path, isPrivate: true)
+            return (try Terminal.run(command, argument: path), try SmallFiles.read(path))
+        }
+        await TemporaryDirectory.remove(directory, on: disk)
+        return try result.get()
+    }
+
+    func suspend() {
+        Terminal.suspend()
     }
 
     func write(_ text: String) {

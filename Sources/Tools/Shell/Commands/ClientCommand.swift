@@ -4,7 +4,7 @@ package import DataModel
 package enum ClientCommand: Equatable, Sendable {
     /// What an on-off setting is told to become.
     package enum Switch: Equatable, Sendable {
-        case show, on, off
+        case show, on, off, toggle
         case value(Int)
     }
 
@@ -13,7 +13,12 @@ package enum ClientCommand: Equatable, Sendable {
     case tracing(Switch)
     case paging(Switch)
     case expand(Switch)
+    case expandAutomatically
     case elapsed(Switch)
+    /// Whether scripts stop at their first error; nil shows the setting.
+    case onError(stops: Bool?)
+    case edit
+    case use(keyspace: String)
     case unicode
     case showReplicas(token: Int64, keyspace: String?)
     /// Sent to the server; `subject` is the word behind DESCRIBE, in lower case.
@@ -34,17 +39,24 @@ package enum ClientCommand: Equatable, Sendable {
     case history(limit: Int?)
     /// A command that is known but not written as it should be.
     case improper(command: String)
+    /// A word that starts with a backslash and is not a shortcut.
+    case unknownShortcut(String)
 
-    /// The words that start a command. A command ends with its line, with or without a semicolon.
+    /// The words that start a command, as does a backslash. A command ends with its line or at a semicolon.
     package static let words: Set<String> = [
         "?", "capture", "clear", "cls", "consistency", "desc", "describe", "elapsed", "exit", "expand", "help",
-        "history", "login",
-        "paging", "quit", "serial", "show", "source", "tracing", "unicode", "\\?", "\\d", "\\dt", "\\l", "\\q",
+        "edit", "history", "login", "on", "paging", "quit", "serial", "show", "source", "timing", "tracing", "unicode",
     ]
 
     /// Reads a command; nil when the text is a statement.
     package static func parse(_ text: String) -> ClientCommand? {
-        let words: [String] = CommandWords.split(text)
+        let command: ClientCommand? = parse(text, words: CommandWords.split(text))
+        // Comments are removed only now, because an unquoted path or password may look like one.
+        guard case .improper = command else { return command }
+        return parse(text, words: CommandWords.split(TextSpans(text).withoutComments))
+    }
+
+    private static func parse(_ text: String, words: [String]) -> ClientCommand? {
         guard let first = words.first?.lowercased() else { return nil }
         let rest: [String] = Array(words.dropFirst())
         switch first {
@@ -58,21 +70,18 @@ package enum ClientCommand: Equatable, Sendable {
             return chosen
         case "tracing": return switched(rest, "TRACING", takesNumber: false) { .tracing($0) }
         case "paging": return switched(rest, "PAGING", takesNumber: true) { .paging($0) }
+        case "on": return onError(rest.map { $0.lowercased() })
+        case "edit": return rest.isEmpty ? .edit : .improper(command: "EDIT")
+        case "expand" where rest.map { $0.lowercased() } == ["auto"]: return .expandAutomatically
         case "expand": return switched(rest, "EXPAND", takesNumber: false) { .expand($0) }
-        case "elapsed": return switched(rest, "ELAPSED", takesNumber: false) { .elapsed($0) }
+        case "elapsed", "timing": return switched(rest, "ELAPSED", takesNumber: false) { .elapsed($0) }
         case "unicode": return rest.isEmpty ? .unicode : .improper(command: "UNICODE")
         case "describe", "desc": return .describe(statement: text, subject: rest.first?.lowercased() ?? "")
         case "show": return show(rest)
         case "source":
             return rest.count == 1 ? .source(path: CommandWords.unquoted(rest[0])) : .improper(command: "SOURCE")
         case "capture": return capture(rest)
-        // What people type who come from PostgreSQL.
-        case "\\d" where rest.count == 1:
-            return .describe(statement: "DESCRIBE \(rest[0])", subject: rest[0].lowercased())
-        case "\\d", "\\dt": return .describe(statement: "DESCRIBE TABLES", subject: "tables")
-        case "\\l": return .describe(statement: "DESCRIBE KEYSPACES", subject: "keyspaces")
-        case "\\q": return .exit
-        case "help", "?", "\\?": return .help(topics: rest)
+        case "help", "?": return .help(topics: rest)
         case "clear", "cls": return rest.isEmpty ? .clear : .improper(command: "CLEAR")
         case "exit", "quit": return rest.isEmpty ? .exit : .improper(command: "EXIT")
         case "login":
@@ -83,7 +92,34 @@ package enum ClientCommand: Equatable, Sendable {
             if rest.isEmpty { return .history(limit: nil) }
             guard rest.count == 1, let limit = Int(rest[0]), limit > 0 else { return .improper(command: "HISTORY") }
             return .history(limit: limit)
-        default: return nil
+        default: return first.hasPrefix("\\") ? shortcut(first, rest) : nil
+        }
+    }
+
+    /// The backslash commands of psql.
+    private static func shortcut(_ name: String, _ rest: [String]) -> ClientCommand? {
+        switch name {
+        case "\\d" where rest.count == 1:
+            return .describe(statement: "DESCRIBE \(rest[0])", subject: rest[0].lowercased())
+        case "\\d", "\\dt": return .describe(statement: "DESCRIBE TABLES", subject: "tables")
+        case "\\l": return .describe(statement: "DESCRIBE KEYSPACES", subject: "keyspaces")
+        case "\\q": return .exit
+        case "\\?", "\\h": return .help(topics: rest)
+        case "\\c": return rest.count == 1 ? .use(keyspace: rest[0]) : .improper(command: "USE")
+        case "\\e": return parse("", words: ["edit"] + rest)
+        case "\\i": return parse("", words: ["source"] + rest)
+        case "\\x": return rest.isEmpty ? .expand(.toggle) : parse("", words: ["expand"] + rest)
+        case "\\timing": return rest.isEmpty ? .elapsed(.toggle) : parse("", words: ["elapsed"] + rest)
+        default: return .unknownShortcut(String(name.prefix(20)))
+        }
+    }
+
+    private static func onError(_ words: [String]) -> ClientCommand {
+        switch words {
+        case ["error"]: .onError(stops: nil)
+        case ["error", "stop"]: .onError(stops: true)
+        case ["error", "continue"]: .onError(stops: false)
+        default: .improper(command: "ON ERROR")
         }
     }
 

@@ -17,33 +17,46 @@ package struct ScriptReader {
     private var lineCount = 0
     /// Where the lines of the statement that is not complete start, as offsets into all text.
     private var lineStarts: [(offset: Int, line: Int)] = []
+    /// A batch after a `LevelPrefix`. `splitter` does not recognize it and cuts it at each semicolon, so it is rejoined.
+    private var batch: (prefix: Entry, body: StatementSplitter)?
 
     package init() {}
 
     /// Whether a statement has begun and not ended.
-    package var isInsideStatement: Bool { splitter.remainder != .nothing }
+    package var isInsideStatement: Bool { splitter.remainder != .nothing || batch != nil }
+
+    /// Whether the next line continues a string, a quoted name or a comment.
+    var isInsideText: Bool { ![.nothing, .statement, .batch].contains(splitter.remainder) }
 
     /// Where the statement starts that is not complete, or else the line that comes next.
     package var nextLine: Int { isInsideStatement ? lineStarts.first?.line ?? lineCount : lineCount + 1 }
 
     /// Takes a line, without its end, and returns what is complete with it.
     package mutating func append(line: String) -> [Entry] {
+        // A carriage return alone also ends a line, but inside a string it is data.
+        let parts: [Substring.UTF8View] = line.utf8.split(separator: 0x0D, omittingEmptySubsequences: false)
+        return parts.indices.flatMap { index -> [Entry] in
+            if index == 0 || !isInsideText { lineCount += 1 }
+            return append(String(Substring(parts[index])), end: index + 1 < parts.count ? "\r" : "\n")
+        }
+    }
+
+    private mutating func append(_ line: String, end lineEnd: String) -> [Entry] {
         if !isInsideStatement { lineStarts.removeAll() }
-        lineCount += 1
         let lineOffset: Int = byteCount
         lineStarts.append((offset: lineOffset, line: lineCount))
-        splitter.append(line + "\n")
+        splitter.append(line + lineEnd)
         byteCount += line.utf8.count + 1
         var entries: [Entry] = []
         var end: Int = lineOffset
         var isFresh: Bool = lineStarts.count == 1
         while let piece = splitter.next() {
-            entries.append(entry(piece))
+            if let whole = joined(piece) { entries.append(whole) }
             end = piece.range.upperBound
             isFresh = true
         }
         // What is left of the line may be a command, which needs no semicolon.
-        if isFresh, splitter.remainder == .statement, startsCommand(line, from: end - lineOffset),
+        if isFresh, batch == nil, splitter.remainder == .statement, startsCommand(line, from: end - lineOffset),
             let piece = splitter.takeRemainder()
         {
             entries.append(entry(piece))
@@ -53,8 +66,29 @@ package struct ScriptReader {
 
     /// Takes what has no semicolon at the end of the input; nil when there is nothing.
     package mutating func takeRemainder() -> Entry? {
+        if var open = batch {
+            batch = nil
+            open.body.append(splitter.takeRemainder()?.text ?? "")
+            return Entry(text: open.prefix.text + (open.body.takeRemainder()?.text ?? ""), line: open.prefix.line)
+        }
         guard isInsideStatement, let piece = splitter.takeRemainder(), !piece.text.isEmpty else { return nil }
         return entry(piece)
+    }
+
+    /// The entry that a piece completes; nil while a batch continues.
+    private mutating func joined(_ piece: StatementSplitter.Piece) -> Entry? {
+        var text: String = piece.text
+        if batch == nil {
+            guard let statement = LevelPrefix(text)?.statement, statement.prefix(5).lowercased() == "begin" else {
+                return entry(piece)
+            }
+            batch = (Entry(text: String(text.dropLast(statement.count)), line: entry(piece).line), StatementSplitter())
+            text = statement
+        }
+        batch?.body.append(text + ";\n")
+        guard let prefix = batch?.prefix, let body = batch?.body.next() else { return nil }
+        batch = nil
+        return Entry(text: prefix.text + body.text, line: prefix.line)
     }
 
     private func entry(_ piece: StatementSplitter.Piece) -> Entry {
@@ -68,7 +102,9 @@ package struct ScriptReader {
     private func startsCommand(_ line: String, from offset: Int) -> Bool {
         var rest: Substring.UTF8View.SubSequence = Substring(line).utf8.dropFirst(max(0, offset))
         while let first = rest.first, first <= 0x20 || first == UInt8(ascii: ";") { rest = rest.dropFirst() }
-        let word = rest.prefix { $0 > 0x20 && $0 != UInt8(ascii: "'") }
-        return ClientCommand.words.contains(String(decoding: word, as: UTF8.self).lowercased())
+        let code: Substring = TextSpans(String(decoding: rest, as: UTF8.self)).withoutComments.drop(
+            while: \.isWhitespace)
+        let word: String = code.prefix { !$0.isWhitespace && $0 != "'" }.lowercased()
+        return word.hasPrefix("\\") || ClientCommand.words.contains(word) && LevelPrefix(String(code)) == nil
     }
 }

@@ -9,6 +9,10 @@ package struct Completion: Equatable, Sendable {
         case tables(keyspace: String?)
         /// Columns of a table.
         case columns(keyspace: String?, table: String)
+        case indexes(keyspace: String?)
+        /// User-defined types.
+        case types(keyspace: String?)
+        case roles
         /// Files whose path starts with the prefix.
         case files
     }
@@ -18,50 +22,46 @@ package struct Completion: Equatable, Sendable {
     package let subject: Subject
     /// Whether the cursor stands in a string, which a completion ends.
     package let isInString: Bool
+    /// The keywords that are possible besides the names of `subject`.
+    private var otherKeywords: [String] = []
 
-    /// - Parameter text: the statement so far, up to the cursor.
-    package init(text: String) {
-        let (statement, string): (String, String?) = Completion.lastStatement(text)
-        self.isInString = string != nil
-        if let string {
-            self.prefix = string
-            self.subject = Completion.subjectInString(Completion.words(statement).map { $0.lowercased() })
-            return
-        }
-        let words: [String] = Completion.words(statement)
-        let isInsideWord: Bool = text.last.map { Completion.isWordCharacter($0) || $0 == "." } ?? false
-        let last: String = isInsideWord ? words.last ?? "" : ""
-        let before: [String] = isInsideWord ? Array(words.dropLast()) : words
+    /// - Parameters:
+    ///   - text: the statement so far, up to the cursor.
+    ///   - following: the text after the cursor, which may name the table of a SELECT.
+    package init(text: String, following: String = "") {
+        let spans: TextSpans = TextSpans(text)
+        var raw: [String] = Completion.words(spans)
+        if let end = raw.lastIndex(of: ";") { raw.removeSubrange(...end) }
+        let open: TextSpans.Kind? = spans.isOpen ? spans.spans.last?.kind : nil
+        self.isInString = open == .string
+        let isInsideWord: Bool = open != nil || text.last.map { Completion.isWordCharacter($0) || $0 == "." } ?? false
+        let last: String = isInsideWord ? raw.popLast() ?? "" : ""
+        let levelWordCount: Int = Completion.levelWordCount(raw.map { $0.lowercased() })
+        raw.removeFirst(levelWordCount)
+        var words: [String] = raw.map { $0.lowercased() }
+        if words.first == "desc" { words[0] = "describe" }
         let parts: [Substring] = last.split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
-        let keyspace: String? = parts.count == 2 ? String(parts[0]) : nil
-        self.prefix = parts.last.map { String($0) } ?? ""
-        self.subject = Completion.subject(before.map { $0.lowercased() }, keyspace: keyspace, raw: before)
-    }
-
-    /// The last statement without its comments, and what the string has so far that is open at its end; the statement
-    /// then goes up to its quote.
-    private static func lastStatement(_ text: String) -> (code: String, string: String?) {
-        var code = ""
-        var open: (quote: Character, before: String)?
-        var rest = Substring(text)
-        while let character = rest.first {
-            if open == nil, rest.hasPrefix("--") || rest.hasPrefix("//") {
-                rest = rest.drop { $0 != "\n" }
-                continue
-            }
-            rest = rest.dropFirst()
-            if let quote = open?.quote {
-                if character == quote { open = nil }
-            } else if character == "'" || character == "\"" {
-                open = (quote: character, before: code)
-            } else if character == ";" {
-                code = ""
-                continue
-            }
-            code.append(character)
+        let keyspace: String? = parts.count == 2 ? Completion.name(parts[0]) : nil
+        self.prefix = String(isInString ? last.dropFirst() : parts.last ?? "")
+        if open == .comment {
+            self.subject = .keywords([])
+        } else if isInString {
+            self.subject = Completion.subjectInString(words)
+        } else if words.isEmpty {
+            self.subject = .keywords(levelWordCount > 0 ? LevelPrefix.verbs : Completion.statementStarts)
+        } else if let subject = Completion.commandSubject(words) {
+            self.subject = subject
+        } else {
+            let match: SyntaxMatch = SyntaxMatch(words)
+            let table: String? =
+                match.tableIndex.map { raw[$0] }
+                ?? Completion.words(TextSpans(following)).drop { $0.lowercased() != "from" }.dropFirst().first
+            let keywords: [String] =
+                keyspace == nil ? match.keywords + Completion.builtIns(match, words, hasPrefix: !prefix.isEmpty) : []
+            let names: Subject? = Completion.names(match.placeholders, keyspace: keyspace, table: table)
+            self.subject = names ?? .keywords(keywords)
+            if names != nil { self.otherKeywords = keywords }
         }
-        guard let open, open.quote == "'" else { return (code, nil) }
-        return (open.before, String(code.dropFirst(open.before.count + 1)))
     }
 
     /// - Parameter words: the statement up to the string.
@@ -71,54 +71,46 @@ package struct Completion: Equatable, Sendable {
         return .keywords(optionTexts(words))
     }
 
-    private static let tableStarters: Set<String> = [
-        "from", "into", "update", "truncate", "table", "columnfamily", "copy",
-    ]
-    private static let columnStarters: Set<String> = [
-        "where", "and", "set", "by", "if", "(", ",", "select", "distinct",
-    ]
-
-    private static func subject(_ words: [String], keyspace: String?, raw: [String]) -> Subject {
-        guard let last = words.last else { return .keywords(statementStarts) }
-        if let subject = commandSubject(words, keyspace: keyspace) { return subject }
-        if let options = options(words) ?? values(words) { return .keywords(options) }
-        if last == "keyspace" { return .keyspaces }
-        if tableStarters.contains(last) || keyspace != nil { return .tables(keyspace: keyspace) }
-        if columnStarters.contains(last), let table = table(in: words, raw) {
-            return .columns(keyspace: table.keyspace, table: table.name)
-        }
-        return .keywords(followers(words))
+    /// The names from the schema that fit the expected placeholders.
+    private static func names(_ expected: Set<String>, keyspace: String?, table: String?) -> Subject? {
+        if expected.contains("<keyspace>") { return .keyspaces }
+        if expected.contains("<table>") { return .tables(keyspace: keyspace) }
+        if expected.contains("<index>") { return .indexes(keyspace: keyspace) }
+        if expected.contains("<role>") { return .roles }
+        if !expected.isDisjoint(with: ["<type>", "<data_type>"]) { return .types(keyspace: keyspace) }
+        let parts: [String] = (table ?? "").split(separator: ".", maxSplits: 1).map { name($0) }
+        guard !expected.isDisjoint(with: ["<column>", "<selector>"]), let last = parts.last else { return nil }
+        return .columns(keyspace: parts.count == 2 ? parts[0] : nil, table: last)
     }
 
-    /// The table that a statement names, wherever it does.
-    private static func table(in words: [String], _ raw: [String]) -> (keyspace: String?, name: String)? {
-        for (index, word) in words.enumerated() where tableStarters.contains(word) && index + 1 < raw.count {
-            let parts: [Substring] = raw[index + 1].split(separator: ".", maxSplits: 1)
-            guard let name = parts.last else { return nil }
-            return (parts.count == 2 ? String(parts[0]) : nil, String(name))
-        }
-        return nil
+    /// A name as the schema stores it.
+    private static func name(_ word: Substring) -> String {
+        word.hasPrefix("\"") ? CommandWords.unquoted(String(word)) : word.lowercased()
     }
 
     static func isWordCharacter(_ character: Character) -> Bool {
         character.isLetter || character.isNumber || character == "_" || character == "\""
     }
 
-    /// Words with the dots inside of them; other symbols stand alone.
-    private static func words(_ text: String) -> [String] {
-        var words: [String] = []
-        var word = ""
-        for character in text {
-            if isWordCharacter(character) || character == "." {
-                word.append(character)
-                continue
+    /// Strings, names with the dots inside them, and single symbols.
+    private static func words(_ text: TextSpans) -> [String] {
+        var words: [String] = [""]
+        for span in text.spans {
+            switch span.kind {
+            case .comment: words.append("")
+            case .string: words += [span.text.hasPrefix("$") ? "'" + span.text : span.text, ""]
+            case .quotedName: words[words.count - 1] += span.text
+            case .code:
+                for character in span.text {
+                    if isWordCharacter(character) || character == "." {
+                        words[words.count - 1].append(character)
+                    } else {
+                        words += character.isWhitespace ? [""] : [String(character), ""]
+                    }
+                }
             }
-            if !word.isEmpty { words.append(word) }
-            word = ""
-            if !character.isWhitespace { words.append(String(character)) }
         }
-        if !word.isEmpty { words.append(word) }
-        return words
+        return words.filter { !$0.isEmpty }
     }
 
     /// The candidates that start with what was typed, in its case of letters, in their order and each once.
@@ -127,8 +119,10 @@ package struct Completion: Equatable, Sendable {
         let lower: String = prefix.lowercased()
         let isLowerCase: Bool = prefix.first?.isLowercase ?? false
         var found: [String] = []
-        for candidate in candidates where candidate.lowercased().hasPrefix(lower) {
-            let isKeyword: Bool = candidate == candidate.uppercased()
+        for candidate in candidates + otherKeywords {
+            // A name that needs quotes is also found without them.
+            guard [lower, "\"" + lower].contains(where: candidate.lowercased().hasPrefix) else { continue }
+            let isKeyword: Bool = candidate == candidate.uppercased() && !candidate.hasPrefix("\"")
             let shown: String = isKeyword && isLowerCase ? candidate.lowercased() : candidate
             if !found.contains(shown) { found.append(shown) }
         }
@@ -148,12 +142,10 @@ package struct Completion: Equatable, Sendable {
         "ANY", "ONE", "TWO", "THREE", "QUORUM", "ALL", "LOCAL_QUORUM", "EACH_QUORUM", "SERIAL", "LOCAL_SERIAL",
         "LOCAL_ONE",
     ]
-    static let statementStarts: [String] = [
-        "ALTER", "APPLY", "BEGIN", "CAPTURE", "CLEAR", "CONSISTENCY", "COPY", "CREATE", "DELETE", "DESCRIBE", "DROP",
-        "ELAPSED", "EXIT", "EXPAND", "EXPLAIN", "GRANT", "HELP", "HISTORY", "INSERT", "LIST", "LOGIN", "PAGING", "QUIT",
-        "REVOKE", "SELECT", "SERIAL",
-        "SHOW", "SOURCE", "TRACING", "TRUNCATE", "UPDATE", "USE",
-    ]
+    static let statementStarts: [String] = Set(
+        SyntaxMatch([]).keywords
+            + ClientCommand.words.subtracting(["?", "cls", "desc"]).map { $0.uppercased() }
+    ).sorted()
     static let keywords: [String] = [
         "ADD", "AGGREGATE", "ALL", "ALLOW", "ALTER", "AND", "APPLY", "AS", "ASC", "BATCH", "BEGIN", "BY", "CALLED",
         "CAST", "CLUSTERING", "COMPACT", "CONTAINS", "COUNT", "COUNTER", "CREATE", "CUSTOM", "DELETE", "DESC",

@@ -2,9 +2,9 @@
 package enum Key: Equatable, Sendable {
     case character(Character)
     case enter, tab, backspace, delete, escape
-    case left, right, up, down, home, end, wordLeft, wordRight
+    case left, right, up, down, home, end, wordLeft, wordRight, pageUp
     case killToEnd, killToStart, killWordBack, killWordForward, yank, transpose
-    case interrupt, endOfInput, search, clearScreen, cancelSearch
+    case interrupt, endOfInput, search, clearScreen, cancelSearch, suspend, openEditor
     /// What was pasted from a clipboard: text, whatever bytes it has. Nil when it is more than we take.
     case pasted([UInt8]?)
     /// A sequence that means nothing to us.
@@ -17,6 +17,8 @@ struct KeyDecoder {
         case ground
         /// Behind the Escape character.
         case escape
+        /// After Ctrl-X.
+        case controlX
         /// Inside of `ESC [ … letter`.
         case sequence
         /// Behind `ESC O`.
@@ -49,6 +51,9 @@ struct KeyDecoder {
         switch place {
         case .ground: return start(byte)
         case .escape: return behindEscape(byte)
+        case .controlX:
+            place = .ground
+            return byte == 0x05 ? .openEditor : start(byte)
         case .shortSequence:
             place = .ground
             return KeyDecoder.arrow(byte, modifier: nil)
@@ -109,6 +114,9 @@ struct KeyDecoder {
         case 0x1B:
             place = .escape
             return nil
+        case 0x18:
+            place = .controlX
+            return nil
         case 0x20..<0x7F: return .character(Character(Unicode.Scalar(byte)))
         case 0xC2...0xDF: return begin(byte, missing: 1)
         case 0xE0...0xEF: return begin(byte, missing: 2)
@@ -147,6 +155,7 @@ struct KeyDecoder {
         case 0x15: .killToStart
         case 0x17: .killWordBack
         case 0x19: .yank
+        case 0x1A: .suspend
         default: .unknown
         }
     }
@@ -178,6 +187,7 @@ struct KeyDecoder {
             switch numbers.first {
             case "1", "7": return .home
             case "3": return .delete
+            case "5": return .pageUp
             case "4", "8": return .end
             default: return .unknown
             }

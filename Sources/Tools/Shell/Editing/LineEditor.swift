@@ -14,6 +14,10 @@ package struct LineEditor: Sendable {
         /// Tab: somebody who knows the schema may insert something.
         case wantsCompletion
         case clearScreen
+        /// Ctrl-Z.
+        case suspend
+        /// Ctrl-X Ctrl-E.
+        case openEditor
     }
 
     private struct Search: Equatable {
@@ -92,6 +96,8 @@ package struct LineEditor: Sendable {
         case .tab: return .wantsCompletion
         case .interrupt: return .interrupted
         case .clearScreen: return .clearScreen
+        case .suspend: return .suspend
+        case .openEditor: return .openEditor
         case .endOfInput:
             if text.isEmpty { return .ended }
             removeForward()
@@ -108,7 +114,7 @@ package struct LineEditor: Sendable {
         case .yank: insert(killed)
         case .transpose: transpose()
         case .pasted(let bytes): return paste(bytes)
-        case .escape, .cancelSearch, .unknown: break
+        case .escape, .cancelSearch, .pageUp, .unknown: break
         }
         return nil
     }

@@ -35,7 +35,8 @@ package struct LineHistory: Equatable, Sendable {
         if let rest = reader.takeRemainder() { entries.append(rest) }
         return entries.contains { entry in
             let words: [String] = CommandWords.split(entry.text)
-            return words.count > 2 && words[0].lowercased() == "login" || StatementSecrets.areIn(entry.text)
+            return words.count > 2 && words[0].lowercased() == "login"
+                || StatementSecrets.areIn(LevelPrefix(entry.text)?.statement ?? entry.text)
         }
     }
 
@@ -43,7 +44,9 @@ package struct LineHistory: Equatable, Sendable {
     ///
     /// - Parameter isSecret: whether it is a part of something with a password.
     package mutating func add(_ text: String, isSecret: Bool = false) {
-        let entry: String = text.split(separator: "\n").joined(separator: " ")
+        // A comment at the end of a line would swallow the lines that are joined to it.
+        let code: String = text.contains("\n") ? TextSpans(text).withoutComments : text
+        let entry: String = code.split(separator: "\n").joined(separator: " ")
         guard !entry.allSatisfy({ $0.isWhitespace }), entry != entries.last,
             entry.utf8.count <= LineHistory.entryByteLimit
         else { return }

@@ -1,83 +1,149 @@
-/// What HELP says of statements of the language.
+/// Help on the statements that read and write data, and on their values.
 extension HelpText {
-    static let statements: [(name: String, otherName: String, text: String)] = [
-        (
-            "ALTER", "ALTER TABLE",
+    static let dataStatements: [HelpTopic] = [
+        HelpTopic(
+            "SELECT",
+            syntax: """
+                SELECT [JSON] [DISTINCT] {* | {<selector> [AS <name>]} [, …]} FROM <table>
+                  [WHERE <relation> [AND …]] [GROUP BY <selector> [, …]]
+                  [ORDER BY {<column> [ASC | DESC | ANN OF <value>]} [, …]]
+                  [PER PARTITION LIMIT <number>] [LIMIT <number>] [ALLOW FILTERING]
+                  [USING TIMEOUT <duration>]
+                """,
             """
-            ALTER TABLE <table> ADD [IF NOT EXISTS] <column> <type> [, …] | DROP [IF EXISTS] <column> [, …]
-                              | RENAME <column> TO <column> | WITH <option> = <value> [AND …]
-            ALTER KEYSPACE <keyspace> WITH replication = {…} [AND durable_writes = true | false]
-            ALTER TYPE <type> ADD <field> <type> | RENAME <field> TO <field>
-            """
-        ),
-        (
-            "BATCH", "BEGIN",
-            """
-            BEGIN [UNLOGGED | COUNTER] BATCH [USING TIMESTAMP <microseconds>]
-              <insert, update or delete>; …
-            APPLY BATCH;
-            """
-        ),
-        (
-            "CREATE", "CREATE TABLE",
-            """
-            CREATE KEYSPACE [IF NOT EXISTS] <keyspace>
-              WITH replication = {'class': 'NetworkTopologyStrategy', '<datacenter>': <replication factor>};
-            CREATE TABLE [IF NOT EXISTS] <table>
-              (<column> <type> [STATIC], …, PRIMARY KEY ((<partition key>), <clustering columns>))
-              [WITH CLUSTERING ORDER BY (<column> DESC) AND <option> = <value>];
-            CREATE TYPE [IF NOT EXISTS] <type> (<field> <type>, …);
+            A selector is a column, a function call or arithmetic on them. Without the
+            partition key or an indexed column in WHERE, all partitions are scanned.
 
-            for example  CREATE TABLE visits (page text, at timestamp, who text, PRIMARY KEY ((page), at));
+              SELECT at, who FROM visits WHERE page = '/' AND at > '2025-01-01' LIMIT 10;
+            """),
+        HelpTopic(
+            "INSERT",
+            syntax: """
+                INSERT INTO <table> (<column> [, …]) VALUES (<value> [, …])
+                  [IF NOT EXISTS] [USING <parameter> [AND …]]
+                INSERT INTO <table> JSON '<object>' [DEFAULT {NULL | UNSET}]
+                  [IF NOT EXISTS] [USING <parameter> [AND …]]
+                """,
             """
-        ),
-        (
-            "DELETE", "",
-            "DELETE [<column>, …] FROM <table> [USING TIMESTAMP <microseconds>] WHERE <key> = <value> [AND …] [IF EXISTS]"
-        ),
-        ("DROP", "", "DROP KEYSPACE | TABLE | TYPE [IF EXISTS] <name>"),
-        (
-            "EXPLAIN", "",
-            """
-            EXPLAIN SELECT …                shows the query plan and its estimated cost
-            EXPLAIN ANALYZE SELECT …        runs the query and shows what it read
-            """
-        ),
-        (
-            "INSERT", "",
-            """
-            INSERT INTO <table> (<column>, …) VALUES (<value>, …) [IF NOT EXISTS] [USING TTL <seconds>]
-            INSERT INTO <table> JSON '{"<column>": <value>, …}'
+            Writes a row, whether or not it exists.
 
-            for example  INSERT INTO users (id, name, tags) VALUES (1, 'Anna', {'new'});
+              INSERT INTO users (id, name, tags) VALUES (1, 'Anna', {'new'});
+            """),
+        HelpTopic(
+            "UPDATE",
+            syntax: """
+                UPDATE <table> [USING <parameter> [AND …]]
+                  SET {<column> <operator> <value>} [, …] WHERE <relation> [AND …]
+                  [IF {EXISTS | <relation> [AND …]}]
+                """,
             """
-        ),
-        (
-            "SELECT", "",
-            """
-            SELECT [DISTINCT] * | <column>, … | count(*) FROM <table>
-              [WHERE <column> = <value> AND <clustering column> > <value> …]
-              [GROUP BY …] [ORDER BY <clustering column> [DESC]] [PER PARTITION LIMIT <n>] [LIMIT <n>]
-              [ALLOW FILTERING]
+            Writes columns, and creates the row if necessary. SET takes =, += and -=.
+            IF makes the statement a lightweight transaction.
 
-            Without the full partition key in WHERE, all partitions are scanned.
+              UPDATE users SET tags += {'paid'} WHERE id = 1 IF name = 'Anna';
+            """),
+        HelpTopic(
+            "DELETE",
+            syntax: """
+                DELETE [<column> [, …]] FROM <table> [USING <parameter> [AND …]]
+                  WHERE <relation> [AND …] [IF {EXISTS | <relation> [AND …]}]
+                """,
             """
-        ),
-        ("TRUNCATE", "", "TRUNCATE [TABLE] <table>        removes all rows"),
+            Deletes columns, a row, a range of rows or a partition. TTL is not allowed.
+
+              DELETE FROM visits WHERE page = '/' AND at < '2025-01-01';
+            """),
+        HelpTopic(
+            "BATCH", aliases: ["BEGIN", "BEGIN BATCH", "APPLY", "APPLY BATCH"],
+            syntax: """
+                BEGIN [UNLOGGED | COUNTER] BATCH [USING TIMESTAMP <microseconds>]
+                  {<insert> | <update> | <delete>} [; …]
+                APPLY BATCH
+                """,
+            """
+            A batch is logged by default: if any part is applied, all of it eventually is.
+            A batch with IF must stay within one partition.
+            """),
+        HelpTopic(
+            "EXPLAIN", aliases: ["EXPLAIN ANALYZE"],
+            syntax: "EXPLAIN [ANALYZE] <select>",
+            """
+            Shows the query plan and its estimated cost. ANALYZE also runs the query and
+            shows what it read.
+            """),
+        HelpTopic(
+            "TRUNCATE",
+            syntax: "TRUNCATE [TABLE] <table> [USING TIMEOUT <duration>]",
+            "Removes all rows of the table on all nodes."),
+        HelpTopic("USE", syntax: "USE <keyspace>", "Sets the keyspace for unqualified names."),
+    ]
+
+    static let subjects: [HelpTopic] = [
+        HelpTopic(
+            "CANCEL", aliases: ["KILL"],
+            """
+            Ctrl-C cancels the current read. To cancel another client's, delete its row on
+            the node that coordinates it. Writes cannot be cancelled.
+
+              SELECT id, elapsed_ms, statement FROM system_views.running_statements;
+              DELETE FROM system_views.running_statements
+                WHERE id = 5b1f0c9e-7a44-3d02-9c11-6e0d2a8f41b7;
+            """),
+        HelpTopic(
+            "TYPES", aliases: Completion.types.filter { $0 != "vector" }.map { $0.uppercased() },
+            """
+            Text         text varchar ascii        'it''s'
+            Integers     tinyint smallint int bigint varint counter
+            Fractions    float double decimal      1.5
+            Time         timestamp                 '2025-03-04 12:00:00+0100'
+                         date time duration        '2025-03-04'  '12:00:00'  1h30m
+            Identifiers  uuid timeuuid             uuid()  now()
+            Other        boolean blob inet         true  0xcafe  '10.0.0.1'
+            Collections  list<T> set<T> map<K, V>  [1, 2]  {1, 2}  {'a': 1}
+            Composite    tuple<T, …> frozen<T>     (1, 'a')
+                         vector<float, N>          [0.5, 1.0]
+                         user-defined types        {city: 'Oslo'}
+            """),
+        HelpTopic(
+            "JSON", aliases: ["INSERT JSON", "SELECT JSON"],
+            """
+            Rows and single values can be read and written as JSON. INSERT JSON sets the
+            columns that the object omits to null, unless you add DEFAULT UNSET.
+
+              SELECT JSON id, name FROM users;
+              INSERT INTO users JSON '{"id": 1, "name": "Anna"}' DEFAULT UNSET;
+              SELECT to_json(tags) FROM users;
+              UPDATE users SET tags = from_json('["new"]') WHERE id = 1;
+            """),
+        HelpTopic(
+            "VECTORS", aliases: ["VECTOR", "ANN"],
+            """
+            ORDER BY … ANN OF finds approximate nearest neighbors with an SAI index.
+
+              CREATE TABLE texts (id int PRIMARY KEY, meaning vector<float, 3>);
+              CREATE INDEX ON texts (meaning) USING 'sai';
+              SELECT id FROM texts ORDER BY meaning ANN OF [1, 0, 0] LIMIT 10;
+            """),
+    ]
+
+    static let functions: HelpTopic = HelpTopic(
+        "FUNCTIONS", aliases: ["AGGREGATES"],
+        functionGroups.map { "\($0.title):\n" + TextLayout.paragraph($0.names, indent: "  ", width: 78) }.joined()
+            + "\n<type>_as_blob and blob_as_<type> convert to and from blobs.\n\n"
+            + "  SELECT to_date(at), writetime(who), cast(at AS text) FROM visits;")
+
+    static let functionGroups: [(title: String, names: String)] = [
+        ("Aggregates", "count min max sum avg"),
+        ("Keys and cells", "token ttl writetime maxwritetime"),
+        ("Identifiers", "uuid now current_timeuuid min_timeuuid max_timeuuid"),
+        ("Time", "current_timestamp current_date current_time to_date to_timestamp to_unix_timestamp floor"),
+        ("Conversion", "cast to_json from_json"),
+        ("Mathematics", "abs exp log log10 round"),
         (
-            "TYPES", "",
-            """
-            ascii bigint blob boolean counter date decimal double duration float inet int smallint text time timestamp
-            timeuuid tinyint uuid varint; list<…> set<…> map<…, …> tuple<…> frozen<…> vector<float, n>; user-defined types
-            """
+            "Collections",
+            "map_keys map_values collection_count collection_min collection_max collection_sum collection_avg"
         ),
-        (
-            "UPDATE", "",
-            """
-            UPDATE <table> [USING TTL <seconds>] SET <column> = <value> [, …] WHERE <key> = <value> [AND …]
-              [IF EXISTS | IF <column> = <value> …]
-            """
-        ),
-        ("USE", "", "USE <keyspace>                  sets the current keyspace"),
+        ("Vectors", "similarity_cosine similarity_euclidean similarity_dot_product"),
+        ("Masking", "mask_null mask_default mask_replace mask_inner mask_outer mask_hash"),
     ]
 }

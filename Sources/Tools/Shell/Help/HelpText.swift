@@ -1,124 +1,40 @@
-/// What HELP says.
-enum HelpText {
-    static let overview: String = """
+/// The topics of HELP. Every page fits 80 columns.
+package enum HelpText {
+    static let statements: [HelpTopic] =
+        dataStatements + schemaStatements + [describe] + roleStatements + unsupportedStatements
 
-        Documented shell commands:
-        ===========================
-        """
+    private static let all: [HelpTopic] = commands + [copy, functions] + statements + subjects
 
-    static let statementOverview: String = """
+    /// The names of all topics, sorted.
+    package static var topics: [String] { all.map(\.name).sorted() }
 
-        CQL help topics:
-        ================
-        """
-
-    /// The names of the topics on statements, sorted.
-    static var statementTopics: [String] { statements.map(\.name) }
-
-    /// The names of the topics, sorted.
-    static var topics: [String] { texts.map(\.name) }
-
-    static func text(_ topic: String) -> String? {
-        let wanted: String = topic.uppercased()
-        return (texts + statements).first { $0.name == wanted || $0.otherName == wanted }?.text
+    /// What HELP shows without a topic.
+    package static var overview: String {
+        let own: [String] = (commands + [copy, describe]).map(\.name).sorted()
+        return "\nDocumented shell commands:\n===========================\n" + NameColumns.drawn(own)
+            + "\nCQL help topics:\n================\n" + NameColumns.drawn(topics.filter { !own.contains($0) })
+            + "\nUse HELP <topic> for details."
     }
 
-    private static let texts: [(name: String, otherName: String, text: String)] = [
-        (
-            "CAPTURE", "",
-            """
-            CAPTURE '<file>'   appends the results of statements to a file instead of showing them
-            CAPTURE OFF        shows results again
-            CAPTURE            shows whether results are captured
-            """
-        ),
-        ("CLEAR", "CLS", "CLEAR | CLS        clears the screen"),
-        (
-            "CONSISTENCY", "",
-            """
-            CONSISTENCY <level>   sets the consistency level: ANY, ONE, TWO, THREE, QUORUM, ALL, LOCAL_ONE,
-                                  LOCAL_QUORUM, EACH_QUORUM, and for reads SERIAL and LOCAL_SERIAL
-            CONSISTENCY           shows the level
-            """
-        ),
-        (
-            "COPY", "",
-            """
-            COPY <table> [(<column>, …)] TO '<file>' | STDOUT [WITH <option> = <value> [AND …]]
-            COPY <table> [(<column>, …)] FROM '<file>' | STDIN [WITH <option> = <value> [AND …]]
+    /// The page of a topic such as `create index` or `CREATE_INDEX`.
+    ///
+    /// A part of several names, such as `DROP` or `INDEX`, gives the syntax of each.
+    package static func text(_ topic: String) -> String? {
+        let wanted: String = String(topic.uppercased().map { $0 == "_" ? " " : $0 })
+        if let exact = all.first(where: { $0.name == wanted }) { return exact.page }
+        let related: [HelpTopic] = all.filter { " \($0.name) ".contains(" \(wanted) ") }
+        if related.count > 1 {
+            return related.map(\.syntax).joined(separator: "\n")
+                + "\n\nFor details, name one statement, as in HELP \(related[0].name)."
+        }
+        return (all.first { $0.aliases.contains(wanted) } ?? related.first)?.page
+    }
 
-            exports the rows of a table to a CSV file, or imports them from one; on standard
-            input, end the rows with a line containing only a backslash and a period.
-
-            for both        DELIMITER ',' · QUOTE '"' · ESCAPE '\\' · HEADER false · NULL '' · DATETIMEFORMAT ·
-                            DECIMALSEP '.' · THOUSANDSSEP '' · BOOLSTYLE 'True,False' · REPORTFREQUENCY 0.25 ·
-                            ESCAPEFORMULAS false
-            TO              PAGESIZE 1000 · BEGINTOKEN · ENDTOKEN · MAXOUTPUTSIZE -1 · FLOATPRECISION ·
-                            DOUBLEPRECISION (both exact by default)
-            FROM            ENCODING 'UTF-8' · MAXROWS -1 · SKIPROWS 0 · SKIPCOLS '' · TTL · INGESTRATE · MAXATTEMPTS 5 ·
-                            MAXBATCHSIZE 10 · MAXPARSEERRORS -1 · MAXINSERTERRORS 1000 ·
-                            ERRFILE 'import_<keyspace>_<table>.err'
-            """
-        ),
-        (
-            "DESCRIBE", "DESC",
-            """
-            DESCRIBE CLUSTER                           the cluster's name, partitioner and snitch
-            DESCRIBE [FULL] SCHEMA                     CQL that recreates the whole schema
-            DESCRIBE KEYSPACES | TABLES | TYPES | FUNCTIONS | AGGREGATES    names
-            DESCRIBE KEYSPACE [<name>]                 CQL that recreates a keyspace
-            DESCRIBE TABLE | INDEX | MATERIALIZED VIEW | TYPE | FUNCTION | AGGREGATE [<keyspace>.]<name>
-            DESCRIBE <name>                            the schema object with that name
-            """
-        ),
-        (
-            "ELAPSED", "",
-            """
-            ELAPSED ON | OFF   enables or disables the elapsed time of each statement
-            ELAPSED            shows the setting
-            """
-        ),
-        ("EXIT", "QUIT", "EXIT | QUIT        leaves the shell"),
-        (
-            "EXPAND", "",
-            """
-            EXPAND ON | OFF    enables or disables vertical output, one block per row
-            EXPAND             shows the setting
-            """
-        ),
-        ("HELP", "?", "HELP [<topic> …]   lists the topics, or shows help on the given ones"),
-        ("HISTORY", "", "HISTORY [<n>]      shows the most recent statements"),
-        ("LOGIN", "", "LOGIN <user> ['<password>']    logs in as another user; prompts for the password if omitted"),
-        (
-            "PAGING", "",
-            """
-            PAGING ON | OFF    fetches results page by page, or all at once
-            PAGING <n>         sets the page size in rows
-            PAGING             shows the setting
-            """
-        ),
-        (
-            "SERIAL", "SERIAL CONSISTENCY",
-            "SERIAL CONSISTENCY [SERIAL | LOCAL_SERIAL]    sets or shows the serial consistency level"
-        ),
-        (
-            "SHOW", "",
-            """
-            SHOW VERSION            versions of the shell, the server, CQL and the native protocol
-            SHOW HOST               where the shell is connected
-            SHOW CONSISTENCY        the consistency and serial consistency levels
-            SHOW SESSION <id>       a tracing session
-            SHOW REPLICAS <token> [<keyspace>]    the replicas of a token
-            """
-        ),
-        ("SOURCE", "", "SOURCE '<file>'    executes the statements in a file"),
-        (
-            "TRACING", "",
-            """
-            TRACING ON | OFF   enables or disables request tracing
-            TRACING            shows the setting
-            """
-        ),
-        ("UNICODE", "", "UNICODE            shows the text encoding, which is always UTF-8"),
-    ]
+    /// The pages for the arguments of HELP, which name one topic or one each; nil if a topic is unknown.
+    static func pages(_ words: [String]) -> String? {
+        if words.isEmpty { return overview }
+        if let page = text(words.joined(separator: " ")) { return "\n\(page)\n" }
+        let pages: [String] = words.compactMap { text($0) }
+        return pages.count == words.count ? pages.map { "\n\($0)\n" }.joined(separator: "\n") : nil
+    }
 }

@@ -27,6 +27,11 @@ enum ClockText {
         return text + "+0000"
     }
 
+    /// `12`, or `12.345` with the fraction.
+    static func milliseconds(nanoseconds: UInt64, hasFraction: Bool) -> String {
+        String(nanoseconds / 1_000_000) + (hasFraction ? "." + padded(Int64(nanoseconds / 1_000 % 1_000), 3) : "")
+    }
+
     private static func padded(_ number: Int64, _ width: Int) -> String {
         let digits = String(number)
         return String(repeating: "0", count: max(0, width - digits.count)) + digits

@@ -23,7 +23,7 @@ package struct ResultTable: Sendable {
         if hasHeader {
             let header: String = zip(names, widths).map { $0.leftAligned(to: $1) }.joined(separator: " | ")
             text += " " + ResultTable.withoutLastBlanks(header) + "\n"
-            text += "-" + widths.map { String(repeating: "-", count: $0) }.joined(separator: "-+-") + "-\n"
+            text += ResultTable.rule(widths)
         }
         for row in rows {
             text += " " + zip(row, widths).map { $0.rightAligned(to: $1) }.joined(separator: " | ") + "\n"
@@ -35,7 +35,7 @@ package struct ResultTable: Sendable {
     var width: Int { widths.reduce(0) { $0 + $1 + 3 } - 1 }
 
     /// The widest of each column.
-    private var widths: [Int] {
+    var widths: [Int] {
         var widths: [Int] = names.map(\.width)
         for row in rows {
             for (index, value) in row.enumerated() where index < widths.count {
@@ -47,13 +47,14 @@ package struct ResultTable: Sendable {
 
     /// One block for each row, one line for each column.
     ///
-    /// - Parameter firstNumber: the number of the first row here.
-    package func drawnExpanded(firstNumber: Int) -> String {
+    /// - Parameters:
+    ///   - firstNumber: the number of the first row here.
+    ///   - screenWidth: limits the rule above each block. Values stay on one line, so that they can be copied.
+    package func drawnExpanded(firstNumber: Int, screenWidth: Int = .max) -> String {
         if rows.isEmpty { return drawn(hasHeader: true, hasLastBlank: true) }
         let nameWidth: Int = names.map(\.width).max() ?? 0
         let valueWidth: Int = rows.joined().map(\.width).max() ?? 0
-        let line: String =
-            "-" + String(repeating: "-", count: nameWidth) + "-+-" + String(repeating: "-", count: valueWidth) + "-\n"
+        let line: String = ResultTable.rule([nameWidth, max(0, min(valueWidth, screenWidth - nameWidth - 5))])
         var text = ""
         for (index, row) in rows.enumerated() {
             text += "@ Row \(firstNumber + index)\n" + line
@@ -65,7 +66,12 @@ package struct ResultTable: Sendable {
         return text
     }
 
-    private static func withoutLastBlanks(_ text: String) -> Substring {
+    /// The line under a header.
+    static func rule(_ widths: [Int]) -> String {
+        "-" + widths.map { String(repeating: "-", count: $0) }.joined(separator: "-+-") + "-\n"
+    }
+
+    static func withoutLastBlanks(_ text: String) -> Substring {
         var text = Substring(text)
         while text.hasSuffix(" ") { text = text.dropLast() }
         return text

@@ -1,9 +1,12 @@
 import Environment
+import Primitives
 
 /// Reads statements from a person, one line after the other, until they leave.
 struct InteractiveLoop {
     private enum LineEvent {
         case line(String)
+        /// The line so far is to be opened in the external editor.
+        case edit(String)
         case interrupted
         case ended
     }
@@ -21,6 +24,8 @@ struct InteractiveLoop {
     private var typedOffset = 0
     /// The lines of the statement that is being typed.
     private var pendingLines: [String] = []
+    /// The previous input with its line breaks and comments, for EDIT.
+    private var previousInput: String?
     private var historyPath: String?
 
     private static let continuation: String = "   ... "
@@ -50,6 +55,8 @@ struct InteractiveLoop {
             case .interrupted:
                 reader = ScriptReader()
                 pendingLines = []
+            case .edit(let line):
+                if await !edit(line) { editor.giveBack(pasted: Array(line.utf8)) }
             case .line(let line):
                 if await enter(line) { return }
             }
@@ -58,30 +65,52 @@ struct InteractiveLoop {
 
     /// Takes a line and executes what is complete; true when the person wants to leave.
     private mutating func enter(_ line: String) async -> Bool {
+        let command: ClientCommand? =
+            reader.isInsideText ? nil : ClientCommand.parse(String(line.dropLast(line.hasSuffix(";") ? 1 : 0)))
+        // No statement contains a backslash, so a shortcut also works in the middle of one. A word may be a name there.
+        let isShortcut: Bool = command != nil && line.first { !$0.isWhitespace } == "\\"
+        if command == .edit, terminal.isInputTerminal, isShortcut || !reader.isInsideStatement {
+            _ = await edit("")
+            return false
+        }
+        if reader.isInsideStatement, isShortcut {
+            var separate: ScriptReader = ScriptReader()
+            return await execute(separate.append(line: line))
+        }
         let entries: [ScriptReader.Entry] = reader.append(line: line)
         pendingLines.append(line)
         if !reader.isInsideStatement {
             await remember()
             pendingLines = []
         }
+        if reader.isInsideStatement, command == .exit || command == .help(topics: []) {
+            terminal.writeError("A statement is in progress. End it with ; or discard it with Ctrl-C. \\q exits.\n")
+        }
+        return await execute(entries)
+    }
+
+    /// Executes entries in order; true when one of them exits the shell.
+    private mutating func execute(_ entries: [ScriptReader.Entry]) async -> Bool {
         let session: ShellSession = self.session
         for (index, entry) in entries.enumerated() {
             // The rows of a COPY may have been pasted with it.
-            let readsPasted: Bool = editor.hasPasted && CopyCommand.readsInput(entry.text)
+            let readsPasted: Bool =
+                editor.hasPasted && CopyCommand.readsInput(LevelPrefix(entry.text)?.statement ?? entry.text)
             if readsPasted { session.inputLines.put(editor.takePastedText()) }
             let (outcome, isInterrupted) = await running.run(on: host) { await session.run(entry, source: nil) }
             if outcome == .exit { return true }
             if readsPasted { editor.giveBack(pasted: session.inputLines.takeRest()) }
-            if isInterrupted {
-                forgetRest(isMore: index + 1 < entries.count)
+            let stopsOnError: Bool = await session.settings.stopsOnError
+            if isInterrupted || outcome == .failed && stopsOnError {
+                forgetRest(isMore: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
                 break
             }
         }
         return false
     }
 
-    /// After Ctrl-C nothing is executed that was typed or pasted with the statement.
-    private mutating func forgetRest(isMore: Bool) {
+    /// Discards what was typed or pasted with the statement.
+    private mutating func forgetRest(isMore: Bool, cause: String) {
         let isForgotten: Bool = isMore || reader.isInsideStatement || editor.hasPasted || typedOffset < typed.count
         editor.dropPasted()
         typed = []
@@ -89,8 +118,37 @@ struct InteractiveLoop {
         reader = ScriptReader()
         pendingLines = []
         if isForgotten {
-            terminal.writeError("Interrupted: the input after this statement was not executed.\n")
+            terminal.writeError("\(cause): the input after this statement was not executed.\n")
         }
+    }
+
+    /// Opens the statement in progress, or else the previous one, in the user's editor, and enters what is saved.
+    ///
+    /// - Returns: false if nothing was entered. The statement in progress is then kept.
+    private mutating func edit(_ line: String) async -> Bool {
+        let current: String = (pendingLines + (line.isEmpty ? [] : [line])).joined(separator: "\n")
+        let text: String = current.isEmpty ? previousInput ?? editor.history.entries.last ?? "" : current
+        let original: [UInt8] = text.isEmpty ? [] : Array((text + "\n").utf8)
+        let command: String =
+            ["VISUAL", "EDITOR"].compactMap { terminal.environmentVariable($0) }.first { !$0.isEmpty } ?? "vi"
+        let problem: String
+        do {
+            let (status, saved): (Int32, [UInt8]) = try await terminal.edit(original, with: command, on: host.disk)
+            if status == 0, saved != original {
+                let lines: [UInt8] = try TextDecoder.decode(saved)
+                editor.giveBack(pasted: lines + (lines.last == 0x0A ? [] : [0x0A]) + editor.takePastedText())
+                reader = ScriptReader()
+                pendingLines = []
+                return true
+            }
+            problem =
+                status == 0
+                ? "The text is unchanged" : "The editor '\(command)' ($VISUAL or $EDITOR) exited with status \(status)"
+        } catch {
+            problem = "Could not edit the statement: \(error)"
+        }
+        terminal.writeError(problem + ". Nothing was executed.\n")
+        return false
     }
 
     // MARK: History
@@ -106,11 +164,10 @@ struct InteractiveLoop {
     }
 
     private mutating func remember() async {
-        let hasComment: Bool = pendingLines.contains { $0.contains("--") || $0.contains("//") }
-        // A line that ends in a comment would swallow those that are joined to it.
         let whole: String = pendingLines.joined(separator: "\n")
         let isSecret: Bool = LineHistory.hasPassword(whole)
-        for text in hasComment ? pendingLines : [whole] { editor.history.add(text, isSecret: isSecret) }
+        editor.history.add(whole, isSecret: isSecret)
+        if !whole.allSatisfy(\.isWhitespace) { previousInput = whole }
         await session.setHistory(editor.history.shown)
         guard let historyPath, let home = terminal.environmentVariable("HOME") else { return }
         do {
@@ -173,7 +230,19 @@ struct InteractiveLoop {
             terminal.write("\u{1B}[H\u{1B}[2J")
             screen.forget()
             return nil
+        case .openEditor:
+            draw(prompt)
+            terminal.write(screen.finish())
+            return .edit(String(editor.text))
+        case .suspend:
+            terminal.write(screen.finish() + "\u{1B}[?2004l")
+            terminal.leaveRawMode()
+            terminal.suspend()
+            _ = terminal.enterRawMode()
+            terminal.write("\u{1B}[?2004h")
+            return nil
         case .wantsCompletion:
+            draw(prompt)
             await complete()
             return nil
         }
@@ -196,7 +265,7 @@ struct InteractiveLoop {
 
     private mutating func complete() async {
         let statement: String = (pendingLines + [editor.textBeforeCursor]).joined(separator: "\n")
-        let completion = Completion(text: statement)
+        let completion = Completion(text: statement, following: String(editor.text[editor.cursor...]))
         let candidates: [String] = completion.matching(
             await session.candidates(for: completion.subject, startingWith: completion.prefix))
         guard let first = candidates.first else { return }

@@ -1,4 +1,5 @@
 package import Driver
+import Primitives
 
 /// Who logs in, as far as it has been said: it is put together from places that may say it, the most important first.
 package struct Login: Equatable, Sendable {
@@ -121,7 +122,9 @@ package struct LoginSources {
                     + "\(path)'")
         }
         do {
-            return ShellConfiguration(String(decoding: try files.read(path), as: UTF8.self))
+            let bytes: [UInt8] = try files.read(path)
+            // A comment in a legacy encoding does not make the file unusable.
+            return ShellConfiguration(String(decoding: (try? TextDecoder.decode(bytes)) ?? bytes, as: UTF8.self))
         } catch {
             throw ShellOptions.ConfigurationFault(message: "The credentials in \(path) cannot be read: \(error)")
         }

@@ -16,6 +16,12 @@ package struct ShellConfiguration: Equatable, Sendable {
         "ui": ["color", "time_format", "float_precision", "double_precision"],
     ]
 
+    /// Settings whose values cannot contain spaces or quotes. In others, such as passwords, every character counts.
+    private static let singleWords: Set<String> = [
+        "hostname", "port", "timeout", "request_timeout", "ssl", "keyspace", "version", "max_trace_wait", "color",
+        "timezone", "float_precision", "double_precision", "header",
+    ]
+
     private static let copySections: [String: [CopyCommand.Direction]] = [
         "copy": [.from, .to], "copy-from": [.from], "copy-to": [.to],
     ]
@@ -35,8 +41,9 @@ package struct ShellConfiguration: Equatable, Sendable {
                 continue
             }
             let name: String = ShellConfiguration.trimmed(bare[..<mark]).lowercased()
-            sections[section, default: [:]][name] = String(
-                ShellConfiguration.trimmed(bare[bare.index(after: mark)...]))
+            let value: String = String(ShellConfiguration.trimmed(bare[bare.index(after: mark)...]))
+            sections[section, default: [:]][name] =
+                ShellConfiguration.singleWords.contains(name) ? ShellConfiguration.word(value) : value
         }
     }
 
@@ -95,6 +102,12 @@ package struct ShellConfiguration: Equatable, Sendable {
         }
     }
 
+    /// A value without the quotes around it and the comment after it.
+    private static func word(_ value: String) -> String {
+        let words: [String] = Array(CommandWords.split(value).prefix { $0.first != "#" && $0.first != ";" })
+        return words.count == 1 ? CommandWords.unquoted(words[0]) : value
+    }
+
     private static func trimmed(_ text: Substring) -> Substring {
         var text: Substring = text
         while text.first?.isWhitespace == true { text = text.dropFirst() }
@@ -137,9 +150,7 @@ extension ShellOptions {
         if let limit = try seconds(file, "tracing", "max_trace_wait", least: 0) { traceWaitLimit = limit }
         configuration = file
         var unused: [String] = file.withoutEffect
-        if let name = file["ui", "timezone"], let offset = findZone(name) {
-            timeFormat = timeFormat ?? TimeFormat("%Y-%m-%d %H:%M:%S.%f%z", fractionDigits: 6)
-            timeFormat?.timeZone = DisplayZone(name: name, secondsAheadOfUTC: offset)
+        if let name = file["ui", "timezone"], readZone(name, findZone: findZone) {
             unused.removeAll { $0 == "[ui] timezone" }
         }
         if !unused.isEmpty {

@@ -41,6 +41,10 @@ package struct ShellOptions: Sendable {
     package var configuration: ShellConfiguration = ShellConfiguration("")
     /// Sentences about options and settings that have no effect, shown once at the start.
     package var warnings: [String] = []
+    /// Whether a script ends at its first error.
+    package var stopsOnError: Bool = false
+    /// Whether the elapsed time of each statement is shown.
+    package var tellsElapsed: Bool = false
     /// Whether what is typed is kept for later sessions.
     package var keepsHistory = true
     /// Whether to behave as on a terminal whatever the input is.
@@ -49,6 +53,8 @@ package struct ShellOptions: Sendable {
     package var isColored: Bool?
     /// How timestamps are shown; nil for ISO dates.
     package var timeFormat: TimeFormat?
+    /// The machine's time zone, which the prompt uses unless `timeFormat` has one.
+    package var localZone: DisplayZone.Offset?
     package var floatPrecision = 5
     package var doublePrecision = 12
     /// How long a trace may take to become complete.
@@ -90,6 +96,33 @@ package struct ShellOptions: Sendable {
         guard let known = ProtocolVersion(rawValue: number), !known.isBeta else { return false }
         version = known
         return true
+    }
+
+    /// Shows timestamps in a named zone, or in `local`; false when there is no such zone.
+    package mutating func readZone(_ name: String, findZone: (String) -> DisplayZone.Offset?) -> Bool {
+        let offset: DisplayZone.Offset?
+        switch name.lowercased() {
+        case "local": offset = localZone
+        case "utc": offset = { _ in 0 }
+        default: offset = findZone(name)
+        }
+        guard let offset else { return false }
+        timeFormat = timeFormat(in: DisplayZone(name: name, secondsAheadOfUTC: offset))
+        return true
+    }
+
+    /// The format of timestamps. The prompt defaults to local time, unless the format would not show the offset.
+    func timeFormat(isAtPrompt: Bool) -> TimeFormat? {
+        guard isAtPrompt, let localZone, timeFormat?.timeZone == nil,
+            timeFormat?.pattern.lowercased().contains("%z") ?? true
+        else { return timeFormat }
+        return timeFormat(in: DisplayZone(name: "local", secondsAheadOfUTC: localZone))
+    }
+
+    private func timeFormat(in zone: DisplayZone) -> TimeFormat {
+        var format: TimeFormat = timeFormat ?? TimeFormat("%Y-%m-%d %H:%M:%S.%f%z", fractionDigits: 6)
+        format.timeZone = zone
+        return format
     }
 
     private mutating func readPort(_ text: Substring) -> Bool {

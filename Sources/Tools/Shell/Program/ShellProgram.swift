@@ -19,7 +19,9 @@ package enum ShellProgram {
     ) async -> Int32 {
         for warning in options.warnings { terminal.writeError("Warning: \(warning)\n") }
         let hasScript: Bool = options.statements != nil || options.file != nil
-        let isInteractive: Bool = !hasScript && (terminal.isInputTerminal || options.isTerminalForced)
+        // The prompt outlives errors, so a pipe that must stop at one is run as a script.
+        let isInteractive: Bool =
+            !hasScript && (terminal.isInputTerminal || options.isTerminalForced && !options.stopsOnError)
         let session = ShellSession(
             options: options, isInteractive: isInteractive, terminal: terminal, files: files, host: host)
         do {

@@ -21,6 +21,12 @@ package struct ShellSecurity: Equatable, Sendable {
         validates = word.lowercased() != "false"
     }
 
+    /// Sets the client certificate and its key. Without a key, the certificate's file contains it.
+    package mutating func identify(certificate: String?, key: String?) {
+        certificateFile = certificate ?? certificateFile
+        keyFile = key
+    }
+
     mutating func apply(_ file: ShellConfiguration) {
         if let name = file["ssl", "certfile"] { trustFile = name }
         if let word = file["ssl", "validate"] { readValidate(word) }

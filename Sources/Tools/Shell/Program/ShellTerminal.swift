@@ -1,3 +1,5 @@
+package import Environment
+
 /// Where a person sits, or the pipes that stand for one. The executable implements it with the operating system.
 package protocol ShellTerminal: Sendable {
     /// Whether keys come one by one, as a person types them.
@@ -5,6 +7,7 @@ package protocol ShellTerminal: Sendable {
     var isOutputTerminal: Bool { get }
     /// How many columns the screen has; nil when there is none.
     var columnCount: Int? { get }
+    var rowCount: Int? { get }
 
     /// The value of an environment variable; nil when it is not set.
     func environmentVariable(_ name: String) -> String?
@@ -23,6 +26,11 @@ package protocol ShellTerminal: Sendable {
     /// - Parameter isSecret: whether what they type is not shown.
     /// - Returns: the line that they type; nil when nobody is there, or they do not want to say.
     func ask(_ question: String, isSecret: Bool) -> String?
+
+    /// Runs an editor command on a private temporary file, and returns its exit status and what it saved.
+    func edit(_ text: [UInt8], with command: String, on disk: any Disk) async throws -> (status: Int32, text: [UInt8])
+    /// Stops the process, and returns when it is in the foreground again.
+    func suspend()
 
     func write(_ text: String)
     func writeError(_ text: String)

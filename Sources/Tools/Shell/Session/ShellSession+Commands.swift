@@ -28,6 +28,16 @@ extension ShellSession {
             say("Disabled Expanded output, also of wide rows.")
         case .expand(let choice):
             settings.isExpanded = switched(settings.isExpanded, choice, "EXPAND", "Expanded output")
+        case .expandAutomatically:
+            (settings.isExpanded, settings.isExpandedWhenWide) = (false, true)
+            say("Wide results are fitted to the terminal.")
+        case .onError(let stops):
+            settings.stopsOnError = stops ?? settings.stopsOnError
+            say(settings.stopsOnError ? "Scripts stop at the first error." : "Scripts continue after an error.")
+        case .edit: complain("EDIT works only at the prompt of a terminal.")
+        case .use(let keyspace): await run(statement: "USE \(keyspace)")
+        case .unknownShortcut(let name):
+            complain("Unknown command \(name). HELP SHORTCUTS lists the backslash commands.")
         case .elapsed(let choice):
             settings.tellsElapsed = switched(settings.tellsElapsed, choice, "ELAPSED", "Elapsed time")
         case .unicode: say("Encoding: UTF-8\nDefault encoding: UTF-8")
@@ -46,7 +56,7 @@ extension ShellSession {
         case .exit: break
         case .login(let name, let password): await logIn(name, password)
         case .history(let limit):
-            for entry in historyEntries.suffix(limit ?? 50) { say(entry) }
+            note(historyEntries.suffix(limit ?? 50).map { $0 + "\n" }.joined())
         case .improper(let name): complain("Improper \(name) command." + improperAdvice(name))
         }
     }
@@ -75,6 +85,7 @@ extension ShellSession {
         case .off:
             if isOn { say("Disabled \(description).") } else { complain("\(description) is not enabled.") }
             return false
+        case .toggle: return switched(isOn, isOn ? .off : .on, command, description)
         case .value: break
         }
         return isOn
@@ -145,16 +156,10 @@ extension ShellSession {
     }
 
     private func help(_ topics: [String]) {
-        if topics.isEmpty {
-            say(HelpText.overview + "\n" + NameColumns.drawn(HelpText.topics))
-            say(HelpText.statementOverview + "\n" + NameColumns.drawn(HelpText.statementTopics))
-            return say("Use HELP <topic> for details.")
-        }
-        // HELP CREATE TABLE is one topic.
-        if topics.count > 1, let text = HelpText.text(topics.joined(separator: " ")) { return say("\n" + text + "\n") }
-        for topic in topics {
-            if let text = HelpText.text(topic) { say("\n" + text + "\n") } else { complain("*** No help on \(topic)") }
-        }
+        if let pages = HelpText.pages(topics) { return say(pages) }
+        let topic: String = topics.joined(separator: " ")
+        let advice: String? = StatementAdvice.onName(topic, among: HelpText.topics.map { $0.lowercased() })
+        complain("*** No help on \(topic)\n" + (advice ?? "HELP lists the topics."))
     }
 
     private func logIn(_ name: String, _ password: String?) async {

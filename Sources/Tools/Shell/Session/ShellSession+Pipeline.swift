@@ -27,11 +27,16 @@ extension ShellSession {
     /// How many bytes of statements may wait for their answers.
     private static var inFlightByteLimit: Int { 4 << 20 }
 
-    /// Executes an entry of a script, perhaps not before `finishStatements`; false when it says that the shell is to end.
+    /// Executes an entry of a script, perhaps not before `finishStatements`; false when the script is to end.
     package func submit(_ entry: ScriptReader.Entry, source: String?) async -> Bool {
-        guard let client, !settings.isTracing, !settings.tellsElapsed, StatementOrder.isFree(entry.text) else {
+        guard let client, !settings.isTracing, !settings.tellsElapsed, !settings.stopsOnError,
+            StatementOrder.isFree(entry.text)
+        else {
             await finishStatements()
-            return await run(entry, source: source) != .exit
+            let outcome: Outcome = await run(entry, source: source)
+            guard outcome == .failed, settings.stopsOnError, !Task.isCancelled else { return outcome != .exit }
+            complain("Stopped at the first error: nothing after this statement was executed.")
+            return false
         }
         let byteCount: Int = entry.text.utf8.count
         while let first = inFlight.first,

@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 import Driver
 import Environment
 
@@ -20,18 +21,29 @@ extension ShellSession {
     package func candidates(for subject: Completion.Subject, startingWith prefix: String = "") async -> [String] {
         switch subject {
         case .keywords(let words): return words
-        case .keyspaces: return await keyspaceNames().sorted()
+        case .keyspaces: return quoted(await keyspaceNames())
         case .files: return await filePaths(prefix)
-        case .tables(let keyspace?): return await tableNames(keyspace).sorted()
+        case .roles: return quoted(await names("LIST ROLES", []))
+        case .tables(let keyspace?): return quoted(await tableNames(keyspace))
         case .tables(nil):
-            let keyspaces: [String] = await keyspaceNames().sorted().map { $0 + "." }
+            let keyspaces: [String] = quoted(await keyspaceNames()).map { $0 + "." }
             guard let current = client?.keyspace else { return keyspaces }
-            return await tableNames(current).sorted() + keyspaces
+            return quoted(await tableNames(current)) + keyspaces
+        case .indexes(let keyspace): return await objectNames("index_name FROM system_schema.indexes", in: keyspace)
+        case .types(let keyspace): return await objectNames("type_name FROM system_schema.types", in: keyspace)
         case .columns(let keyspace, let table):
-            guard let keyspace = keyspace ?? client?.keyspace else { return Completion.keywords }
-            let kinds: [String: String] = await columnKinds(keyspace: keyspace, table: table)
-            return kinds.keys.sorted()
+            guard let keyspace = keyspace ?? client?.keyspace else { return [] }
+            return quoted(Array(await columnKinds(keyspace: keyspace, table: table).keys))
         }
+    }
+
+    private func quoted(_ names: [String]) -> [String] {
+        names.sorted().map { CQLIdentifier.quotedIfNeeded($0) }
+    }
+
+    private func objectNames(_ selection: String, in keyspace: String?) async -> [String] {
+        guard let keyspace = keyspace ?? client?.keyspace else { return [] }
+        return quoted(await names("SELECT \(selection) WHERE keyspace_name = ?", [keyspace]))
     }
 
     /// The files and folders in the folder of a path; folders end with a slash.

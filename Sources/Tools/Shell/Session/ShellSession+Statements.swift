@@ -20,13 +20,16 @@ extension ShellSession {
                 } else if ShellSession.isQuery(statement) {
                     try await showPages(result, statement, sent, isTraced: isTraced, &shown)
                 } else {
-                    // A conditional statement: no count of rows.
-                    let table: ResultTable = await table(of: rows)
-                    show("\n" + draw(table, hasHeader: true, firstNumber: 1))
+                    // A conditional statement or a query plan: no count of rows.
+                    show("\n")
+                    _ = await show(rows, hasHeader: true, firstNumber: 1, &shown)
                 }
             }
             if settings.tellsElapsed {
-                showBeside("(\((host.time.monotonicNanoseconds &- started) / 1_000_000)ms elapsed)\n")
+                let elapsed: UInt64 = host.time.monotonicNanoseconds &- started &- shown.displayNanoseconds
+                showBeside(
+                    "(\(ClockText.milliseconds(nanoseconds: elapsed, hasFraction: isInteractive && screenWidth != nil))ms elapsed)\n"
+                )
             }
             showWarnings(shown.warnings)
             for identifier in shown.tracingIDs { await showTrace(identifier, isPartial: false) }
@@ -39,6 +42,8 @@ extension ShellSession {
     struct Shown {
         var warnings: [String]
         var tracingIDs: [UUID]
+        /// The time spent drawing and waiting for keys, which is not part of the elapsed time.
+        var displayNanoseconds: UInt64 = 0
 
         init(_ result: QueryResult) {
             self.warnings = result.warnings
@@ -82,12 +87,13 @@ extension ShellSession {
         while true {
             let rows: ResultRows = page.rows
             if !rows.isEmpty || count == 0 {
-                let table: ResultTable = await table(of: rows)
-                show(draw(table, hasHeader: count == 0 || isInteractive, firstNumber: count + 1))
+                let wantsMore: Bool = await show(
+                    rows, hasHeader: count == 0 || isInteractive, firstNumber: count + 1, &shown)
                 count += rows.count
+                guard wantsMore else { return show("(stopped after fetching \(count) rows)\n") }
             }
             guard let state = page.pagingState, let client else { break }
-            if isInteractive, capturePath == nil, !asksForMore() { break }
+            if isInteractive, capturePath == nil, !asksForMore(&shown) { break }
             next.pagingState = state
             page = try await client.query(statement, options: next, isTraced: isTraced)
             shown.add(page)
@@ -96,7 +102,13 @@ extension ShellSession {
     }
 
     /// Waits for the person to want the next page; false when they have seen enough.
-    private func asksForMore() -> Bool {
+    private func asksForMore(_ shown: inout Shown) -> Bool {
+        if let height = pager?.height {
+            if settings.pageSize < height { pager?.pause() }
+            return true
+        }
+        let started: UInt64 = host.time.monotonicNanoseconds
+        defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
         terminal.write("---MORE---")
         guard terminal.enterRawMode() else {
             let line: [UInt8] = terminal.read()
@@ -135,13 +147,29 @@ extension ShellSession {
         return ResultTable(names: names, rows: drawn)
     }
 
-    func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int) -> String {
-        // Rows that wrap cannot be read as a table.
-        let isTooWide: Bool =
-            settings.isExpandedWhenWide && isInteractive && capturePath == nil
-            && table.width > terminal.columnCount ?? .max
-        if settings.isExpanded || isTooWide, !table.rows.isEmpty {
-            return table.drawnExpanded(firstNumber: firstNumber)
+    /// Shows one page of a result; false if the user quit the pager.
+    private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ shown: inout Shown) async -> Bool {
+        let started: UInt64 = host.time.monotonicNanoseconds
+        defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
+        let text: String = draw(await table(of: rows), hasHeader: hasHeader, firstNumber: firstNumber)
+        return show(table: text, isFitted: settings.isExpanded || settings.isExpandedWhenWide)
+    }
+
+    /// Shows a table, which scrolls sideways unless it is fitted; false if the user quit the pager.
+    func show(table text: String, isFitted: Bool) -> Bool {
+        if capturePath == nil, let wantsMore = pager?.write(text, scrollsSideways: !isFitted) { return wantsMore }
+        showBeside(text)
+        return true
+    }
+
+    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int) -> String {
+        if settings.isExpanded, !table.rows.isEmpty {
+            return table.drawnExpanded(firstNumber: firstNumber, screenWidth: screenWidth ?? .max)
+        }
+        if settings.isExpandedWhenWide, let width = screenWidth, table.width > width {
+            if let plan = PlanTree(table) { return plan.drawn(fitting: width) }
+            // Scripts parse the rows of -e and -f even on a terminal, for example through `docker exec -t`.
+            if isInteractive { return table.drawn(fitting: width, firstNumber: firstNumber) }
         }
         return table.drawn(hasHeader: hasHeader, hasLastBlank: isInteractive)
     }

@@ -20,9 +20,10 @@ package actor ShellSession {
         var isPaging = true
         var pageSize = Settings.defaultPageSize
         var isExpanded = false
-        /// Whether rows that are wider than the screen are shown as blocks; EXPAND decides it for all.
+        /// Whether rows that are wider than the screen are fitted to it; EXPAND decides it for all.
         var isExpandedWhenWide = true
         var tellsElapsed = false
+        var stopsOnError: Bool = false
 
         static let defaultPageSize: Int32 = 100
     }
@@ -58,6 +59,8 @@ package actor ShellSession {
     let inputLines: InputLines
     /// How many files are being read by SOURCE, one inside the other.
     var sourceDepth = 0
+    /// Takes the output while a typed statement runs.
+    var pager: Pager?
 
     package init(
         options: ShellOptions, isInteractive: Bool, terminal: any ShellTerminal, files: any ShellFiles, host: Host
@@ -73,7 +76,8 @@ package actor ShellSession {
         self.host = host
         self.user = options.login.user
         self.settings = Settings(
-            consistency: options.consistency, serialConsistency: options.serialConsistency)
+            consistency: options.consistency, serialConsistency: options.serialConsistency,
+            tellsElapsed: options.tellsElapsed, stopsOnError: options.stopsOnError)
     }
 
     /// Connects, and enters the keyspace of the options.
@@ -186,20 +190,43 @@ package actor ShellSession {
     package func run(_ entry: ScriptReader.Entry, source: String?) async -> Outcome {
         errorPlace = source.map { "\($0):\(entry.line):" }
         let before: Int = complaintCount
-        if let command = ClientCommand.parse(entry.text) {
+        pager = isInteractive && source == nil && settings.isPaging && options.form == .table ? Pager(terminal) : nil
+        defer {
+            pager?.finish()
+            pager = nil
+        }
+        if let prefix = LevelPrefix(entry.text) {
+            await run(prefix)
+        } else if let command = ClientCommand.parse(entry.text) {
             if command == .exit { return .exit }
             await run(command)
-        } else if let copied = CopyCommand.parse(
-            entry.text, defaults: options.configuration, keyspace: client?.keyspace)
-        {
-            switch copied {
-            case .success(let command): await copy(command)
-            case .failure(let fault): complain(fault.message)
-            }
         } else {
-            await run(statement: entry.text)
+            await run(statementOrCopy: entry.text)
         }
         return complaintCount == before ? .succeeded : .failed
+    }
+
+    private func run(_ prefix: LevelPrefix) async {
+        let former: Settings = settings
+        defer { settings = former }
+        for command in prefix.commands {
+            switch command {
+            case .consistency(let level?): settings.consistency = level
+            case .serialConsistency(let level?): settings.serialConsistency = level
+            default: return await run(command)
+            }
+        }
+        await run(statementOrCopy: prefix.statement)
+    }
+
+    private func run(statementOrCopy text: String) async {
+        switch CopyCommand.parse(text, defaults: options.configuration, keyspace: client?.keyspace) {
+        case .success(let command):
+            pager = nil
+            await copy(command)
+        case .failure(let fault): complain(fault.message)
+        case nil: await run(statement: text)
+        }
     }
 
     /// What to say of a script that is no text.
@@ -216,19 +243,32 @@ package actor ShellSession {
     package func complainOfRemainder(_ entry: ScriptReader.Entry, source: String?) {
         errorPlace = source.map { "\($0):\(entry.line):" }
         complain("Incomplete statement at end of file")
+        terminal.writeError(StatementAdvice.onIncomplete(entry.text) + "\n")
     }
 
     // MARK: Output
 
     /// Shows a result, or writes it to the file that captures results.
     func show(_ text: String) {
-        guard let capturePath else { return terminal.write(text) }
+        guard let capturePath else { return display(text) }
         do {
             try files.append(Array(text.utf8), to: capturePath)
         } catch {
             self.capturePath = nil
             complain("Could not write to '\(capturePath)': \(error)")
         }
+    }
+
+    private func display(_ text: String) {
+        if pager?.write(text, scrollsSideways: false) == nil { terminal.write(text) }
+    }
+
+    /// The width to which results are fitted; nil when they go to a file or a pipe.
+    var screenWidth: Int? {
+        guard capturePath == nil, terminal.isOutputTerminal, let count = terminal.columnCount, count > 0 else {
+            return nil
+        }
+        return count
     }
 
     /// Shows what belongs to a result and is none, such as how long it has taken.
@@ -243,7 +283,7 @@ package actor ShellSession {
 
     /// The same without a line end. Where programs read the results, they are not to find it among them.
     func note(_ text: String) {
-        if options.form == .table { terminal.write(text) } else { terminal.writeError(text) }
+        if options.form == .table { display(text) } else { terminal.writeError(text) }
     }
 
     /// Tells that something failed.
@@ -255,7 +295,7 @@ package actor ShellSession {
 
     var painter: ValuePainter {
         var painter = ValuePainter(isColored: isColored && capturePath == nil)
-        painter.timeFormat = options.timeFormat
+        painter.timeFormat = options.timeFormat(isAtPrompt: isInteractive && screenWidth != nil)
         painter.floatPrecision = options.floatPrecision
         painter.doublePrecision = options.doublePrecision
         return painter

@@ -20,11 +20,42 @@ package enum StatementAdvice {
             return nil
         }
         let before = String(decoding: Array(shown.utf16.prefix(isEnd ? shown.utf16.count : column)), as: UTF16.self)
-        let mark: String = String(repeating: " ", count: DisplayWidth.of(before)) + "^"
         let word = String(shown.dropFirst(before.count).prefix { Completion.isWordCharacter($0) })
         // What stands behind the place may be a password.
         let visible: String = hasPassword ? before + word : String(shown)
-        return "    \(visible)\n    \(mark)" + (words(message, word, isEnd: isEnd).map { "\n" + $0 } ?? "")
+        let advice: String? =
+            onCharacter(hasPassword ? nil : shown.dropFirst(before.count).first) ?? words(message, word, isEnd: isEnd)
+        return excerpt(visible, marking: DisplayWidth.of(before)) + (advice.map { "\n" + $0 } ?? "")
+    }
+
+    /// The part of a line around a column, within 80 columns, and a mark under it.
+    private static func excerpt(_ line: String, marking column: Int) -> String {
+        let width: Int = 73
+        let layout: TextLayout = TextLayout(String(line.map { $0 < " " ? " " : $0 }))
+        let start: Int = max(0, min(column - width / 2, layout.width - width))
+        let lead: String = start > 0 ? "    …" : "    "
+        return lead + layout.clipped(from: start, width: width) + (start + width < layout.width ? "…\n" : "\n")
+            + String(repeating: " ", count: lead.count + column - start) + "^"
+    }
+
+    /// Names a character that word processors and web pages put in place of a space or a quote.
+    private static func onCharacter(_ character: Character?) -> String? {
+        guard let scalar = character?.unicodeScalars.first, !scalar.isASCII, let name = scalar.properties.name else {
+            return nil
+        }
+        if scalar.properties.isWhitespace { return "This is a \(name). Replace it with an ordinary space." }
+        if scalar.properties.isQuotationMark { return "This is a \(name). Use ' for strings and \" for names." }
+        return scalar.properties.generalCategory == .format ? "This is an invisible \(name). Remove it." : nil
+    }
+
+    /// What the text at the end of a script lacks.
+    static func onIncomplete(_ text: String) -> String {
+        switch StatementSplitter.split((LevelPrefix(text)?.statement ?? text) + "\n").remainder {
+        case .string, .dollarString, .quotedName: "A quote is not closed."
+        case .comment: "A comment is not closed with */."
+        case .batch: "The batch does not end with APPLY BATCH."
+        case .statement, .nothing: "The last statement or other text does not end with a semicolon."
+        }
     }
 
     /// What could stand at the place.

@@ -55,7 +55,8 @@ import Testing
     @Test(arguments: [
         "INSERT INTO t (a) VALUES ('", "SELECT * FROM t WHERE a = 'x ", "SELECT * FROM t WHERE a = ",
         "CREATE KEYSPACE k WITH replication = ", "CREATE KEYSPACE k WITH replication = {", "SELECT sum(",
-        "CONSISTENCY QUORUM ", "TRACING ON ", "SHOW VERSION ", "DESCRIBE TABLES ", "EXIT ", "USE k ",
+        "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy' ", "SELECT * -- fr",
+        "TRACING ON ", "SHOW VERSION ", "DESCRIBE TABLES ", "EXIT ", "USE k ",
     ])
     func nothingIsOfferedWhereNothingIsKnown(text: String) {
         #expect(offered(text) == [])
@@ -75,6 +76,25 @@ import Testing
         #expect(completion.matching(["/etc/passwd", "/etc/PASS"]) == ["/etc/passwd"])
         #expect(Completion(text: "SOURCE '").subject == .files)
         #expect(Completion(text: "SELECT * FROM t WHERE a = 'x").subject != .files)
+    }
+
+    @Test(arguments: [
+        ("EXPLAIN AN", ["ANALYZE"]), ("ALTER TABLE t WITH tomb", ["tombstone_gc"]), ("SELECT to_t", ["to_timestamp"]),
+        ("CONSISTENCY QUORUM SE", ["SELECT"]), ("COPY t FROM 'x' WITH DR", ["DRYRUN"]), ("HELP CREATE I", ["INDEX"]),
+        ("COPY t FROM 'x' WITH DRYRUN = ", ["true", "false"]), ("ON ERROR S", ["STOP"]),
+    ])
+    func onlyWhatFitsIsOffered(text: String, words: [String]) {
+        #expect(offered(text) == words)
+    }
+
+    @Test func namesAreOfferedWhereTheSyntaxHasThem() {
+        #expect(Completion(text: "CREATE INDEX ON Blocks (").subject == .columns(keyspace: nil, table: "blocks"))
+        #expect(Completion(text: "SELECT a", following: " FROM k.\"T\"").subject == .columns(keyspace: "k", table: "T"))
+        #expect(Completion(text: "GRANT SELECT ON ").matching(["t"]) == ["t", "ALL", "KEYSPACE", "TABLE", "ROLE"])
+        #expect(Completion(text: "GRANT SELECT ON t TO ").subject == .roles)
+        #expect(Completion(text: "DROP INDEX k.").subject == .indexes(keyspace: "k"))
+        #expect(Completion(text: "CONSISTENCY ALL SELECT * FROM ").subject == .tables(keyspace: nil))
+        #expect(Completion(text: "USE a").matching(["\"AB\""]) == ["\"AB\""])
     }
 
     @Test func commonStartsAreFound() {

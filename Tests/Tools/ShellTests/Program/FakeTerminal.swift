@@ -17,11 +17,19 @@ final class FakeTerminal: ShellTerminal {
     let isInputTerminal: Bool
     let isOutputTerminal: Bool
     let columnCount: Int? = 80
+    let rowCount: Int?
+    /// Turns the text into the exit status of an editor and what it saves.
+    private let editor: @Sendable (String) -> (Int32, String)
     private let interruptsAtEnd: Bool
     private let state: Mutex<State>
 
     /// - Parameter interruptsAtEnd: whether the person presses Ctrl-C when the program waits for more than there is.
-    init(_ input: [String] = [], isTerminal: Bool = false, interruptsAtEnd: Bool = false) {
+    init(
+        _ input: [String] = [], isTerminal: Bool = false, interruptsAtEnd: Bool = false, rowCount: Int? = nil,
+        editor: @escaping @Sendable (String) -> (Int32, String) = { (0, $0) }
+    ) {
+        self.rowCount = rowCount
+        self.editor = editor
         self.interruptsAtEnd = interruptsAtEnd
         self.isInputTerminal = isTerminal
         self.isOutputTerminal = isTerminal
@@ -60,6 +68,15 @@ final class FakeTerminal: ShellTerminal {
         // Who waits in vain presses Ctrl-C in the end.
         if interruptsAtEnd, state.withLock({ $0.input.isEmpty }) { return !interrupt() }
         return true
+    }
+
+    func edit(_ text: [UInt8], with command: String, on disk: any Disk) -> (status: Int32, text: [UInt8]) {
+        let (status, saved) = editor(String(decoding: text, as: UTF8.self))
+        return (status, Array(saved.utf8))
+    }
+
+    func suspend() {
+        state.withLock { $0.output += $0.isRaw ? "[suspended raw]" : "[suspended]" }
     }
 
     func write(_ text: String) {

@@ -68,6 +68,15 @@ import Testing
         }
     }
 
+    @Test func commentsAndQuotesAreRemovedExceptFromFreeText() throws {
+        let file = ShellConfiguration(
+            "[connection]\nhostname = db  # it's new\nport = \"9043\" ; old\n[authentication]\npassword = 'a' #b")
+        var options = ShellOptions()
+        try options.apply(file)
+        #expect(options.hostName == "db" && options.port == 9_043)
+        #expect(file["authentication", "password"] == "'a' #b")
+    }
+
     @Test func nothingChangesNothing() throws {
         var options = ShellOptions()
         try options.apply(ShellConfiguration(""))

@@ -178,7 +178,7 @@ import Testing
         let run = try run(files: files) { $0.file = "a.cql" }
         #expect(run.status == 2)
         #expect(run.errors.hasPrefix("a.cql:2:SyntaxException: "))
-        #expect(run.errors.hasSuffix("a.cql:3:Incomplete statement at end of file\n"))
+        #expect(run.errors.contains("a.cql:3:Incomplete statement at end of file\nThe last statement"))
         #expect(try self.run { $0.file = "absent" }.status == 1)
     }
 

@@ -1,0 +1,102 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import Primitives
+
+/// Reads a tracing session from the server's tables and lays it out.
+struct TraceReader {
+    struct Trace {
+        var client: [UInt8]?
+        var coordinator: [UInt8]?
+        var request: String
+        var startedMilliseconds: Int64
+        /// Nil while the request goes on.
+        var microseconds: Int64?
+    }
+
+    let client: CQLSession
+    let time: any TimeSource
+    let waitLimit: Duration
+    let painter: ValuePainter
+
+    /// Reads a session, again and again until it has its duration or the time is over.
+    func awaitTrace(_ identifier: UUID, isPartial: Bool) async throws -> Trace? {
+        let start: UInt64 = time.monotonicNanoseconds
+        var pause: Duration = .milliseconds(3)
+        var found: Trace?
+        while true {
+            found = try await readTrace(identifier)
+            if found?.microseconds != nil || isPartial { return found }
+            let passed = Duration.nanoseconds(Int64(clamping: time.monotonicNanoseconds &- start))
+            if passed >= waitLimit { return found }
+            try await time.sleep(for: pause)
+            pause = min(pause * 2, .milliseconds(500))
+        }
+    }
+
+    private func readTrace(_ identifier: UUID) async throws -> Trace? {
+        let text =
+            "SELECT client, coordinator, request, started_at, duration FROM system_traces.sessions "
+            + "WHERE session_id = \(identifier)"
+        guard let row = try await client.query(text).rows.first(where: { _ in true }) else { return nil }
+        return Trace(
+            client: row.bytes("client"), coordinator: row.bytes("coordinator"),
+            request: try row["request", as: String.self] ?? "",
+            startedMilliseconds: try row["started_at", as: Int64.self] ?? 0,
+            microseconds: try row["duration", as: Int64.self])
+    }
+
+    /// The events of a session, in cqlsh's columns.
+    func table(_ identifier: UUID, _ trace: Trace) async throws -> ResultTable {
+        let text =
+            "SELECT activity, event_id, source, source_elapsed, thread FROM system_traces.events "
+            + "WHERE session_id = \(identifier)"
+        let started: Int64 = trace.startedMilliseconds.multipliedReportingOverflow(by: 1_000).partialValue
+        func line(_ activity: String, _ microseconds: Int64, _ source: [UInt8]?, _ elapsed: Int64?) -> [StyledText] {
+            let time: String = ClockText.dateAndTime(microseconds: microseconds) ?? String(microseconds)
+            return [
+                painter.string(activity), painter.string(time), address(source),
+                elapsed.map { painter.number($0) } ?? painter.string("--"), address(trace.client),
+            ]
+        }
+        var rows: [[StyledText]] = [line(trace.request, started, trace.coordinator, 0)]
+        let events: [Row] = try await client.query(text).rows.map { $0 }
+        for row in events {
+            let activity: String = try row["activity", as: String.self] ?? ""
+            let thread: String = try row["thread", as: String.self] ?? ""
+            let time: Int64 = try row["event_id", as: UUID.self].map { TraceReader.microseconds(of: $0) } ?? 0
+            rows.append(
+                line("\(activity) [\(thread)]", time, row.bytes("source"), try row["source_elapsed", as: Int64.self]))
+        }
+        if let duration = trace.microseconds {
+            rows.append(line("Request complete", started &+ duration, trace.coordinator, duration))
+        }
+        let names: [String] = ["activity", "timestamp", "source", "source_elapsed", "client"]
+        return ResultTable(names: names.map { painter.name($0) }, rows: rows)
+    }
+
+    /// Draws the result of `table` for a narrow terminal, with the start time and the client above it.
+    func drawn(_ table: ResultTable, _ trace: Trace, fitting width: Int) -> String {
+        let start: String =
+            painter.timeFormat?.text(milliseconds: trace.startedMilliseconds)
+            ?? ClockText.timestamp(milliseconds: trace.startedMilliseconds)
+        let narrow: ResultTable = ResultTable(
+            names: ["activity", "source", "µs"].map { painter.name($0) },
+            rows: table.rows.map { [$0[0], $0[2], $0[3]] })
+        var widths: [Int] = narrow.widths
+        widths[0] = max(narrow.names[0].width, widths[0] - max(0, narrow.width - width))
+        return TextLayout.paragraph("Started at \(start) by \(address(trace.client).styled)", indent: "", width: width)
+            + "\n" + narrow.drawn(wrappedTo: widths, leftAligned: 0)
+    }
+
+    private func address(_ bytes: [UInt8]?) -> StyledText {
+        guard let bytes else { return painter.null }
+        return painter.text(of: bytes.span.bytes, type: .inet)
+    }
+
+    /// The time of a time-based identifier, in microseconds since 1970.
+    private static func microseconds(of identifier: UUID) -> Int64 {
+        (Int64(bitPattern: identifier.timestamp) &- UUID.unixEpoch) / 10
+    }
+}

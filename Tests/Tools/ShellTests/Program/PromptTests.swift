@@ -1,0 +1,47 @@
+import Shell
+import Testing
+
+@Suite struct PromptTests {
+    @Test(arguments: [
+        ("USE\ra;\rEDIT\r", ["USE\na", "USE\nb"]), ("USE a;\u{18}\u{05}", ["USE b"]), ("USE a\r\\e\r;\r", ["USE b"]),
+    ])
+    func whatTheEditorSavesIsEntered(keys: String, statements: [String]) throws {
+        let terminal = FakeTerminal([keys], isTerminal: true) { (0, $0.replacing("a", with: "b")) }
+        #expect(try ShellRun(terminal).statements == statements)
+    }
+
+    @Test(arguments: [Int32(0), 1])
+    func anAbandonedEditExecutesNothingAndKeepsTheLine(status: Int32) throws {
+        let terminal = FakeTerminal(["USE a;\r\\e\rUSE b\u{18}\u{05}c;\r"], isTerminal: true) {
+            (status, status == 0 ? $0 : "USE other;")
+        }
+        let run = try ShellRun(terminal)
+        #expect(run.statements == ["USE a", "USE bc"] && run.errors.contains("Nothing was executed"))
+    }
+
+    @Test func shortcutsDoNotBecomePartOfAStatement() throws {
+        let run = try ShellRun(FakeTerminal(["\\x\r\\c k\rINSERT\r\\timing\r'\r\\q\r';\r"], isTerminal: true))
+        #expect(run.statements == ["USE k", "INSERT\n'\n\\q\n'"])
+        #expect(run.output.contains("Now Expanded") && run.output.contains(/\(\d+\.\d{3}ms elapsed\)/))
+    }
+
+    @Test func exitInsideAStatementGetsAHint() throws {
+        let run = try ShellRun(FakeTerminal(["SELECT\rexit\r\\q\r;\r"], isTerminal: true))
+        #expect(run.statements == [] && run.errors.contains("Ctrl-C"))
+    }
+
+    @Test func aStatementWithCommentsIsRecalledWhole() throws {
+        let run = try ShellRun(FakeTerminal(["SELECT '--'-- it's\rLIMIT 1;\r\u{1B}[A\r"], isTerminal: true))
+        #expect(run.statements.last == "SELECT '--'  LIMIT 1")
+    }
+
+    @Test func suspendingRestoresTheTerminalAndKeepsTheLine() throws {
+        let run = try ShellRun(FakeTerminal(["USE \u{1A}k;\r"], isTerminal: true))
+        #expect(run.statements == ["USE k"] && run.output.contains("[suspended]"))
+    }
+
+    @Test func anErrorStopsAPasteButNotTheShell() throws {
+        let keys: [String] = ["ON ERROR STOP\r", "\u{1B}[200~USE bad;\rUSE a;\r\u{1B}[201~", "USE b;\r"]
+        #expect(try ShellRun(FakeTerminal(keys, isTerminal: true)).statements == ["USE bad", "USE b"])
+    }
+}

@@ -1,0 +1,69 @@
+import CQL
+import DataModel
+import Shell
+import Testing
+
+@testable import DriverTests
+
+@Suite struct ScriptControlTests {
+    @Test func aLevelBeforeAStatementAppliesToAllItsPagesAndNothingElse() throws {
+        let script = "consistency quorum SELECT a\nFROM t;\nCONSISTENCY ALL SELECT bad; USE k;\nCONSISTENCY TWO\nUSE l;"
+        let run = try ShellRun(
+            FakeTerminal([script]),
+            answer: {
+                $0.text.hasPrefix("USE")
+                    ? .void
+                    : .rows([(name: "a", type: .int)], [[int(1)]], pagingState: $0.pagingState == nil ? [1] : nil)
+            })
+        #expect(run.statements == ["SELECT a\nFROM t", "SELECT a\nFROM t", "SELECT bad", "USE k", "USE l"])
+        #expect(run.requests.map(\.parameters.consistency) == [.quorum, .quorum, .all, .one, .two])
+    }
+
+    @Test func aBatchAfterLevelsStaysOneStatement() throws {
+        let batch = "BEGIN BATCH\nINSERT a -- one\n;\nINSERT ';';\nAPPLY BATCH"
+        let run = try ShellRun(FakeTerminal(["CONSISTENCY ALL SERIAL CONSISTENCY LOCAL_SERIAL \(batch); USE k;"]))
+        #expect(run.statements == [batch, "USE k"])
+        #expect(run.requests.map(\.parameters.serialConsistency) == [.localSerial, .serial])
+    }
+
+    @Test(arguments: [
+        ("CONSISTENCY QORUM BEGIN BATCH\nINSERT a;\nINSERT b;\nAPPLY BATCH;", "The levels are"),
+        ("CONSISTENCY ALL BEGIN BATCH\nINSERT a;\nINSERT b;", "APPLY BATCH"),
+        ("SERIAL CONSISTENCY ALL DELETE a;", "LOCAL_SERIAL"), ("INSERT 'a;\nUSE k;", "A quote is not closed"),
+        ("EDIT", "only at the prompt"), ("\\z", "HELP SHORTCUTS"), ("HELP CREATE INDX", "create index?"),
+    ])
+    func improperInputSendsNothingAndNamesTheCause(script: String, cause: String) throws {
+        let run = try ShellRun(FakeTerminal([script]))
+        #expect(run.status == 2 && run.statements == [] && run.errors.contains(cause))
+    }
+
+    @Test func noWriteIsSentAfterTheFirstError() throws {
+        let writes: [String] = ["a", "bad", "c"].map { "INSERT INTO \($0) (k) VALUES (1)" }
+        let files = FakeFiles(["f": writes.map { $0 + ";\n" }.joined()])
+        let run = try ShellRun(FakeTerminal(["SOURCE 'f'\nUSE k;"]), files: files, options: { $0.stopsOnError = true })
+        #expect(run.status == 2 && run.statements == Array(writes[..<2]))
+        #expect(run.errors.contains("f:2:Stopped at the first error"))
+    }
+
+    @Test func aScriptChoosesWhereErrorsStopIt() throws {
+        let script = "ON ERROR CONTINUE\nUSE bad;\nON ERROR STOP\nUSE a; USE bad; USE b;"
+        let run = try ShellRun(FakeTerminal([script]), options: { $0.stopsOnError = true })
+        #expect(run.statements == ["USE bad", "USE a", "USE bad"])
+    }
+
+    @Test(arguments: ["\n", "\r\n", "\r"])
+    func commandsMayHaveCommentsAndAnyLineEnd(end: String) throws {
+        let lines: [String] = ["/* a */ CONSISTENCY ALL -- it's safe", "INSERT 'a\rb';", "USE bad;"]
+        let run = try ShellRun(FakeTerminal([lines.joined(separator: end)]))
+        #expect(run.statements == ["INSERT 'a\rb'", "USE bad"] && run.requests.first?.parameters.consistency == .all)
+        #expect(run.errors.hasPrefix("<stdin>:3:"))
+    }
+
+    @Test func aSyntaxErrorShowsOnlyItsSurroundings() throws {
+        let long = String(repeating: "(", count: 500)
+        let advice = try #require(StatementAdvice.onSyntax("line 1:500 wrong", of: long + "\u{A0}" + long))
+        let lines: [[Character]] = advice.split(separator: "\n").map { Array($0) }
+        #expect(lines.allSatisfy { $0.count <= 80 } && advice.contains("NO-BREAK SPACE"))
+        #expect(lines[0].firstIndex(of: "\u{A0}") == lines[1].firstIndex(of: "^"))
+    }
+}
