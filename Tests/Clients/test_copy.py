@@ -53,3 +53,20 @@ def test_the_shell_of_martlet_skips_or_names_each_of_skipcols(node, session, new
     )
     assert tuple(session.execute(f"SELECT * FROM {name}").one()) == (1, None)
     assert "match no column of the file: other" in done.stderr
+
+
+def test_a_dry_run_writes_nothing_and_its_statement_imports_a_spreadsheet(node, session, new_table, tmp_path):
+    name = "tests." + new_table("k int PRIMARY KEY, path text, total double, day date")
+    source = tmp_path / "in.csv"
+    source.write_bytes("Report;;;\r\nK;Total;Day;Path\r\n1;1.234,5;24.03.2024;C:\\Müller\r\n".encode("cp1252"))
+
+    def shell(statement):
+        command = [binary(), "cql", f"127.0.0.1:{node.port}", "-e", statement]
+        return subprocess.run(command, capture_output=True, text=True, timeout=30)
+
+    checked = shell(f"COPY {name} FROM '{source}' WITH DRYRUN = true")
+    assert session.execute(f"SELECT * FROM {name}").one() is None
+    imported = shell(checked.stdout.splitlines()[-1])
+    assert (imported.returncode, imported.stderr) == (0, "")
+    stored = session.execute(f"SELECT k, path, total, CAST(day AS text) FROM {name}").one()
+    assert tuple(stored) == (1, "C:\\Müller", 1234.5, "2024-03-24")

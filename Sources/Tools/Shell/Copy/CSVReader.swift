@@ -3,8 +3,15 @@ package struct CSVDialect: Equatable, Sendable {
     package var delimiter = UInt8(ascii: ",")
     package var quote = UInt8(ascii: "\"")
     package var escape = UInt8(ascii: "\\")
+    /// Whether spaces at the start of a field are dropped when reading.
+    package var skipsInitialSpace: Bool = false
+    /// How many lines precede the first row. They need not be CSV.
+    package var skippedLineCount: Int = 0
 
     package init() {}
+
+    /// Whether quotes and escapes are those of cqlsh, which differ from RFC 4180.
+    var escapesWithBackslash: Bool { escape == CSVDialect().escape && quote == CSVDialect().quote }
 
     /// Whether a text is read back unchanged only between quotes.
     func needsQuotes(_ text: String) -> Bool {
@@ -25,6 +32,8 @@ package struct CSVField: Equatable, Sendable {
         self.text = text
         self.isQuoted = isQuoted
     }
+
+    var hasInitialSpace: Bool { !isQuoted && text.utf8.first == UInt8(ascii: " ") }
 }
 
 /// Cuts bytes into the rows and fields of comma-separated values.
@@ -56,6 +65,9 @@ package struct CSVReader {
     private var quoteLine: Int = 1
     /// The line of a quote that is not closed. Neither its row nor any later one is returned.
     package private(set) var unclosedQuoteLine: Int?
+    private(set) var hasEscapes: Bool = false
+    /// The first line on which the escape character precedes a character that needs none, as in `C:\temp`.
+    private(set) var strayEscapeLine: Int?
 
     package init(_ dialect: CSVDialect) {
         self.dialect = dialect
@@ -85,11 +97,13 @@ package struct CSVReader {
             offset += 1
             let isSecondHalf: Bool = hasCarriageReturn && byte == UInt8(ascii: "\n")
             hasCarriageReturn = false
+            let isSkipped: Bool = line <= dialect.skippedLineCount
             if byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n") && previousByte != UInt8(ascii: "\r") {
                 line += 1
             }
             previousByte = byte
-            if isSecondHalf { continue }
+            if isSkipped { nextRowLine = line }
+            if isSecondHalf || isSkipped { continue }
             if step(byte), let row = takeRow() { return row }
         }
         if isFinished, place == .quoted || place == .quotedEscape { unclosedQuoteLine = quoteLine }
@@ -100,6 +114,7 @@ package struct CSVReader {
     private mutating func step(_ byte: UInt8) -> Bool {
         switch place {
         case .fieldStart:
+            if dialect.skipsInitialSpace, byte == UInt8(ascii: " "), byte != dialect.delimiter { return false }
             place = .plain
             if byte == dialect.quote {
                 place = .quoted
@@ -130,6 +145,10 @@ package struct CSVReader {
                 return stepInPlain(byte)
             }
         case .plainEscape, .quotedEscape:
+            hasEscapes = true
+            if strayEscapeLine == nil, byte != dialect.escape, byte != dialect.quote, byte != dialect.delimiter {
+                strayEscapeLine = byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") ? line - 1 : line
+            }
             field.append(byte)
             place = place == .plainEscape ? .plain : .quoted
         }

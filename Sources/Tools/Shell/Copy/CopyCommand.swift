@@ -87,12 +87,6 @@ private enum CopyWord: Equatable {
 private struct CopyParser {
     let words: [CopyWord]
     var index = 1
-    /// The options that the statement sets.
-    private var given: Set<String> = []
-
-    init(words: [CopyWord]) {
-        self.words = words
-    }
 
     mutating func command(_ defaults: ShellConfiguration, sessionKeyspace: String?) throws(CopyCommand.Fault)
         -> CopyCommand
@@ -131,7 +125,10 @@ private struct CopyParser {
         guard index == words.count else { throw fault() }
         let settings: [String: String] = defaults.copyOptions(
             direction, table: "\(keyspace ?? sessionKeyspace ?? "").\(table)")
-        for (name, value) in settings.sorted(by: { $0.key < $1.key }) where !given.contains(name) {
+        guard settings["dryrun"] == nil else {
+            throw CopyCommand.Fault(message: "In cqlshrc: DRYRUN cannot be a default; set it in the statement")
+        }
+        for (name, value) in settings.sorted(by: { $0.key < $1.key }) where !options.states(name) {
             do throws(CopyCommand.Fault) {
                 try options.set(name, value, direction)
             } catch { throw CopyCommand.Fault(message: "In cqlshrc: \(error.message)") }
@@ -159,7 +156,7 @@ private struct CopyParser {
         default: throw fault()
         }
         index += 1
-        given.insert(name.lowercased())
+        options.stated.append(CopySetting(name.lowercased(), value))
         try options.set(name.lowercased(), value, direction)
     }
 

@@ -1,6 +1,7 @@
 /// What became of the rows of a COPY FROM.
 struct CopyCounts {
     private static let messageLimit: Int = 20
+    private static let reasonLengthLimit: Int = 600
 
     private let options: CopyOptions
     private let header: [String]?
@@ -23,9 +24,17 @@ struct CopyCounts {
         self.failedRows = CSVWriter(options.dialect)
     }
 
-    mutating func refuse(_ fields: [CSVField], _ reason: String, at place: String?) {
-        if let header, failedRows.bytes.isEmpty { failedRows.write(header) }
-        failedRows.write(fields: fields)
+    mutating func refuse(_ fields: [CSVField], _ fault: CopyValues.Fault, at place: String) {
+        parseErrors += 1
+        refuse(fields, "ParseError - \(fault.message)", at: place)
+    }
+
+    mutating func refuse(_ fields: [CSVField], _ fullReason: String, at place: String?) {
+        if !options.isDryRun {
+            if let header, failedRows.bytes.isEmpty { failedRows.write(header) }
+            failedRows.write(fields: fields)
+        }
+        let reason: String = FieldExcerpt.of(fullReason, limit: CopyCounts.reasonLengthLimit)
         if let index = reasons.firstIndex(where: { $0.text == reason }) {
             reasons[index].count += 1
         } else if reasons.count < CopyCounts.messageLimit {
@@ -35,14 +44,18 @@ struct CopyCounts {
 
     /// Takes the rows that are not in the table.
     mutating func takeFailedRows() -> [UInt8] {
-        failedRows.take()
+        // Empty lines, so that SKIPLINES skips no row of this file.
+        [UInt8](repeating: UInt8(ascii: "\n"), count: options.dialect.skippedLineCount) + failedRows.take()
     }
 
     var sentences: [String] {
-        reasons.map { reason in
+        let verb: String = options.isDryRun ? "Cannot import" : "Failed to import"
+        let otherCount: Int = parseErrors + insertErrors - reasons.reduce(0) { $0 + $1.count }
+        let listed: [String] = reasons.map { reason in
             let place: String = reason.place.map { reason.count > 1 ? ", first in \($0)" : ", in \($0)" } ?? ""
-            return "Failed to import \(reason.count) rows: \(reason.text)\(place)"
+            return "\(verb) \(reason.count) rows: \(reason.text)\(place)"
         }
+        return listed + (otherCount > 0 ? ["The errors of \(otherCount) more rows are not shown."] : [])
     }
 
     var exceedsLimits: Bool {

@@ -1,5 +1,25 @@
+import Primitives
+
 /// Finds out which columns the fields of a file with a header belong to.
 struct CopyHeader {
+    /// The unnamed fields that a delimiter at the end of every line adds.
+    struct Padding: Sendable {
+        private let range: Range<Int>
+
+        init(_ header: [String] = [], columnCount: Int = 0) {
+            let tail: ArraySlice<String> = header.dropFirst(columnCount)
+            self.range = tail.allSatisfy(\.isEmpty) ? tail.indices : 0..<0
+        }
+
+        /// The row without these fields, unless one of them has a value.
+        func removed(from row: [CSVField]) -> [CSVField] {
+            guard !range.isEmpty, row.count == range.upperBound, row[range].allSatisfy(\.text.isEmpty) else {
+                return row
+            }
+            return row.dropLast(range.count)
+        }
+    }
+
     /// The table, as it is shown.
     let table: String
     let known: [CopyColumn]
@@ -8,29 +28,102 @@ struct CopyHeader {
     /// The names of columns that are not to be copied, which need not be columns of the table.
     let skipped: [String]
 
+    func skipping(_ options: CopyOptions) -> CopyHeader {
+        CopyHeader(table: table, known: known, listed: listed, skipped: options.skippedColumns)
+    }
+
     /// The columns of a file in its order.
     ///
-    /// Where the header has the names of columns, they count. Where it has others, those of the statement do, and
-    /// without these nobody knows.
+    /// Fields are matched by name. If the header has other names, they are matched by position with the column list,
+    /// unless the header contradicts that list.
     func columns(_ header: [String], of path: String) throws(CopyCommand.Fault) -> [CopyColumn] {
-        let found: [CopyColumn?] = header.map { column(named: $0) }
+        let found: [CopyColumn?] = matches(header)
         let columns: [CopyColumn] = found.compactMap { $0 }
-        let isWhole: Bool = columns.count == found.count
         if !listed.isEmpty {
-            let isSame: Bool = isWhole && columns.sorted() == listed.sorted()
-            return isSame ? columns : listed
+            if isListed(found) { return columns }
+            for case (let index, let column?) in found.enumerated() {
+                guard let position = listed.firstIndex(of: column), listed.dropFirst(index).first != column else {
+                    continue
+                }
+                throw CopyCommand.Fault(
+                    message:
+                        "The header of '\(path)' (\(CopyHeader.shown(header))) does not name the listed columns, and "
+                        + "cannot be matched by position: '\(column.name)' is field \(index + 1) of the file but column "
+                        + "\(position + 1) of the list. Correct the header or the list, or ignore the header with "
+                        + "HEADER = false AND SKIPLINES = 1.")
+            }
+            return listed
         }
         if let index = found.firstIndex(where: { $0 == nil }) {
             let names: String = known.map(\.name).joined(separator: ", ")
+            let name: String = FieldExcerpt.of(header[index])
+            let similar: CopyColumn? = known.first { column in
+                !columns.contains(column)
+                    && EditDistance.between(name.lowercased(), column.name) <= min(2, name.count / 2)
+            }
+            let question: String = similar.map { " Did you mean '\($0.name)'?" } ?? ""
             throw CopyCommand.Fault(
-                message: "The header of '\(path)' names '\(header[index])', which is not a column of \(table) "
-                    + "(\(names)). List the columns in file order: COPY \(table) (…) FROM …; use SKIPCOLS to skip "
+                message: "The header of '\(path)' names '\(name)', which is not a column of \(table) "
+                    + "(\(names)).\(question) List the columns in file order: COPY \(table) (…) FROM …; use SKIPCOLS to skip "
                     + "columns.")
         }
         for (index, column) in columns.enumerated() where columns[..<index].contains(column) {
             throw CopyCommand.Fault(message: "The header of '\(path)' names the column '\(column.name)' twice.")
         }
         return columns
+    }
+
+    /// The same, but a refusal names the options with which the file would fit the table, if there are such.
+    func columns(of file: CopyFile, _ sample: CSVSample, _ options: CopyOptions) throws(CopyCommand.Fault)
+        -> [CopyColumn]
+    {
+        do {
+            return try columns(file.header, of: file.path)
+        } catch {
+            let settings: [CopySetting] = try sample.layout(for: self, options)
+            guard settings.contains(where: { $0.name != "skipcols" }) else { throw error }
+            throw CopyCommand.Fault(
+                message: "The header of '\(file.path)' (\(CopyHeader.shown(file.header))) does not name the columns of "
+                    + "\(table). The file seems to need \(CopySetting.clause(settings)); check it with DRYRUN = true.")
+        }
+    }
+
+    /// A line for standard error if the fields are matched by position.
+    func warning(_ header: [String], of path: String) -> String? {
+        guard !listed.isEmpty, !isListed(matches(header)) else { return nil }
+        return "Warning: the header of '\(path)' (\(CopyHeader.shown(header))) does not name the listed columns, so "
+            + "fields are matched by position.\n"
+    }
+
+    /// How many columns of the table a row names.
+    func matchCount(_ row: [CSVField]) -> Int {
+        let found: [CopyColumn] = row.compactMap { column(named: $0.text) }
+        return known.count(where: found.contains)
+    }
+
+    /// The value of SKIPCOLS for a header that names every column and more. If a column is missing, another name may
+    /// be its misspelling, and is not skipped.
+    func extraNames(_ row: [CSVField]) -> String? {
+        let extra: [String] = zip(row, matches(row.map(\.text))).filter { $0.1 == nil }.map(\.0.text)
+        guard listed.isEmpty, !extra.isEmpty, matchCount(row) == known.count,
+            extra.allSatisfy({ FieldExcerpt.of($0) == $0 && !$0.contains(",") })
+        else { return nil }
+        return (skipped + extra).map { $0.isEmpty ? " " : $0 }.joined(separator: ",")
+    }
+
+    private static func shown(_ header: [String]) -> String {
+        FieldExcerpt.of(header.joined(separator: ", "), limit: 200)
+    }
+
+    private func isListed(_ found: [CopyColumn?]) -> Bool {
+        found.count == listed.count && found.compactMap { $0 }.sorted() == listed.sorted()
+    }
+
+    /// The column of each name, without the padding.
+    private func matches(_ header: [String]) -> [CopyColumn?] {
+        var found: [CopyColumn?] = header.map { column(named: $0) }
+        while found.count > 1, found[found.count - 1] == nil, header[found.count - 1].isEmpty { found.removeLast() }
+        return found
     }
 
     private func column(named text: String) -> CopyColumn? {

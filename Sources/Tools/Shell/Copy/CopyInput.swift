@@ -20,6 +20,13 @@ struct CopyInput {
     private var fileIndex = -1
     private var offset = 0
     private var isFinished = false
+    /// That of the current file, or of the input.
+    var padding: CopyHeader.Padding = CopyHeader.Padding()
+    /// Lines for standard error on how fields are matched with columns.
+    var headerWarnings: [String] = []
+    private(set) var warnings: CopyWarnings = CopyWarnings()
+    /// Whether a backslash was read as an escape character.
+    private(set) var hasEscapes: Bool = false
 
     /// Whether rows come from the input.
     var isTyped: Bool {
@@ -51,29 +58,65 @@ struct CopyInput {
     /// Where the row stands that was read last.
     var place: String { place(ofLine: reader.rowLine) }
 
-    private func place(ofLine line: Int) -> String {
-        if case .files(let files) = source, files.indices.contains(fileIndex) {
-            return "line \(line) of '\(files[fileIndex].path)'"
+    private var path: String? {
+        if case .files(let files) = source, files.indices.contains(fileIndex) { files[fileIndex].path } else { nil }
+    }
+
+    private func place(ofLine line: Int) -> String { CopyInput.place(ofLine: line, in: path) }
+
+    private static func place(ofLine line: Int, in path: String?) -> String {
+        "line \(line) of " + (path.map { "'\($0)'" } ?? "the input")
+    }
+
+    /// The next row to import, within SKIPROWS and MAXROWS; nil at the end.
+    mutating func nextRow(for rows: CopyRows, _ counts: inout CopyCounts) async throws -> [CSVField]? {
+        // Skipped rows count towards MAXROWS, as in cqlsh.
+        while options.rowLimit.map({ counts.read < $0 }) ?? true, let fields = try await next() {
+            // The last row of an interrupted input may be incomplete.
+            try Task.checkCancellation()
+            if rows.isBlank(fields) { continue }
+            counts.read += 1
+            if counts.read > options.skippedRows {
+                let (line, path): (Int, String?) = (reader.rowLine, path)
+                warnings.note(fields, rows, at: CopyInput.place(ofLine: line, in: path))
+                return fields
+            }
+            counts.skipped += 1
         }
-        return "line \(line) of the input"
+        return nil
     }
 
     /// The next row, its fields in the order of the first file; nil at the end.
     mutating func next() async throws -> [CSVField]? {
         while true {
-            if let row = reader.nextFields() { return ordered(row) }
+            let row: [CSVField]? = reader.nextFields()
+            if reader.hasEscapes, options.dialect.escapesWithBackslash { hasEscapes = true }
+            if let line = reader.strayEscapeLine, warnings.strayEscapePlace == nil {
+                warnings.strayEscapePlace = place(ofLine: line)
+            }
+            if let row { return ordered(padding.removed(from: row)) }
             if isFinished {
                 if let line = reader.unclosedQuoteLine {
                     // An interrupted input can end anywhere.
                     try Task.checkCancellation()
+                    let remedy: String = CopySetting.clause([CopyWarnings.literalBackslashes])
                     throw CopyCommand.Fault(
-                        message: "The quote in \(place(ofLine: line)) is not closed; the rest was not imported.")
+                        message: "The quote in \(place(ofLine: line)) is not closed; the rest was not "
+                            + (options.isDryRun ? "checked." : "imported.")
+                            + (hasEscapes ? " If backslashes are ordinary text, use \(remedy)." : ""))
                 }
                 guard try await openNext() else { return nil }
                 continue
             }
             try await fill()
         }
+    }
+
+    /// Drops the remaining rows of standard input, which would otherwise be executed as statements.
+    mutating func discardLines() {
+        guard case .lines(let lines) = source, !isFinished else { return }
+        while !Task.isCancelled, let line = lines.next(), line != "\\." {}
+        isFinished = true
     }
 
     mutating func close() async {
@@ -96,6 +139,7 @@ struct CopyInput {
         file = try await disk.open(files[fileIndex].path, .read)
         reader = CSVReader(options.dialect)
         decoder = ExplainingDecoder(options.encoding)
+        padding = files[fileIndex].padding
         offset = 0
         isFinished = false
         while options.hasHeader, reader.next() == nil, !isFinished { try await fill() }
@@ -118,56 +162,5 @@ struct CopyInput {
             isFinished = true
         }
         if isFinished { reader.finish() }
-    }
-}
-
-/// A file of a COPY FROM that has been looked through, so that nothing is stored of one that cannot be read to its end.
-struct CopyFile: Sendable {
-    let path: String
-    /// The fields of the first row; empty when the file has none.
-    let header: [String]
-    /// For each column of the first file, the index of its field in this one; nil when they are in the same order.
-    var order: [Int]?
-
-    /// Reads a file once, without keeping it.
-    ///
-    /// - Throws: a sentence when it cannot be read, or is no text.
-    static func examined(_ path: String, _ disk: any Disk, _ options: CopyOptions) async throws -> CopyFile {
-        let file: any DiskFile
-        do throws(DiskError) {
-            file = try await disk.open(path, .read)
-        } catch {
-            throw CopyCommand.Fault(message: "Can't open '\(path)' for reading: \(error)")
-        }
-        var decoder = ExplainingDecoder(options.encoding)
-        var reader = CSVReader(options.dialect)
-        var header: [String]?
-        var offset = 0
-        do {
-            while true {
-                try Task.checkCancellation()
-                let bytes: [UInt8] = try await file.read(256 * 1_024, at: offset)
-                offset += bytes.count
-                let text: [UInt8] = try decoder.decode(bytes, isLast: bytes.isEmpty)
-                if header == nil {
-                    reader.append(text)
-                    if bytes.isEmpty { reader.finish() }
-                    header = reader.next()
-                }
-                if bytes.isEmpty { break }
-            }
-            await file.close()
-        } catch let fault as UnreadableText {
-            await file.close()
-            let words: String = fault.words { "WITH ENCODING = '\($0.rawValue)'" }
-            throw CopyCommand.Fault(message: "Can't read '\(path)': \(words). Nothing was imported.")
-        } catch is CancellationError {
-            await file.close()
-            throw CancellationError()
-        } catch {
-            await file.close()
-            throw CopyCommand.Fault(message: "Can't read '\(path)': \(error)")
-        }
-        return CopyFile(path: path, header: header ?? [])
     }
 }

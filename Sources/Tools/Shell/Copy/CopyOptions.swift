@@ -22,8 +22,14 @@ package struct CopyOptions: Equatable, Sendable {
     package var escapesFormulas: Bool = false
     /// The options of the statement that have no effect.
     package var withoutEffect: Set<String> = []
+    /// The options that the statement sets, in its order.
+    var stated: [CopySetting] = []
 
     // FROM.
+    /// Whether rows are only checked.
+    package var isDryRun: Bool = false
+    /// How values of type date are written; nil for ISO dates.
+    package var dateFormat: TimeFormat?
     package var rowLimit: Int?
     package var skippedRows = 0
     package var skippedColumns: [String] = []
@@ -120,6 +126,10 @@ package struct CopyOptions: Equatable, Sendable {
 
     private mutating func setImport(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Bool {
         switch name {
+        case "dryrun": isDryRun = try truth(name, value)
+        case "skiplines": dialect.skippedLineCount = try number(name, value) ?? 0
+        case "skipinitialspace": dialect.skipsInitialSpace = try truth(name, value)
+        case "dateformat": dateFormat = TimeFormat(value)
         case "maxrows": rowLimit = try number(name, value)
         case "skiprows": skippedRows = try number(name, value) ?? 0
         case "skipcols":

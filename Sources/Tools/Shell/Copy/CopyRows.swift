@@ -25,11 +25,11 @@ struct CopyRow: Sendable {
 struct CopyRows {
     private let values: CopyValues
     private let options: CopyOptions
-    private let fieldCount: Int
+    let fieldCount: Int
     let isCounter: Bool
-    private let partitionKeyIndexes: [Int]
+    let partitionKeyIndexes: [Int]
     /// For each marker, the field it takes, its type, and its column.
-    private var markers: [(index: Int, type: CQLType, column: CopyColumn)] = []
+    private(set) var markers: [(index: Int, type: CQLType, column: CopyColumn)] = []
 
     init(table: CopyTable, columns: [CopyColumn], statement: PreparedStatement, options: CopyOptions) {
         self.values = CopyValues(options)
@@ -53,7 +53,15 @@ struct CopyRows {
         var bound: [BoundValue] = []
         bound.reserveCapacity(markers.count + 1)
         for marker in markers {
-            if let bytes = try values.value(in: fields[marker.index], type: marker.type) {
+            let bytes: [UInt8]?
+            do {
+                bytes = try values.value(in: fields[marker.index], type: marker.type)
+            } catch {
+                let advice: String =
+                    FieldAdvice.on(fields[marker.index].text, type: marker.type).map { "; " + $0 } ?? ""
+                throw CopyValues.Fault(message: "\(error.message) (column \(marker.column.name)\(advice))")
+            }
+            if let bytes {
                 bound.append(.bytes(bytes))
             } else if marker.column.isCounter {
                 bound.append(.bytes([UInt8](repeating: 0, count: 8)))
@@ -89,9 +97,11 @@ struct CopyRows {
     /// What to say of a row that is one field, but would be all of them with another separator.
     private func separatorHint(_ fields: [CSVField]) -> String {
         guard fields.count == 1, fieldCount > 1 else { return "" }
-        let others: [(separator: Character, name: String)] = [(";", ";"), ("\t", "\\t"), ("|", "|"), (",", ",")]
-        let found = others.first { other in fields[0].text.count { $0 == other.separator } == fieldCount - 1 }
-        return found.map { "; with DELIMITER = '\($0.name)' it has \(fieldCount)" } ?? ""
+        let found: String? = CSVSample.delimiters.first { name in
+            let delimiter: UInt8? = CopyOptions.unescaped(name).utf8.first
+            return fields[0].text.utf8.count { $0 == delimiter } == fieldCount - 1
+        }
+        return found.map { "; with DELIMITER = '\($0)' it has \(fieldCount)" } ?? ""
     }
 
     func isSamePartition(_ left: CopyRow, _ right: CopyRow) -> Bool {

@@ -45,7 +45,7 @@ package struct CopyValues: Sendable {
         first.map { "=+-@\t\r\n'".utf8.contains($0) } ?? false
     }
 
-    private static func isNumber(_ type: CQLType) -> Bool {
+    static func isNumber(_ type: CQLType) -> Bool {
         switch type {
         case .tinyint, .smallint, .int, .bigint, .varint, .counter, .float, .double, .decimal: true
         default: false
@@ -102,12 +102,12 @@ package struct CopyValues: Sendable {
         } catch let error as Fault {
             throw error
         } catch {
-            throw Fault(message: "Failed to parse \(field) : \((error as? InvalidValue)?.message ?? "\(error)")")
+            throw Fault(field, (error as? InvalidValue)?.message ?? "\(error)")
         }
     }
 
     private func value(of text: String, _ type: CQLType, depth: Int) throws -> [UInt8] {
-        guard depth < 64 else { throw Fault(message: "Failed to parse \(text.prefix(40)) : nested too deeply") }
+        guard depth < 64 else { throw Fault(text, "nested too deeply") }
         func part(_ text: Scalars, _ type: CQLType) throws -> [UInt8] {
             try value(of: CopyValues.unquoted(text), type, depth: depth + 1)
         }
@@ -131,14 +131,14 @@ package struct CopyValues: Sendable {
             return CollectionValue.map(entries, keyType: key)
         case .tuple(let types):
             let texts: [Scalars] = try CopyValues.parts(text)
-            guard texts.count <= types.count else { throw Fault(message: "Failed to parse \(text) : too many fields") }
+            guard texts.count <= types.count else { throw Fault(text, "too many fields") }
             return CollectionValue.tuple(try zip(texts, types).map { try partOrNull($0, $1) })
         case .userDefined(let definition, _):
             var fields = [[UInt8]?](repeating: nil, count: definition.fieldNames.count)
             for entry in try CopyValues.entries(text) {
                 let name: String = CopyValues.unquoted(entry.key)
                 guard let index = definition.fieldNames.firstIndex(where: { $0.utf8.elementsEqual(name.utf8) }) else {
-                    throw Fault(message: "Failed to parse \(text) : there is no field \(name)")
+                    throw Fault(text, "there is no field \(name)")
                 }
                 fields[index] = try partOrNull(entry.value, definition.fieldTypes[index])
             }
@@ -158,6 +158,15 @@ package struct CopyValues: Sendable {
     }
 
     private func scalar(_ text: String, _ type: CQLType) throws -> [UInt8] {
+        if type == .date, let format = options.dateFormat, let milliseconds = format.milliseconds(text) {
+            // %Y also matches two digits, which would be a year of the first century.
+            guard let date = TimeFormat("%F").text(milliseconds: milliseconds),
+                !date.hasPrefix("00") || text.contains(date.prefix(4))
+            else {
+                throw Fault(text, "its year does not have four digits; use %y for two")
+            }
+            return try type.valueBytes(ofText: date)
+        }
         switch type {
         case .boolean:
             // The two words may differ only in case.
@@ -165,13 +174,14 @@ package struct CopyValues: Sendable {
             if text.lowercased() == options.trueText.lowercased() { return [1] }
             if text.lowercased() == options.falseText.lowercased() { return [0] }
             throw Fault(
-                message: "Failed to parse \(text) : it is neither \(options.trueText) nor \(options.falseText); set "
+                text,
+                "it is neither \(options.trueText) nor \(options.falseText); set "
                     + "BOOLSTYLE to match the file")
         case .date where CopyValues.isWholeNumber(text), .time where CopyValues.isWholeNumber(text):
             // The server would take it for a number of days since the year -5877641, or of nanoseconds.
             throw Fault(
-                message:
-                    "Failed to parse \(text) : a number is not a valid \(type.cqlName); export it from the spreadsheet as "
+                text,
+                "a number is not a valid \(type.cqlName); export it from the spreadsheet as "
                     + (type == .date ? "yyyy-mm-dd" : "hh:mm:ss"))
         case .timestamp: return try timestamp(text)
         case .custom where text.hasPrefix("0x") && !text.contains(":"):
@@ -186,14 +196,13 @@ package struct CopyValues: Sendable {
         }
         if let number = Int(text), CopyValues.spreadsheetDays.contains(number) {
             throw Fault(
-                message: "Failed to parse \(text) : it is probably a spreadsheet serial date; export it as yyyy-mm-dd "
+                text,
+                "it is probably a spreadsheet serial date; export it as yyyy-mm-dd "
                     + "hh:mm:ss")
         }
         // Where the format itself is a number, another number is a mistake and not a count of milliseconds.
-        if Int64(text) != nil, let format = options.timeFormat,
-            CopyValues.isWholeNumber(format.text(milliseconds: 0) ?? "")
-        {
-            throw Fault(message: "Failed to parse \(text) : it does not match DATETIMEFORMAT '\(format.pattern)'")
+        if Int64(text) != nil, let format = options.timeFormat, format.isNumeric {
+            throw Fault(text, "it does not match DATETIMEFORMAT '\(format.pattern)'")
         }
         return try CQLType.timestamp.valueBytes(ofText: text)
     }
@@ -203,7 +212,10 @@ package struct CopyValues: Sendable {
         if options.thousandsSeparator == options.decimalSeparator, plain != text,
             type == .float || type == .double || type == .decimal
         {
-            throw Fault(message: "Failed to parse \(text) : it is ambiguous, because THOUSANDSSEP equals DECIMALSEP")
+            throw Fault(text, "it is ambiguous, because THOUSANDSSEP equals DECIMALSEP")
+        }
+        if plain != text, !hasThousandsGroup(text) {
+            throw Fault(text, "THOUSANDSSEP '\(options.thousandsSeparator)' does not separate thousands in it")
         }
         if options.decimalSeparator != "." {
             plain = CopyValues.replacing(options.decimalSeparator, in: plain, with: ".")
@@ -211,10 +223,17 @@ package struct CopyValues: Sendable {
         return try type.valueBytes(ofText: plain)
     }
 
+    /// Whether the last THOUSANDSSEP of a number is in its whole part, before three digits. `0,25` must not become 25.
+    private func hasThousandsGroup(_ text: String) -> Bool {
+        let groups: [Substring] = text.split(separator: options.thousandsSeparator, omittingEmptySubsequences: false)
+        return groups.last?.prefix(while: \.isNumber).count == 3
+            && !groups.dropLast().contains { $0.contains(options.decimalSeparator) }
+    }
+
     /// How spreadsheets count the days from 1927 to 9999. As milliseconds they would be the first minutes of 1970.
     private static let spreadsheetDays: ClosedRange<Int> = 10_000...2_958_465
 
-    private static func isWholeNumber(_ text: String) -> Bool {
+    static func isWholeNumber(_ text: String) -> Bool {
         !text.isEmpty && text.allSatisfy { $0.isASCII && $0.isNumber }
     }
 
@@ -247,7 +266,8 @@ package struct CopyValues: Sendable {
         let pairs: [Unicode.Scalar: Unicode.Scalar] = ["[": "]", "{": "}", "(": ")"]
         guard let open = bare.first, let close = pairs[open], bare.last == close else {
             throw Fault(
-                message: "Invalid composite string, it should start and end with matching parentheses: \(text)")
+                message: "Invalid composite string, it should start and end with matching parentheses: "
+                    + FieldExcerpt.of(text))
         }
         let inner: Scalars = bare.dropFirst().dropLast()
         return trimmed(inner).isEmpty ? [] : try split(inner, at: ",")
@@ -257,7 +277,7 @@ package struct CopyValues: Sendable {
         try parts(text).map { entry in
             let sides: [Scalars] = try split(entry, at: ":")
             guard sides.count > 1, let first = sides.first else {
-                throw Fault(message: "Failed to parse \(text) : '\(String(entry))' is not a map entry")
+                throw Fault(text, "'\(String(entry))' is not a map entry")
             }
             return (key: first, value: entry[first.endIndex...].dropFirst())
         }
@@ -283,9 +303,21 @@ package struct CopyValues: Sendable {
             }
         }
         if isQuoted, text[start...].contains(separator) {
-            throw Fault(message: "Failed to parse \(String(text)) : a quote is not closed")
+            throw Fault(String(text), "a quote is not closed")
         }
         parts.append(text[start...])
         return parts
     }
+}
+
+extension CopyValues.Fault {
+    /// - Parameter reason: may repeat the field, so it is shortened too.
+    fileprivate init(_ field: String, _ reason: String) {
+        self.init(message: "Failed to parse \(FieldExcerpt.of(field)) : \(FieldExcerpt.of(reason, limit: 160))")
+    }
+}
+
+extension TimeFormat {
+    /// Whether the format writes digits only.
+    var isNumeric: Bool { CopyValues.isWholeNumber(text(milliseconds: 0) ?? "") }
 }

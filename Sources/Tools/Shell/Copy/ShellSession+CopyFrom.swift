@@ -95,6 +95,7 @@ extension ShellSession {
     /// Looks through the files of a COPY, and gives the table the columns in their order.
     func copyInput(_ command: CopyCommand, _ header: CopyHeader, _ table: inout CopyTable) async throws -> CopyInput {
         let options: CopyOptions = command.options
+        var positionWarning: String?
         guard let path = command.path else {
             if terminal.isInputTerminal { say("[Use \\. on a line by itself to end input]") }
             if options.encoding != nil {
@@ -103,18 +104,26 @@ extension ShellSession {
             }
             var input = CopyInput(lines: inputLines, disk: host.disk, options: options)
             if options.hasHeader, let names = try await input.next()?.map(\.text) {
-                table.columns = try header.columns(names, of: "STDIN")
+                do {
+                    table.columns = try header.columns(names, of: "STDIN")
+                } catch {
+                    if !terminal.isInputTerminal { input.discardLines() }
+                    throw error
+                }
+                input.padding = CopyHeader.Padding(names, columnCount: table.columns.count)
+                positionWarning = header.warning(names, of: "STDIN")
             }
+            input.headerWarnings = [positionWarning, skipWarning(table, options)].compactMap { $0 }
             return input
         }
-        // Each path of a list may begin with ~.
-        let list: String = path.split(separator: ",", omittingEmptySubsequences: false)
-            .map { expanded(String($0.drop { $0 == " " })) }.joined(separator: ",")
         var files: [CopyFile] = []
-        for path in try await PathPattern(disk: host.disk).files(list) {
-            var file: CopyFile = try await CopyFile.examined(path, host.disk, options)
+        for path in try await copyPaths(path) {
+            let examined: (file: CopyFile, sample: CSVSample) = try await CopyFile.examined(path, host.disk, options)
+            var file: CopyFile = examined.file
             if options.hasHeader, !file.header.isEmpty {
-                let columns: [CopyColumn] = try header.columns(file.header, of: path)
+                let columns: [CopyColumn] = try header.columns(of: file, examined.sample, options)
+                file.padding = CopyHeader.Padding(file.header, columnCount: columns.count)
+                positionWarning = positionWarning ?? header.warning(file.header, of: path)
                 if files.contains(where: { !$0.header.isEmpty }) {
                     file.order = try CopyHeader.order(of: columns, as: table.columns, in: path)
                 } else {
@@ -123,25 +132,43 @@ extension ShellSession {
             }
             files.append(file)
         }
-        return CopyInput(files: files, disk: host.disk, options: options)
+        var input: CopyInput = CopyInput(files: files, disk: host.disk, options: options)
+        input.headerWarnings = [positionWarning, skipWarning(table, options)].compactMap { $0 }
+        return input
+    }
+
+    /// The files of a list of paths and patterns, each of which may begin with `~`.
+    func copyPaths(_ list: String) async throws -> [String] {
+        let paths: String = list.split(separator: ",", omittingEmptySubsequences: false)
+            .map { expanded(String($0.drop { $0 == " " })) }.joined(separator: ",")
+        return try await PathPattern(disk: host.disk).files(paths)
+    }
+
+    private func skipWarning(_ table: CopyTable, _ options: CopyOptions) -> String? {
+        let unmatched: String = options.skippedColumns.filter { name in !table.columns.contains { $0.isNamed(name) } }
+            .sorted().joined(separator: ", ")
+        return unmatched.isEmpty ? nil : "Warning: these names in SKIPCOLS match no column of the file: \(unmatched).\n"
+    }
+
+    /// Prepares the statement that writes a row, which also gives the types of the columns.
+    func prepareImport(
+        into table: CopyTable, _ options: CopyOptions, _ client: CQLSession
+    ) async throws -> (statement: PreparedStatement, source: CopyRows) {
+        let columns: [CopyColumn] = table.columns.filter { !options.skippedColumns.contains(where: $0.isNamed) }
+            .sorted()
+        let statement: PreparedStatement = try await client.prepare(table.insertion(options, columns))
+        return (statement, CopyRows(table: table, columns: columns, statement: statement, options: options))
     }
 
     func copy(
         _ input: inout CopyInput, into table: CopyTable, _ options: CopyOptions, _ client: CQLSession
     ) async throws {
         let names: [String] = table.columns.map(\.name)
-        let skipped: [String] = options.skippedColumns
-        let unmatched: String = skipped.filter { name in !table.columns.contains { $0.isNamed(name) } }.sorted().joined(
-            separator: ", ")
-        if !unmatched.isEmpty {
-            terminal.writeError("Warning: these names in SKIPCOLS match no column of the file: \(unmatched).\n")
-        }
-        let columns: [CopyColumn] = table.columns.filter { !skipped.contains(where: $0.isNamed) }.sorted()
-        let statement = try await client.prepare(table.insertion(options, columns))
+        for line in input.headerWarnings { terminal.writeError(line) }
+        let (statement, source): (PreparedStatement, CopyRows) = try await prepareImport(into: table, options, client)
         say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
         var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isTyped)
         var counts = CopyCounts(options, header: options.hasHeader ? names : nil)
-        let source = CopyRows(table: table, columns: columns, statement: statement, options: options)
         let writing = RowWriting(
             client: client, statement: statement, options: copyQueryOptions, isCounter: source.isCounter,
             attemptLimit: options.attemptLimit, time: host.time, stop: StopRequest())
@@ -166,23 +193,13 @@ extension ShellSession {
         var batch = CopyBatch(source, partitionLimit: options.batchLimit)
         var fault: (any Error)?
         do {
-            // Rows that are skipped count too, as cqlsh has it, and none of them twice where there are several files.
-            while options.rowLimit.map({ counts.read < $0 }) ?? true, let fields = try await input.next() {
-                // The last row of an input that is interrupted may be half of one.
-                try Task.checkCancellation()
-                if source.isBlank(fields) { continue }
-                counts.read += 1
-                if counts.read <= options.skippedRows {
-                    counts.skipped += 1
-                    continue
-                }
+            while let fields = try await input.nextRow(for: source, &counts) {
                 let timestamp: Int64 = timestamps.next(wallMicroseconds: host.time.wallMicroseconds)
                 do throws(CopyValues.Fault) {
                     guard let full = batch.add(try source.row(fields, timestamp: timestamp)) else { continue }
                     waiting.append(send(full, writing))
                 } catch {
-                    counts.parseErrors += 1
-                    counts.refuse(fields, "ParseError - \(error.message)", at: input.place)
+                    counts.refuse(fields, error, at: input.place)
                 }
                 if waiting.count >= ShellSession.copyInFlightLimit {
                     await finish(waiting.removeFirst(), &counts, &progress)
@@ -236,6 +253,7 @@ extension ShellSession {
         _ counts: inout CopyCounts, _ progress: CopyProgress, _ table: CopyTable, _ options: CopyOptions,
         _ input: CopyInput
     ) {
+        for warning in input.warnings.all(options) { terminal.writeError(warning.line) }
         for sentence in counts.sentences { complain(sentence) }
         let failedCount: Int = counts.parseErrors + counts.insertErrors
         if failedCount > 0 {
@@ -248,6 +266,9 @@ extension ShellSession {
             } catch {
                 complain("Failed to process \(failedCount) rows, which could not be written to \(path): \(error)")
             }
+        }
+        if counts.parseErrors > progress.rowCount, !input.isTyped {
+            say("Add DRYRUN = true to detect the options that the file needs.")
         }
         if counts.isInterrupted {
             let way: String = input.isTyped ? "" : "; use WITH SKIPROWS = \(counts.read) to resume"

@@ -32,6 +32,10 @@ extension ShellSession {
             case .from:
                 let header = CopyHeader(
                     table: table.shownName, known: known, listed: columns, skipped: command.options.skippedColumns)
+                if command.options.isDryRun {
+                    let dryRun: CopyDryRun = CopyDryRun(client: client, table: table, header: header)
+                    return try await dryRun.run(command, in: self)
+                }
                 var input: CopyInput = try await copyInput(command, header, &table)
                 try await copy(&input, into: table, command.options, client)
                 await input.close()

@@ -10,6 +10,11 @@ package struct UnreadableText: Error, Equatable, Sendable {
         self.likely = likely
     }
 
+    /// The supported encoding that the text probably has.
+    var likelyEncoding: TextEncoding? {
+        if case .known(let encoding) = likely { encoding } else { nil }
+    }
+
     /// Where the text is wrong, and what to do about it.
     ///
     /// - Parameter choice: how somebody names the encoding of a text, such as `--encoding Windows-1252`.

@@ -11,11 +11,11 @@ import Testing
 
 /// COPY as a whole, against a server that knows one table of an int and a text.
 @Suite struct CopyStatementTests {
-    private final class Log: Sendable {
+    final class Log: Sendable {
         let executed = Mutex<[[[UInt8]?]]>([])
     }
 
-    private func run(
+    func run(
         _ script: [String], files: [String: String] = [:], bytes: [String: [UInt8]] = [:],
         stored: FakeFiles = FakeFiles(), rows: [[[UInt8]?]] = [], interruptedAt interruption: Int? = nil,
         isTerminal: Bool = false,
@@ -153,7 +153,7 @@ import Testing
         #expect(try run([statement]).status == 2)
     }
 
-    private func keysAndTexts(_ log: Log) -> [String] {
+    func keysAndTexts(_ log: Log) -> [String] {
         log.executed.withLock { $0 }.map { values in
             let key: Int = (values[0] ?? []).reduce(0) { $0 << 8 | Int($1) }
             return "\(key) \(String(decoding: values[1] ?? [], as: UTF8.self))"

@@ -57,6 +57,11 @@ import Testing
         #expect(options.dialect.escape == UInt8(ascii: "\\") && options.null == "\\N")
     }
 
+    @Test func aDryRunCannotBeADefault() {
+        let defaults = ShellConfiguration("[copy-from]\ndryrun = true\n")
+        #expect(throws: CopyCommand.Fault.self) { try CopyCommand.parse("COPY t FROM 'x'", defaults: defaults)?.get() }
+    }
+
     @Test func otherStatementsAreNoCopies() {
         #expect(parse("SELECT 1") == nil)
         #expect(parse("\"COPY\" t") == nil)

@@ -1,0 +1,66 @@
+/// The beginning of a file, from which its delimiter and header are detected.
+struct CSVSample: Sendable {
+    typealias Row = (line: Int, fields: [CSVField])
+
+    /// The delimiters in common use, as an option spells them.
+    static let delimiters: [String] = [",", ";", "\\t", "|"]
+    private static let byteLimit: Int = 256 * 1_024
+    private static let layoutRowLimit: Int = 30
+
+    private var bytes: [UInt8] = []
+    private var isComplete: Bool = true
+
+    mutating func append(_ text: [UInt8]) {
+        let room: Int = CSVSample.byteLimit - bytes.count
+        bytes += text.prefix(room)
+        if text.count > room { isComplete = false }
+    }
+
+    /// The first complete rows, including the header.
+    func rows(_ options: CopyOptions, limit: Int) -> [Row] {
+        var reader: CSVReader = CSVReader(options.dialect)
+        reader.append(bytes)
+        if isComplete { reader.finish() }
+        var rows: [Row] = []
+        while rows.count < limit, let fields = reader.nextFields() { rows.append((reader.rowLine, fields)) }
+        return rows
+    }
+
+    /// The settings with which the rows fit the table best. None replaces a setting of the statement.
+    func layout(for header: CopyHeader, _ options: CopyOptions) throws(CopyCommand.Fault) -> [CopySetting] {
+        var candidates: [[CopySetting]] = [[]]
+        if !options.states("delimiter") { candidates += CSVSample.delimiters.map { [CopySetting("delimiter", $0)] } }
+        if !options.states("skipinitialspace") {
+            candidates += candidates.map { $0 + [CopySetting("skipinitialspace", "true")] }
+        }
+        let width: Int = header.listed.isEmpty ? header.known.count : header.listed.count
+        var best: [CopySetting] = []
+        var bestScore: (names: Int, rows: Int) = (0, 0)
+        for candidate in candidates {
+            let rows: [Row] = rows(try options.adding(candidate), limit: CSVSample.layoutRowLimit)
+            let names: Row? = CSVSample.headerRow(in: rows, header)
+            let score: (names: Int, rows: Int) = (
+                header.matchCount(names?.fields ?? []), rows.count { $0.fields.count == names?.fields.count ?? width }
+            )
+            guard score > bestScore else { continue }
+            bestScore = score
+            best = candidate
+            if let names, options.hasHeader || !options.states("header") {
+                if names.line != rows[0].line { best.append(CopySetting("skiplines", String(names.line - 1))) }
+                if !options.hasHeader { best.append(CopySetting("header", "true")) }
+                if let extra = header.extraNames(names.fields) { best.append(CopySetting("skipcols", extra)) }
+            }
+        }
+        return best.filter { !options.states($0.name) }
+    }
+
+    /// The first row that names columns. Only narrower rows, such as titles, may precede it: others may be data.
+    private static func headerRow(in rows: [Row], _ header: CopyHeader) -> Row? {
+        let widths: [Int] = rows.map { row in row.fields.count { !$0.text.isEmpty } }
+        for (index, row) in rows.enumerated() where widths[..<index].allSatisfy({ $0 < widths[index] }) {
+            let count: Int = header.matchCount(row.fields)
+            if count > 1 || count == 1 && widths.max() == 1 { return row }
+        }
+        return nil
+    }
+}

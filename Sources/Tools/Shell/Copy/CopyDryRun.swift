@@ -1,0 +1,165 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import Primitives
+
+/// The result of parsing the whole input with one set of options.
+private struct CopyCheck {
+    let options: CopyOptions
+    var counts: CopyCounts
+    /// The first valid row, with a line for each column.
+    var preview: [String] = []
+    var headerWarnings: [String] = []
+    var warnings: [CopyWarnings.Warning] = []
+    var hasEscapes: Bool = false
+    /// Why the input cannot be read to its end.
+    var fault: CopyCommand.Fault?
+
+    var validCount: Int { counts.read - counts.skipped - counts.parseErrors }
+    var failureCount: Int { fault == nil ? counts.parseErrors : .max }
+}
+
+/// COPY FROM with DRYRUN: detects the options that a file needs and parses every row. It writes no row and no file.
+struct CopyDryRun {
+    let client: CQLSession
+    let table: CopyTable
+    let header: CopyHeader
+
+    func run(_ given: CopyCommand, in session: isolated ShellSession) async throws {
+        var command: CopyCommand = given
+        var check: CopyCheck
+        session.say("\nDry run of the import into \(table.shownName): nothing is written.")
+        do {
+            // What was detected also explains an error that ends the dry run.
+            defer {
+                let added: [CopySetting] = Array(command.options.stated.dropFirst(given.options.stated.count))
+                if !added.isEmpty { session.say("Detected: \(CopySetting.clause(added))") }
+            }
+            try await detectOptions(&command, in: session)
+            check = try await checkRows(command, in: session)
+            // Standard input can be read only once.
+            if command.path != nil { try await tryRemedies(&check, command, in: session) }
+            command.options = check.options
+        }
+        report(check, of: command, isAsGiven: command == given, in: session)
+    }
+
+    /// Adds the settings that the beginning of the first file calls for.
+    private func detectOptions(_ command: inout CopyCommand, in session: isolated ShellSession) async throws {
+        guard let list = command.path else { return }
+        let paths: [String] = try await session.copyPaths(list)
+        guard let path = paths.first else { return }
+        var sample: CSVSample
+        do {
+            sample = try await CopyFile.examined(path, session.host.disk, command.options).sample
+        } catch let fault as CopyFile.EncodingFault {
+            // Among several files, one in UTF-8 would be misread in the encoding of another.
+            guard let encoding = fault.text.likelyEncoding, paths.count == 1, !command.options.states("encoding")
+            else { throw fault }
+            command.options = try command.options.adding([CopySetting("encoding", encoding.rawValue)])
+            sample = try await CopyFile.examined(path, session.host.disk, command.options).sample
+        }
+        command.options = try command.options.adding(sample.layout(for: header, command.options))
+        var rows: [[CSVField]] = sample.rows(command.options, limit: ValueFormats.rowLimit).map(\.fields)
+        var table: CopyTable = self.table
+        if command.options.hasHeader, !rows.isEmpty {
+            let names: [String] = rows.removeFirst().map(\.text)
+            table.columns = try header.skipping(command.options).columns(names, of: path)
+            rows = rows.map(CopyHeader.Padding(names, columnCount: table.columns.count).removed)
+        }
+        let source: CopyRows = try await session.prepareImport(into: table, command.options, client).source
+        command.options = try command.options.adding(ValueFormats.settings(for: rows, source, command.options))
+        if !command.options.hasHeader, !command.options.states("header"), command.options.skippedRows == 0,
+            rows.count > 1, source.isLabels(rows[0]), !source.isLabels(rows[1])
+        {
+            command.options = try command.options.adding([CopySetting("header", "true")])
+        }
+    }
+
+    private func checkRows(_ command: CopyCommand, in session: isolated ShellSession) async throws -> CopyCheck {
+        let options: CopyOptions = command.options
+        var table: CopyTable = self.table
+        var input: CopyInput = try await session.copyInput(command, header.skipping(options), &table)
+        var check: CopyCheck = CopyCheck(options: options, counts: CopyCounts(options, header: nil))
+        var progress: CopyProgress = CopyProgress(
+            options, session.host.time, isShown: session.terminal.isOutputTerminal && !input.isTyped)
+        var hasProgressLine: Bool = false
+        defer {
+            if hasProgressLine { session.note(progress.lastReport()) }
+            input.discardLines()
+        }
+        do {
+            let source: CopyRows = try await session.prepareImport(into: table, options, client).source
+            while let fields = try await input.nextRow(for: source, &check.counts) {
+                do throws(CopyValues.Fault) {
+                    let row: CopyRow = try source.row(fields, timestamp: 0)
+                    try source.checkKey(of: row)
+                    if check.preview.isEmpty { check.preview = source.preview(of: row) }
+                } catch { check.counts.refuse(fields, error, at: input.place) }
+                progress.rowCount += 1
+                if let text = progress.report() {
+                    session.note(text)
+                    hasProgressLine = true
+                }
+            }
+            try Task.checkCancellation()
+        } catch let fault as CopyCommand.Fault {
+            check.fault = fault
+        } catch {
+            await input.close()
+            throw error
+        }
+        await input.close()
+        check.headerWarnings = input.headerWarnings
+        check.warnings = input.warnings.all(options)
+        check.hasEscapes = input.hasEscapes
+        return check
+    }
+
+    /// Checks the files again with the remedy of each warning, and keeps those that make no more rows fail.
+    private func tryRemedies(_ check: inout CopyCheck, _ command: CopyCommand, in session: isolated ShellSession)
+        async throws
+    {
+        let advised: [CopySetting] = check.warnings.compactMap(\.remedy)
+        var remedies: [CopySetting] = advised
+        // A field that ends in a backslash swallows its closing quote or delimiter.
+        if check.hasEscapes, check.failureCount > 0, !advised.contains(CopyWarnings.literalBackslashes) {
+            remedies.insert(CopyWarnings.literalBackslashes, at: 0)
+        }
+        for remedy in remedies where !check.options.states(remedy.name) {
+            var changed: CopyCommand = command
+            changed.options = try check.options.adding([remedy])
+            let other: CopyCheck = try await checkRows(changed, in: session)
+            if other.failureCount < check.failureCount
+                || other.failureCount == check.failureCount && advised.contains(remedy)
+            {
+                check = other
+            }
+        }
+    }
+
+    private func report(_ check: CopyCheck, of command: CopyCommand, isAsGiven: Bool, in session: isolated ShellSession)
+    {
+        if !check.preview.isEmpty { session.say((["First row:"] + check.preview).joined(separator: "\n  ")) }
+        for line in check.headerWarnings + check.warnings.map(\.line) { session.terminal.writeError(line) }
+        for sentence in check.counts.sentences { session.complain(sentence) }
+        session.say(
+            "\(check.validCount) rows are valid, \(check.counts.parseErrors) invalid (\(check.counts.skipped) skipped)."
+        )
+        if let fault = check.fault { return session.complain(fault.message) }
+        if !isAsGiven { session.complain("The statement needs the detected options.") }
+        guard check.validCount > 0 else { return }
+        session.say(check.failureCount == 0 ? "To import them:" : "After correcting the invalid rows:")
+        session.say("  " + importStatement(command))
+    }
+
+    private func importStatement(_ command: CopyCommand) -> String {
+        let name: String = [table.keyspace, table.name].map(Identifier.quotedIfNeeded).joined(separator: ".")
+        let columns: String = command.columns.map(Identifier.quotedIfNeeded).joined(separator: ", ")
+        let source: String = command.path.map(Identifier.stringLiteral) ?? "STDIN"
+        let clause: String = CopySetting.clause(command.options.stated.filter { $0.name != "dryrun" })
+        return "COPY \(name)\(columns.isEmpty ? "" : " (\(columns))") FROM \(source)"
+            + (clause.isEmpty ? ";" : " WITH \(clause);")
+    }
+}

@@ -1,0 +1,35 @@
+import CQL
+
+/// One option of a COPY, as a statement spells it.
+struct CopySetting: Equatable, Sendable {
+    /// In lower case.
+    let name: String
+    let value: String
+
+    init(_ name: String, _ value: String) {
+        self.name = name
+        self.value = value
+    }
+
+    /// The settings as they follow WITH.
+    static func clause(_ settings: [CopySetting]) -> String {
+        settings.map { (setting: CopySetting) -> String in
+            let isBare: Bool =
+                ["true", "false"].contains(setting.value.lowercased()) || CopyValues.isWholeNumber(setting.value)
+            return "\(setting.name.uppercased()) = \(isBare ? setting.value : Identifier.stringLiteral(setting.value))"
+        }.joined(separator: " AND ")
+    }
+}
+
+extension CopyOptions {
+    /// Whether the statement itself sets an option.
+    func states(_ name: String) -> Bool { stated.contains { $0.name == name } }
+
+    /// The options of a COPY FROM whose statement has these settings too.
+    func adding(_ settings: [CopySetting]) throws(CopyCommand.Fault) -> CopyOptions {
+        var options: CopyOptions = self
+        for setting in settings { try options.set(setting.name, setting.value, .from) }
+        options.stated += settings
+        return options
+    }
+}

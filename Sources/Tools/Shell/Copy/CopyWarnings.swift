@@ -1,0 +1,85 @@
+import DataModel
+
+/// Notices input that is valid, but that COPY FROM probably does not read as its author meant it.
+struct CopyWarnings {
+    struct Warning {
+        let text: String
+        /// The setting that reads the input the other way.
+        let remedy: CopySetting?
+
+        /// For standard error.
+        var line: String { "Warning: \(text)\(remedy.map { ", use " + CopySetting.clause([$0]) } ?? "").\n" }
+    }
+
+    static let literalBackslashes: CopySetting = CopySetting("escape", "\"")
+    /// From 1973 to 2286. As milliseconds, these are the first four months of 1970.
+    private static let epochSeconds: Range<Int> = 100_000_000..<10_000_000_000
+
+    /// Where an escape character first preceded a character that needs no escape.
+    var strayEscapePlace: String?
+    private var headerPlace: String?
+    private var rowCount: Int = 0
+    private var spacedRowCount: Int = 0
+    /// The first number that became a time in 1970, with its place.
+    private var earlyTimestamp: String?
+    /// The likely formats of all timestamps that are numbers; nil stands for milliseconds.
+    private var timestampFormats: Set<String?> = []
+
+    mutating func note(_ fields: [CSVField], _ source: CopyRows, at place: @autoclosure () -> String) {
+        guard fields.count == source.fieldCount else { return }
+        rowCount += 1
+        if rowCount == 1, source.isColumnNames(fields) { headerPlace = place() }
+        var keepsSpace: Bool = false
+        for marker in source.markers {
+            let field: CSVField = fields[marker.index]
+            switch marker.type {
+            case .text, .ascii: keepsSpace = keepsSpace || marker.index > 0 && field.hasInitialSpace
+            case .timestamp:
+                guard let number = Int(field.text.drop { $0 == " " }), number != 0 else { continue }
+                let format: String? = CopyWarnings.likelyFormat(of: number)
+                timestampFormats.insert(format)
+                if format != nil, earlyTimestamp == nil { earlyTimestamp = "\(number) in \(place())" }
+            default: break
+            }
+        }
+        if keepsSpace, fields.dropFirst().allSatisfy({ $0.hasInitialSpace || $0.isQuoted || $0.text.isEmpty }) {
+            spacedRowCount += 1
+        }
+    }
+
+    /// The warnings, except those about an option that the statement sets.
+    func all(_ options: CopyOptions) -> [Warning] {
+        var warnings: [Warning] = []
+        if let strayEscapePlace, options.dialect.escapesWithBackslash {
+            let text: String =
+                "backslashes were dropped as escape characters, first in \(strayEscapePlace). To keep them"
+            warnings.append(Warning(text: text, remedy: CopyWarnings.literalBackslashes))
+        }
+        if let headerPlace, !options.hasHeader {
+            let text: String = "the column names in \(headerPlace) were read as data. To read them as a header"
+            warnings.append(Warning(text: text, remedy: CopySetting("header", "true")))
+        }
+        if spacedRowCount * 2 > rowCount {
+            let text: String = "the space after each delimiter became part of text values. To remove it"
+            warnings.append(Warning(text: text, remedy: CopySetting("skipinitialspace", "true")))
+        }
+        if let earlyTimestamp, options.timeFormat?.isNumeric != true {
+            let text: String = "the timestamp \(earlyTimestamp) was read as milliseconds, which is a time in 1970"
+            if timestampFormats.count == 1, case let format?? = timestampFormats.first,
+                !options.states("datetimeformat")
+            {
+                warnings.append(
+                    Warning(text: text + ". If that is wrong", remedy: CopySetting("datetimeformat", format)))
+            } else {
+                warnings.append(Warning(text: text, remedy: nil))
+            }
+        }
+        return warnings.filter { warning in warning.remedy.map { !options.states($0.name) } ?? true }
+    }
+
+    private static func likelyFormat(of number: Int) -> String? {
+        if epochSeconds.contains(number) { return "%s" }
+        let date: CivilDate = CivilDate(year: number / 10_000, month: number / 100 % 100, day: number % 100)
+        return (1_900...2_199).contains(date.year) && date.exists ? "%Y%m%d" : nil
+    }
+}

@@ -1,0 +1,20 @@
+import DataModel
+
+/// Names the likely reason why a field cannot be parsed.
+enum FieldAdvice {
+    private static let nullMarkers: Set<String> = ["null", "none", "na", "n/a", "#n/a", "-"]
+
+    static func on(_ text: String, type: CQLType) -> String? {
+        if nullMarkers.contains(text.lowercased()) {
+            return "if it means null, use " + CopySetting.clause([CopySetting("null", text)])
+        }
+        guard text.contains(where: \.isNumber) else { return nil }
+        if type == .date { return "DATEFORMAT reads other numeric formats" }
+        if type == .timestamp { return "DATETIMEFORMAT reads other numeric formats" }
+        guard CopyValues.isNumber(type) else { return nil }
+        if text.contains(","), !text.contains(where: \.isLetter) { return "check DECIMALSEP and THOUSANDSSEP" }
+        return text.unicodeScalars.first { !$0.isASCII }.map {
+            "\($0.escaped(asASCII: true)) is not an ASCII character"
+        }
+    }
+}

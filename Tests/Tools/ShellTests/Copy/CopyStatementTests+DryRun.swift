@@ -1,0 +1,122 @@
+import DataModel
+import Testing
+
+/// The dry run, and files that other programs wrote.
+extension CopyStatementTests {
+    private static let dryRun: String = "COPY ks.t FROM '/a' WITH DRYRUN = true;"
+
+    @Test(arguments: [
+        ("k;v\r\n1;a,b\r\n", "DELIMITER = ';' AND HEADER = true", "1 a,b"),
+        ("1\ta\n", "DELIMITER = '\\t'", "1 a"),
+        ("sep=|\r\n\r\nv|k\r\na|1", "DELIMITER = '|' AND SKIPLINES = 2 AND HEADER = true", "1 a"),
+        ("k,it's,v,,\n1,x,a,,\n", "HEADER = true AND SKIPCOLS = 'it''s'", "1 a"),
+        (",k,v\n0,1,a\n", "HEADER = true AND SKIPCOLS = ' '", "1 a"),
+        ("1, a\n", "SKIPINITIALSPACE = true", "1 a"),
+        ("1, \" a,b\"\n", "SKIPINITIALSPACE = true", "1  a,b"),
+        ("1,C:\\temp\n", "ESCAPE = '\"'", "1 C:\\temp"),
+        ("1,\"C:\\\"\n", "ESCAPE = '\"'", "1 C:\\"),
+        ("\"1,234\",a\n", "THOUSANDSSEP = ','", "1234 a"),
+    ])
+    func aDryRunPrintsTheStatementThatImportsTheFile(file: String, options: String, row: String) throws {
+        let statement: String = "COPY ks.t FROM '/a' WITH \(options);"
+        let checked = try run([Self.dryRun], files: ["/a": file])
+        #expect(checked.status == 2 && keysAndTexts(checked.log).isEmpty)
+        #expect(checked.output.hasSuffix("To import them:\n  \(statement)\n"))
+        let imported = try run([statement], files: ["/a": file])
+        #expect(imported.errors == "" && keysAndTexts(imported.log) == [row])
+    }
+
+    @Test(arguments: [
+        (CQLType.double, "1.234,5", "1234.5"), (.boolean, "no", "false"), (.date, "03/24/2024", "2024-03-24"),
+        (.timestamp, "24.03.2024 10:30", "2024-03-24"), (.timestamp, "20240324", "2024-03-24"),
+        (.timestamp, "1711276200", "2024-03-24"), (.timestamp, "1711276200000", "2024-03-24"),
+    ])
+    func aDryRunDetectsTheFormatOfValues(type: CQLType, field: String, shown: String) throws {
+        let checked = try run([Self.dryRun], files: ["/a": "\"\(field)\",a\n"], keyType: type)
+        #expect(checked.output.filter { $0 != "'" }.contains("k = \(shown)"))
+    }
+
+    @Test(arguments: [
+        (CQLType.double, "\"1,234\",a", "with DECIMALSEP = ',' or with THOUSANDSSEP = ','"),
+        (.date, "01/02/2024,a", "with DATEFORMAT = '%d/%m/%Y' or with DATEFORMAT = '%m/%d/%Y'"),
+        (.date, "24/03/2024,a\n24/03/24,b", "its year does not have four digits"),
+        (.int, "\"1,000\",a\n\"0,25\",b", "does not separate thousands"),
+        (.int, "N/A,a", "(column k; if it means null, use NULL = 'N/A')"),
+        (.int, "1,a\nk,v\n2,b", "in line 2 of '/a'"), (.int, "1,a\n2,\"b\n3,c", "the rest was not checked"),
+        (.int, "Number,Name\n1,a", "List the columns"), (.text, "\"\",a", "The partition key is empty"),
+        (.int, "PK\u{3}\u{4}", "save it as CSV"),
+    ])
+    func aDryRunNamesWhatItCannotRead(type: CQLType, file: String, cause: String) throws {
+        let checked = try run([Self.dryRun], files: ["/a": file], keyType: type)
+        #expect(checked.status == 2 && !checked.output.contains("To import them"))
+        #expect(checked.errors.contains(cause))
+    }
+
+    @Test func aDryRunSucceedsIfTheStatementFits() throws {
+        let checked = try run([Self.dryRun], files: ["/a": "1,\"a\\\"\\\\\"\n"])
+        #expect(checked.status == 0 && checked.errors == "" && keysAndTexts(checked.log).isEmpty)
+    }
+
+    @Test func aDryRunKeepsTheOptionsOfTheStatement() throws {
+        let checked = try run(["COPY ks.t FROM '/a' WITH DRYRUN = true AND DELIMITER = ',';"], files: ["/a": "1;a\n"])
+        #expect(checked.output.contains("0 rows are valid, 1 invalid"))
+    }
+
+    @Test func aDryRunDetectsTheEncoding() throws {
+        let checked = try run([Self.dryRun], bytes: ["/a": Array("1,Zo".utf8) + [0xEB, 0x6E, 0x0A]])
+        #expect(checked.output.contains("v = 'Zoën'") && checked.output.hasSuffix("ENCODING = 'Windows-1252';\n"))
+    }
+
+    @Test func aDryRunChecksRowsBeyondItsSampleAndWritesNoErrorFile() throws {
+        let file: String = (1...1_125).map { $0 > 1_100 ? "x\($0),a\n" : "\($0),a\n" }.joined()
+        let checked = try run(["COPY ks.t FROM '/a' WITH DRYRUN = true AND MAXPARSEERRORS = 1;"], files: ["/a": file])
+        #expect(checked.output.contains("1100 rows are valid, 25 invalid") && checked.files.names.isEmpty)
+        #expect(checked.errors.contains("line 1101 of") && checked.errors.contains("5 more rows"))
+    }
+
+    @Test(arguments: ["DRYRUN = true AND MAXROWS = 1", "HEADER = true"])
+    func unreadRowsOfTheInputAreNotExecuted(options: String) throws {
+        let script: String = "COPY ks.t FROM STDIN WITH \(options);\n1,a\n2,b\n\\.\nCOPY ks.t FROM STDIN;\n3,c\n\\.\n"
+        #expect(try keysAndTexts(run([script]).log) == ["3 c"])
+    }
+
+    @Test(arguments: [
+        (CQLType.int, "1,C:\\temp", "first in line 1 of '/a'. To keep them, use ESCAPE = '\"'."),
+        (.int, "1, a", "use SKIPINITIALSPACE = true."), (.text, "k,v", "use HEADER = true."),
+        (.timestamp, "20240304,a", "use DATETIMEFORMAT = '%Y%m%d'."),
+        (.timestamp, "1711276200,a\n1711276200000,b", "a time in 1970."),
+    ])
+    func anImportWarnsOfALikelyMisreading(type: CQLType, file: String, warning: String) throws {
+        let imported = try run(["COPY ks.t FROM '/a' WITH MAXBATCHSIZE = 1;"], files: ["/a": file], keyType: type)
+        #expect(imported.status == 0 && imported.errors.hasSuffix(warning + "\n"))
+    }
+
+    @Test func aMisspeltHeaderIsNotMatchedByPositionSilently() throws {
+        let statement: String = "COPY ks.t (k, v) FROM '/a' WITH HEADER = true;"
+        let swapped = try run([statement], files: ["/a": "vv,k\n7,1\n"])
+        #expect(keysAndTexts(swapped.log).isEmpty && swapped.errors.contains("'k' is field 2 of the file"))
+        let ordered = try run([statement], files: ["/a": "k,vv\n1,7\n"])
+        #expect(keysAndTexts(ordered.log) == ["1 7"] && ordered.errors.contains("fields are matched by position"))
+    }
+
+    @Test(arguments: [
+        ("k;v\n1;a", "DELIMITER = ';'"), ("Title\nk,v\n1,a", "SKIPLINES = 1"), ("k,vv\n1,a", "Did you mean 'v'?"),
+        ("k,v,\n1,a,b", "Invalid row length 3"),
+    ])
+    func aFileThatDoesNotFitItsHeaderIsRefusedWithTheCause(file: String, cause: String) throws {
+        let refused = try run(["COPY ks.t FROM '/a' WITH HEADER = true;"], files: ["/a": file])
+        #expect(keysAndTexts(refused.log).isEmpty && refused.errors.contains(cause))
+    }
+
+    @Test func skippedLinesCountInMessagesAndInTheErrorFile() throws {
+        let failed = try run(["COPY ks.t FROM '/a' WITH SKIPLINES = 1;"], files: ["/a": "\"Title\r\nx,a\r\n"])
+        #expect(failed.errors.contains("line 2 of") && failed.files.text("import_ks_t.err") == "\nx,a\n")
+    }
+
+    @Test func aHugeFieldIsShortenedInTheMessageButNotInTheErrorFile() throws {
+        let file: String = "\u{1B}" + String(repeating: "x", count: 20_000) + ",a\n"
+        let failed = try run(["COPY ks.t FROM '/a';"], files: ["/a": file])
+        #expect(failed.errors.count < 500 && !failed.errors.contains("\u{1B}"))
+        #expect(failed.files.text("import_ks_t.err") == file)
+    }
+}
