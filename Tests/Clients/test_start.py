@@ -75,6 +75,8 @@ def test_empty_and_nested_values_of_the_file_are_applied_or_named(make_node, tmp
     node, file = make_node(), tmp_path / "martlet.yaml"
     file.write_text(
         "rack: ''\n"
+        "cluster_name:\n"
+        "data_center: \u201ceast\u201d\n"
         "audit_logging_options: {excluded_keyspaces: ''}\n"
         "seed_provider: [{class_name: SimpleSeedProvider, parameters: [{seeds: 127.0.0.1, seed: 127.0.0.2}]}]\n"
         "default_compaction: {class_name: SizeTieredCompactionStrategy, parameters: [{min_threshold: 7}]}\n"
@@ -90,6 +92,8 @@ def test_empty_and_nested_values_of_the_file_are_applied_or_named(make_node, tmp
     assert not settings[b"audit_logging_options.excluded_keyspaces"]
     assert b"min_threshold=7" in settings[b"default_compaction"]
     assert "The empty value of rack has no effect" in node.log.read_text()
+    assert "cluster_name on line 2 has no value; its default is Test Cluster" in node.log.read_text()
+    assert "data_center on line 3 includes typographic quotes" in node.log.read_text()
     assert "The key seed below seed_provider has no effect" in node.log.read_text()
 
 

@@ -24,11 +24,14 @@ package struct YAMLReader {
     }
 
     private let parser: UnsafeMutablePointer<yaml_parser_t>
+    private let source: [UInt8]
     private var anchors: [String: Part] = [:]
     /// The line of the event that was read last, from 1.
     private var line = 1
     /// The line on which the latest document begins.
     private var documentLine: Int = 1
+    /// The first line that can have caused a later syntax error. The lines of a block or quoted scalar cannot.
+    private var uncheckedLine: Int = 1
     private var isAtEnd: Bool = false
 
     /// Reads a document.
@@ -44,14 +47,15 @@ package struct YAMLReader {
         let result: Result<YAMLValue?, YAMLFault> = text.withUnsafeBufferPointer { bytes in
             // No encoding is set: libyaml skips a byte order mark only when it detects the encoding itself.
             yaml_parser_set_input_string(parser, bytes.baseAddress, bytes.count)
-            var reader = YAMLReader(parser: parser)
+            var reader = YAMLReader(parser: parser, source: text)
             return Result { () throws(YAMLFault) in try reader.document() }
         }
         return try result.get()
     }
 
-    private init(parser: UnsafeMutablePointer<yaml_parser_t>) {
+    private init(parser: UnsafeMutablePointer<yaml_parser_t>, source: [UInt8]) {
         self.parser = parser
+        self.source = source
     }
 
     private mutating func document() throws(YAMLFault) -> YAMLValue? {
@@ -66,15 +70,17 @@ package struct YAMLReader {
     /// Reads to the end of the text. libyaml ends a value at a line that is indented less than the first, and reports the
     /// fault only with a later event.
     private mutating func requireEnd() throws(YAMLFault) {
+        let firstLine: Int = uncheckedLine
         while !isAtEnd {
             var anchor: String?
             let start: Start
             do throws(YAMLFault) {
                 start = try next(&anchor)
             } catch {
-                throw YAMLFault(
-                    line: error.line,
-                    reason: "text follows the end of the document; check the indentation of the first key")
+                throw YAMLTypo.first(in: source, lines: min(firstLine, error.line)...error.line)
+                    ?? YAMLFault(
+                        line: error.line,
+                        reason: "text follows the end of the document; check the indentation of the first key")
             }
             switch start {
             case .end: continue
@@ -123,8 +129,9 @@ package struct YAMLReader {
             if case .scalar(let name, _) = key.value, name != "<<", !names.insert(name).inserted {
                 throw fault("duplicate key \(name)")
             }
+            let keyLine: Int = line
             guard let value = try inner(depth) else { throw fault("a key has no value") }
-            entries.append(YAMLValue.Entry(key: key.value, value: value.value))
+            entries.append(YAMLValue.Entry(key: key.value, value: value.value, line: keyLine))
             count += key.count + value.count
             guard count <= Self.valueLimit else { break }
         }
@@ -146,11 +153,13 @@ package struct YAMLReader {
             guard yaml_parser_parse(parser, &event) == 1 else { throw parserFault() }
             defer { yaml_event_delete(&event) }
             line = Int(clamping: event.start_mark.line) + 1
+            uncheckedLine = line
             switch event.type {
             case YAML_SCALAR_EVENT:
                 anchor = Self.text(event.data.scalar.anchor)
                 let bytes = UnsafeBufferPointer(start: event.data.scalar.value, count: event.data.scalar.length)
                 let isPlain: Bool = event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE
+                if !isPlain { uncheckedLine = Int(clamping: event.end_mark.line) + 1 }
                 return .scalar(.scalar(String(decoding: bytes, as: UTF8.self), isPlain: isPlain))
             case YAML_ALIAS_EVENT: return .alias(Self.text(event.data.alias.anchor) ?? "")
             case YAML_SEQUENCE_START_EVENT:
@@ -171,7 +180,23 @@ package struct YAMLReader {
 
     private func parserFault() -> YAMLFault {
         let problem: String = parser.pointee.problem.map { String(cString: $0) } ?? "it cannot be read"
-        return YAMLFault(line: Int(clamping: parser.pointee.problem_mark.line) + 1, reason: problem)
+        if parser.pointee.error == YAML_READER_ERROR {
+            // These errors have an offset and no line.
+            let before: ArraySlice<UInt8> = source.prefix(parser.pointee.problem_offset)
+            return YAMLFault(line: before.count { $0 == UInt8(ascii: "\n") } + 1, reason: problem)
+        }
+        let last: Int = Int(clamping: parser.pointee.problem_mark.line) + 1
+        // libyaml often notices a mistake some lines after it.
+        let context: String = parser.pointee.context.map { String(cString: $0) } ?? ""
+        let isInValue: Bool = context.contains("quoted") || context.contains("flow")
+        let first: Int = Int(clamping: parser.pointee.context_mark.line) + 1
+        if !isInValue, let typo = YAMLTypo.first(in: source, lines: min(uncheckedLine, last)...last) { return typo }
+        if problem.hasPrefix("mapping values") || problem.hasSuffix("expected key") {
+            return YAMLFault(
+                line: last, reason: problem + "; check the indentation, and quote a value that contains a colon")
+        }
+        let isEarlier: Bool = !context.isEmpty && first < last
+        return YAMLFault(line: last, reason: isEarlier ? "\(problem) \(context) that begins on line \(first)" : problem)
     }
 
     private func fault(_ reason: String) -> YAMLFault { YAMLFault(line: line, reason: reason) }

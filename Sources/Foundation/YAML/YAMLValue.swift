@@ -10,10 +10,17 @@ package indirect enum YAMLValue: Sendable, Equatable {
     package struct Entry: Sendable, Equatable {
         package let key: YAMLValue
         package let value: YAMLValue
+        /// The line of the key, from 1; 0 if unknown. Equality ignores it.
+        package let line: Int
 
-        package init(key: YAMLValue, value: YAMLValue) {
+        package init(key: YAMLValue, value: YAMLValue, line: Int = 0) {
             self.key = key
             self.value = value
+            self.line = line
+        }
+
+        package static func == (left: Entry, right: Entry) -> Bool {
+            left.key == right.key && left.value == right.value
         }
     }
 

@@ -5,7 +5,7 @@ import YAML
 
 /// Reads a configuration file into a node's settings.
 enum ConfigurationFile {
-    /// - Returns: sentences on entries that have no effect.
+    /// - Returns: sentences on entries that have no effect or are probably mistyped.
     static func read(_ path: String, into configuration: inout NodeConfiguration) throws -> [String] {
         let bytes: [UInt8]
         do {
@@ -18,7 +18,9 @@ enum ConfigurationFile {
         let text: [UInt8]
         do throws(UndecodableText) {
             text = try TextDecoder.decode(bytes)
-        } catch { throw ConfigurationError("The configuration file \(path) cannot be read: \(error).") }
+        } catch {
+            throw ConfigurationError("The configuration file \(path) cannot be read: \(error). Save it as UTF-8.")
+        }
         let root: YAMLValue?
         do throws(YAMLFault) {
             root = try YAMLReader.read(text)
@@ -26,12 +28,15 @@ enum ConfigurationFile {
         guard let root else { return [] }
         guard case .mapping(let entries) = root else {
             if case .scalar = root, root.text == nil { return [] }
-            throw ConfigurationError("The configuration file \(path) is not a mapping of keys to values.")
+            let cause: String = YAMLTypo.first(in: text).map { ", \($0)" } ?? ""
+            throw ConfigurationError("The configuration file \(path) is not a mapping of keys to values\(cause).")
         }
-        var faults: [String] = []
+        var faults: [(line: Int, text: String)] = []
         take(entries, prefix: "", into: &configuration, &faults)
         // Who brings a file of Cassandra's wants to know all of it at once.
-        if !faults.isEmpty { throw ConfigurationError(faults.joined(separator: "\n")) }
+        if !faults.isEmpty {
+            throw ConfigurationError(faults.map { "\(path), line \($0.line): \($0.text)" }.joined(separator: "\n"))
+        }
         let providers: [String] = entries.filter { $0.key.text == "seed_provider" }
             .flatMap { values(of: "class_name", below: $0.value) }
         return ignored(entries, prefix: "")
@@ -49,7 +54,7 @@ enum ConfigurationFile {
         "audit_logging_options.logger": ["class_name"],
     ]
 
-    /// Names the entries that `take` accepts and does not apply.
+    /// Names the entries that `take` accepts and does not apply, or that are probably mistyped.
     private static func ignored(_ entries: [YAMLValue.Entry], prefix: String) -> [String] {
         entries.flatMap { (entry: YAMLValue.Entry) -> [String] in
             let name: String = prefix + (entry.key.text ?? "")
@@ -57,9 +62,41 @@ enum ConfigurationFile {
                 return keys(below: entry.value, except: known).map { "The key \($0) below \(name) has no effect." }
             }
             if case .mapping(let inner) = entry.value { return ignored(inner, prefix: name + ".") }
+            if let text = entry.value.text {
+                return pastedCharacter(around: text).map {
+                    ["The value of \(name) on line \(entry.line) includes \($0)."]
+                } ?? []
+            }
+            if entry.value == .scalar("", isPlain: true), let standard = Settings.named(name)?.standard,
+                !standard.isEmpty
+            {
+                return ["The setting \(name) on line \(entry.line) has no value; its default is \(standard)."]
+            }
             guard isEmpty(entry.value), name != clearable, Settings.named(name)?.standard != "" else { return [] }
             return ["The empty value of \(name) has no effect."]
         }
+    }
+
+    /// Names a first or last character that looks like a space or a quote, but is part of the text.
+    private static func pastedCharacter(around text: String) -> String? {
+        let ends: [Unicode.Scalar] = [text.unicodeScalars.first, text.unicodeScalars.last].compactMap { $0 }
+        if !ends.isEmpty, ends.allSatisfy("“”„‘’".unicodeScalars.contains) { return "typographic quotes" }
+        return ends.compactMap(YAMLTypo.name(ofInvisible:)).first
+    }
+
+    /// A sentence on the likely cause of a refused entry, after a space; empty if there is none.
+    private static func advice(on key: String, prefix: String, _ value: YAMLValue) -> String {
+        if let name = key.unicodeScalars.compactMap(YAMLTypo.name(ofInvisible:)).first {
+            return " The key includes \(name)."
+        }
+        if Settings.named(prefix + key) != nil {
+            return value.text.flatMap(pastedCharacter).map { " The value includes \($0)." } ?? ""
+        }
+        if !prefix.isEmpty { return Settings.named(key) == nil ? "" : " To set \(key), remove its indentation." }
+        let parents: [Substring] = Settings.all.filter { $0.name.hasSuffix("." + key) }.map {
+            $0.name.dropLast(key.count + 1)
+        }
+        return parents.isEmpty ? "" : " Indent it below \(parents.joined(separator: " or "))."
     }
 
     /// Whether a value is `""` or `[]`. A key without a value asks for the default instead.
@@ -86,11 +123,11 @@ enum ConfigurationFile {
     /// Keys below a key have both names, with a dot between.
     private static func take(
         _ entries: [YAMLValue.Entry], prefix: String, into configuration: inout NodeConfiguration,
-        _ faults: inout [String]
+        _ faults: inout [(line: Int, text: String)]
     ) {
         for entry in entries {
             guard case .scalar(let key, _) = entry.key else {
-                faults.append("The configuration file has a key that is a list or a mapping.")
+                faults.append((entry.line, "The configuration file has a key that is a list or a mapping."))
                 continue
             }
             let name: String = prefix + key
@@ -127,7 +164,7 @@ enum ConfigurationFile {
                 case .scalar:
                     if let text = entry.value.text { try configuration.set(name, text) }
                 }
-            } catch { faults.append(error.description) }
+            } catch { faults.append((entry.line, error.description + advice(on: key, prefix: prefix, entry.value))) }
         }
     }
 

@@ -58,6 +58,17 @@ import YAML
         #expect(try read(text) == expected)
     }
 
+    @Test(arguments: [
+        ("a:\r\n\tb: 2\r\n", 2, "a tab"), ("a: 1\nb:\u{A0}2\n\nc: 3\n", 2, "no-break space"),
+        ("a:1\n# c\nb: 2\n", 1, "a space must follow"), ("a: 1\nb = 2\n", 2, "equals sign"),
+        ("a: 1\n  b: 2\n", 2, "indentation"), ("a: 'x\nb = 2\n", 3, "begins on line 1"),
+        ("a: |\n  x = 1\n@\n", 3, "cannot start"), ("a: 1\n\u{1A}", 2, "control"), ("```yaml\na: 1\n", 1, "Markdown"),
+    ])
+    func aFaultNamesItsCause(_ text: String, _ line: Int, _ cause: String) throws {
+        let fault = try #require(throws: YAMLFault.self) { try read(text) }
+        #expect(fault.line == line && fault.reason.contains(cause), "\(fault)")
+    }
+
     @Test func aliasesThatMultiplyAreRefused() {
         var text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
         for level in 1...20 {
