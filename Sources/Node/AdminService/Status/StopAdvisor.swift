@@ -56,21 +56,7 @@ final class StopAdvisor: StopAdvising {
     /// The nodes that are believed to be up and do not answer now.
     private func silentNodes(_ parts: any StopParts) async -> Set<NodeID> {
         let others: [NodeID] = parts.gossip.liveness.alive.filter { $0 != NodeID(parts.local.hostID) }
-        let pings: [LoopWork<Void, any Error>] = others.map { node in
-            LoopWork("ping before a stop", on: parts.host.loops[0], of: parts.host) {
-                _ = try await parts.messages.service.request(
-                    .ping, [], to: node, timeout: StopAdvisor.pingTimeout)
-            }
-        }
-        var silent: Set<NodeID> = []
-        for (node, ping) in zip(others, pings) {
-            do {
-                try await ping.value()
-            } catch MessageFailure.refused {
-                // A ping without a heartbeat is refused, which is an answer too.
-            } catch { silent.insert(node) }
-        }
-        return silent
+        return await parts.messages.service.silentNodes(among: others, within: StopAdvisor.pingTimeout, parts.host)
     }
 
     private func advice(

@@ -44,7 +44,7 @@ extension Completion {
     ]
 
     /// The options of COPY that are true or false.
-    private static let truthOptions: Set<String> = ["header", "dryrun", "escapeformulas"]
+    private static let truthOptions: Set<String> = ["header", "dryrun", "skipinitialspace", "escapeformulas"]
 
     private static let functions: [String] = HelpText.functionGroups.flatMap { CommandWords.split($0.names) }
 
@@ -58,6 +58,6 @@ extension Completion {
         "HEADER", "DELIMITER", "NULL", "ENCODING", "QUOTE", "ESCAPE", "DATETIMEFORMAT", "DECIMALSEP", "THOUSANDSSEP",
         "BOOLSTYLE", "MAXROWS", "SKIPROWS", "SKIPCOLS", "ERRFILE", "TTL", "INGESTRATE", "MAXATTEMPTS", "MAXBATCHSIZE",
         "MAXPARSEERRORS", "MAXINSERTERRORS", "PAGESIZE", "BEGINTOKEN", "ENDTOKEN", "MAXOUTPUTSIZE", "FLOATPRECISION",
-        "DOUBLEPRECISION", "REPORTFREQUENCY", "ESCAPEFORMULAS", "DRYRUN",
+        "DOUBLEPRECISION", "REPORTFREQUENCY", "ESCAPEFORMULAS", "DRYRUN", "SKIPLINES", "SKIPINITIALSPACE", "DATEFORMAT",
     ]
 }

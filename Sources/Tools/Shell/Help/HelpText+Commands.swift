@@ -132,6 +132,7 @@ extension HelpText {
         TO     PAGESIZE 1000 · BEGINTOKEN · ENDTOKEN · MAXOUTPUTSIZE -1 ·
                FLOATPRECISION · DOUBLEPRECISION (both exact by default)
         FROM   DRYRUN false · ENCODING 'UTF-8' · MAXROWS -1 · SKIPROWS 0 ·
+               SKIPLINES 0 · SKIPINITIALSPACE false · DATEFORMAT ·
                SKIPCOLS '' · TTL · INGESTRATE · MAXATTEMPTS 5 · MAXBATCHSIZE 10 ·
                MAXPARSEERRORS -1 · MAXINSERTERRORS 1000 ·
                ERRFILE 'import_<keyspace>_<table>.err'
