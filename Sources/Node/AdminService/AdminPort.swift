@@ -1,4 +1,5 @@
 import Administration
+package import CQL
 package import Coordination
 package import Environment
 package import Logging
@@ -31,9 +32,9 @@ package final class AdminPort: NodeManagement {
 
     package static func open(
         _ configuration: NodeConfiguration, _ memory: (@Sendable () -> (resident: Int, machine: Int))?,
-        on host: Host, _ log: Logger
+        cpu: CPUProbe?, on host: Host, _ log: Logger
     ) async throws -> AdminPort {
-        let administration = LiveAdministration(configuration, host, memory: memory)
+        let administration = LiveAdministration(configuration, host, memory: memory, cpu: cpu)
         let roles: AdminRoles? = try roles(configuration)
         let server: AdminServer? = try await openServer(configuration, administration, roles, on: host, log)
         do {
@@ -99,6 +100,14 @@ package final class AdminPort: NodeManagement {
         try await administration.started(parts, logs)
         context.liveSettings = { [settings = administration.settings] in settings.now.shown }
         context.liveRows = { [views = administration.views] table in try await views.viewRows(table) }
+    }
+
+    package func beginHistory(of parts: Node.Parts) -> any BackgroundWork {
+        HistoryRecorder(parts, store: administration.history, sampler: administration.sampler).begin()
+    }
+
+    package func schemaChanged(_ change: SchemaChange) {
+        administration.history.note(change)
     }
 
     package func beginMaintenance(on host: Host) -> any BackgroundWork {

@@ -25,10 +25,12 @@ final class LiveAdministration: NodeAdministration {
     let certificates = NodeCertificates()
     let stalls = LoopStalls()
     let slowRequests: SlowRequests
+    let history: HistoryStore
+    let sampler: MetricSampler
     private let lifecycle = NodeLifecycle()
     private let logs: DeferredLog
 
-    init(_ configuration: NodeConfiguration, _ host: Host, memory: MemoryProbe?) {
+    init(_ configuration: NodeConfiguration, _ host: Host, memory: MemoryProbe?, cpu: CPUProbe?) {
         let time: any TimeSource = host.time
         self.slowRequests = SlowRequests(stalls, time)
         self.settings = LiveSettings(configuration)
@@ -48,6 +50,8 @@ final class LiveAdministration: NodeAdministration {
         self.nodeStatus = NodeStatus(
             lifecycle, uptime: uptime, draining: draining, certificates: certificates, memory: memory,
             coverage: coverage)
+        self.history = HistoryStore(time: time, uptime: uptime)
+        self.sampler = MetricSampler(statistics: statistics, coverage: coverage, memory: memory, cpu: cpu)
         self.clusterStatus = cluster
         self.stopAdvisor = StopAdvisor(lifecycle, time: time, draining: draining)
         self.handoffControl = hints
@@ -70,7 +74,7 @@ final class LiveAdministration: NodeAdministration {
                 lifecycle, time: time, uptime: uptime, memory: memory, stalls: stalls, certificates: certificates,
                 statistics: statistics
             ).routes,
-            NetworkRoutes(lifecycle).routes,
+            NetworkRoutes(lifecycle).routes, HistoryRoutes(lifecycle).routes,
             DashboardRoutes(
                 lifecycle, time: time, uptime: uptime, memory: memory, operations: operations,
                 slowRequests: slowRequests, statistics: statistics, cluster: cluster, membership: membership,

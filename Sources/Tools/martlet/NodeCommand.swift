@@ -72,7 +72,7 @@ struct NodeCommand: AsyncParsableCommand {
                 node = try await Node.start(
                     configuration, on: system.host, logs: logs, startAgain: { life.startAgain() },
                     memory: { (ProcessResources.residentByteCount, ProcessResources.memoryByteCount) },
-                    die: { life.fail() })
+                    cpu: { ProcessResources.processorNanoseconds }, die: { life.fail() })
             } catch {
                 let sentence: String = StartFailure.sentence(error)
                 logs.logger("node").critical("The node could not start", metadata: ["reason": "\(sentence)"])

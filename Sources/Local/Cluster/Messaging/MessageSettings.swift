@@ -81,7 +81,7 @@ extension Verb {
     package var lane: Lane {
         switch self {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,
-            .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear:
+            .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .metricHistory:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .batchStore, .batchRemove, .checkedMutation, .checkedForwardedMutation:

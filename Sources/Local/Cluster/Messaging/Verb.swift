@@ -65,6 +65,10 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case repairFetchPart = 134
     /// Keeps the tombstones of a table while another node imports it.
     case repairHold = 135
+
+    // Monitoring.
+    /// The metric history of a node, for the dashboard.
+    case metricHistory = 160
 }
 
 extension Verb {

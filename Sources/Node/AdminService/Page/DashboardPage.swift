@@ -1,8 +1,8 @@
 import CWebAssets
 
-/// The page that a node shows to people at its admin port: what it and its cluster do, now.
+/// The page that a node shows to people at its admin port: the state and the history of its cluster.
 ///
-/// It needs nothing from elsewhere, asks the node only while somebody looks at it, and works out rates by itself.
+/// It needs nothing from elsewhere, and polls the node only while it is visible.
 enum DashboardPage {
     /// The page with its style sheet and scripts inlined, as the Content-Security-Policy requires.
     static let text: String = String(cString: martlet_dashboard_html())

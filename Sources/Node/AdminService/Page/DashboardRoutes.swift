@@ -1,4 +1,5 @@
 import Administration
+import AntiEntropy
 import CQL
 import Cluster
 import Coordination
@@ -69,6 +70,9 @@ struct DashboardRoutes: Sendable {
         let backlog: [HintStore.Backlog] = await parts.hints.backlog()
         var operations: [JSONValue] = []
         for operation in self.operations.known { operations.append(await operation.present().json) }
+        let keyspaces: [String] = metadata.schema.sortedKeyspaces.map(\.name).filter {
+            !SystemKeyspaceNames.isSystem($0)
+        }
         let used: (resident: Int, machine: Int)? = memory?()
         return .record([
             "now_ms": .big(time.wallMicroseconds / 1_000), "uptime_ms": .big(uptime.nanoseconds / 1_000_000),
@@ -87,7 +91,8 @@ struct DashboardRoutes: Sendable {
             "changes": .array(try await membership.ringChanges()),
             "streams": .array(try await membership.streamReports()),
             "repairs": .array(parts.repair.current == nil ? [] : try repairs.repairReports()),
-            "slow": .array(try slowReports()),
+            "slow": .array(try slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
+            "continuous_repair": .boolean(parts.repair.current?.continuous.isEnabled ?? false),
         ])
     }
 
@@ -128,7 +133,7 @@ struct DashboardRoutes: Sendable {
         let (parts, metadata) = try source.current()
         let order: String = request.parameter("by") ?? "size"
         let measures: [String: @Sendable (TableStatistics, TableMeters) -> Double] = [
-            "size": { statistics, _ in Double(statistics.diskByteCount) },
+            "size": { statistics, _ in Double(statistics.diskByteCount + statistics.memtableByteCount) },
             "reads": { statistics, _ in Double(statistics.readCount + statistics.rangeCount) },
             "writes": { statistics, _ in Double(statistics.writeCount) },
             "tombstones": { _, meters in meters.tombstonesPerRead.mean },
@@ -159,7 +164,7 @@ struct DashboardRoutes: Sendable {
                 "keyspace": .string(tables[index].keyspace), "table": .string(tables[index].name),
                 "size": .integer(statistics.diskByteCount), "files": .integer(statistics.sstableCount),
                 "reads": .integer(statistics.readCount + statistics.rangeCount),
-                "writes": .integer(statistics.writeCount),
+                "writes": .integer(statistics.writeCount), "memtable_size": .integer(statistics.memtableByteCount),
                 "tombstones": .decimal(meters.tombstonesPerRead.isEmpty ? 0 : meters.tombstonesPerRead.mean),
             ])
         }
@@ -172,11 +177,13 @@ struct DashboardRoutes: Sendable {
     private func query(_ request: HTTPRequest, _ caller: AdminCaller) async throws(AdminFailure) -> JSONValue {
         let parts: any DashboardParts = try source.current().parts
         let record: JSONRecord
-        let statement: String
+        let input: (text: String, level: String?)
+        let asksFirst: Bool
         let login: StatementService.Credentials?
         do {
             record = try JSONRecord(try JSONValue(parsing: String(decoding: request.body, as: UTF8.self)))
-            statement = try record.text("statement")
+            input = (try record.text("statement"), try record.optionalText("consistency"))
+            asksFirst = try record["ask_first"] != nil && record.boolean("ask_first")
             let given: (user: String, password: String)? = request.header("authorization").flatMap {
                 BasicCredentials.parse($0)
             }
@@ -191,12 +198,23 @@ struct DashboardRoutes: Sendable {
         guard await parts.door.isOpen else {
             throw .unavailable("The node is not accepting clients (nodetool enablebinary).")
         }
+        let statement: ConsoleStatement = try ConsoleStatement(input.text, level: input.level)
+        if asksFirst, let destruction: String = statement.destruction {
+            return .record(["needs_confirmation": .string(destruction)])
+        }
         let began: UInt64 = time.monotonicNanoseconds
         let result: QueryResult = try await Self.run(statement, as: login, from: caller.address, on: parts)
         let microseconds = Int((time.monotonicNanoseconds &- began) / 1_000)
+        return Self.json(result, at: statement.consistency, microseconds: microseconds)
+    }
+
+    private static func json(_ result: QueryResult, at level: Consistency, microseconds: Int) -> JSONValue {
         let warnings: JSONValue = .array(result.warnings.map { .string($0) })
         func done(_ words: String) -> JSONValue {
-            .record(["message": .string(words), "microseconds": .integer(microseconds), "warnings": warnings])
+            .record([
+                "message": .string(words), "microseconds": .integer(microseconds), "warnings": warnings,
+                "consistency": .string(level.name),
+            ])
         }
         switch result.kind {
         case .void: return done("Done.")
@@ -215,13 +233,13 @@ struct DashboardRoutes: Sendable {
                 "columns": .array(
                     columns.map { .record(["name": .string($0.name), "type": .string($0.type.frozen.cqlName)]) }),
                 "rows": .array(shown), "has_more": .boolean(hasMore || rows.count > Self.shownRows),
-                "microseconds": .integer(microseconds), "warnings": warnings,
+                "microseconds": .integer(microseconds), "warnings": warnings, "consistency": .string(level.name),
             ])
         }
     }
 
     private static func run(
-        _ text: String, as login: StatementService.Credentials?, from address: SocketAddress?,
+        _ statement: ConsoleStatement, as login: StatementService.Credentials?, from address: SocketAddress?,
         on parts: any DashboardParts
     ) async throws(AdminFailure) -> QueryResult {
         let result: QueryResult?
@@ -229,7 +247,8 @@ struct DashboardRoutes: Sendable {
             result = try await parts.group.run(on: 0) { executor in
                 try await parts.host.within(statementTimeout, on: executor.loop, "request") {
                     try await parts.statements[0].query(
-                        text, RequestContext(consistency: .localOne, pageSize: shownRows), as: login,
+                        statement.text, RequestContext(consistency: statement.consistency, pageSize: shownRows),
+                        as: login,
                         from: address ?? .loopback(port: 0))
                 }
             }

@@ -1,3 +1,4 @@
+package import CQL
 package import Coordination
 package import Environment
 package import Query
@@ -17,6 +18,9 @@ package protocol NodeManagement: Sendable {
     func take(_ authenticator: Authenticator, catchUp: @escaping @Sendable () async -> StaleMetadata?)
     /// The node has all its parts now, and does not accept clients yet.
     func started(_ parts: Node.Parts, _ context: NodeContext, _ logs: NodeLog) async throws
+    /// Begins to record the metric history, before the node joins the ring. The node cancels the work when it stops.
+    func beginHistory(of parts: Node.Parts) -> any BackgroundWork
+    func schemaChanged(_ change: SchemaChange)
     /// Begins periodic work, which the node cancels when it stops.
     func beginMaintenance(on host: Host) -> any BackgroundWork
     /// The node begins to stop.

@@ -82,7 +82,7 @@ struct NodeStart {
         try await watchLogs(of: group)
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group,
-            tellClients: schemaTeller(sessions))
+            tellClients: schemaTeller(sessions, admin))
         await place.follower.attach(
             MetadataFollower.Parts(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
@@ -182,6 +182,11 @@ struct NodeStart {
     /// Lets operators see the node, and what it is doing before it takes clients.
     private func tell(_ admin: any NodeManagement, _ parts: Node.Parts, _ context: NodeContext) async throws {
         try await admin.started(parts, context, logs)
+        let history: any BackgroundWork = admin.beginHistory(of: parts)
+        open.add(.history) {
+            history.cancel()
+            await history.wait()
+        }
         admin.slowRequests.tell(logs.logger("sessions"))
         parts.keepSlowRequests(admin.slowRequests, from: configuration)
         try await exportTraces(of: context)
@@ -449,11 +454,14 @@ struct NodeStart {
         }
     }
 
-    private func schemaTeller(_ sessions: [any ClientSessions]) -> @Sendable (SchemaChange) -> Void {
+    private func schemaTeller(
+        _ sessions: [any ClientSessions], _ admin: any NodeManagement
+    ) -> @Sendable (SchemaChange) -> Void {
         let log: Logger = logs.logger("schema")
         let tell: @Sendable (Event) -> Void = NodeStart.teller(sessions, host)
         return { change in
             log.info("The schema changed", metadata: change.metadata)
+            admin.schemaChanged(change)
             tell(.schema(change))
         }
     }

@@ -1,0 +1,49 @@
+import Cluster
+import Primitives
+
+/// Sends samples to other nodes and fetches their histories.
+///
+/// Each node's samples are mirrored by the two members that follow it, so that the dashboard can show what led up to a
+/// failure while the node is still down.
+struct HistoryExchange: Sendable {
+    let messenger: any Messenger
+    let liveness: Liveness
+    let members: [Member]
+
+    private static let mirrorCount: Int = 2
+    private static let timeout: Duration = .seconds(2)
+
+    func mirrors(of node: NodeID) -> [NodeID] {
+        let present: [NodeID] = members.filter { $0.state != .left }.map(\.id)
+        guard let index: Int = present.firstIndex(of: node) else { return [] }
+        return Array((present[(index + 1)...] + present[..<index]).prefix(Self.mirrorCount))
+    }
+
+    func publish(_ sample: MetricSample, of local: NodeID) {
+        for mirror in mirrors(of: local) where liveness.isAlive(mirror) {
+            messenger.send(.metricHistory, HistoryMessage.sample(sample).bytes, to: mirror)
+        }
+    }
+
+    func fetch(_ query: HistoryQuery, from node: NodeID) async throws(MessageFailure) -> HistoryExcerpt {
+        guard liveness.isAlive(node) else { throw .unreachable(node) }
+        let bytes: [UInt8] = try await messenger.request(
+            .metricHistory, HistoryMessage.query(query).bytes, to: node, timeout: Self.timeout)
+        do throws(DecodingError) {
+            return try HistoryExcerpt(bytes: bytes)
+        } catch {
+            throw .malformed(node, "\(error)")
+        }
+    }
+
+    /// The most complete excerpt that a mirror has; nil if none has any.
+    func fetchMirrored(_ query: HistoryQuery) async -> HistoryExcerpt? {
+        var found: [HistoryExcerpt] = []
+        for mirror in mirrors(of: query.node) {
+            // A mirror may be down too, or run an earlier release. The result is a gap in the charts.
+            guard let excerpt: HistoryExcerpt = try? await fetch(query, from: mirror) else { continue }
+            if excerpt.latest != nil { found.append(excerpt) }
+        }
+        return found.max { $0.samples.count < $1.samples.count }
+    }
+}

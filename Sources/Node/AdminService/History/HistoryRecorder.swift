@@ -1,0 +1,134 @@
+import Administration
+import Cluster
+import Environment
+import Logging
+import NodeCore
+import Primitives
+import Query
+import Storage
+
+/// Records this node's metric history while it runs, and keeps it across restarts.
+///
+///     MetricSampler ─▶ HistoryStore ─▶ the history file, once a minute
+///                   └▶ the node's mirrors
+///
+/// The file is disposable: a failure to read or write it is logged and has no other effect.
+struct HistoryRecorder: Sendable {
+    private let parts: Node.Parts
+    private let store: HistoryStore
+    private let file: ManifestFile
+    private let local: NodeID
+    private var sampler: MetricSampler
+    private var members: [Member]
+    private var isSaveFailing: Bool = false
+
+    private static let magic: UInt32 = 0x4D4C_4D48
+    private static let samplesPerSave: Int = 12
+    /// An interval of this length means that the process or one of its shards did not run.
+    private static let stallMilliseconds: UInt64 = 3 * MetricHistory.sampleSeconds * 1_000
+
+    init(_ parts: Node.Parts, store: HistoryStore, sampler: MetricSampler) {
+        self.parts = parts
+        self.store = store
+        self.sampler = sampler
+        self.local = NodeID(parts.local.hostID)
+        self.members = parts.metadata.current?.members ?? []
+        self.file = ManifestFile(
+            path: parts.configuration.dataDirectory + "/metric-history", magic: Self.magic, disk: parts.host.disk)
+    }
+
+    /// Records until the work is cancelled, and then saves the history.
+    func begin() -> any BackgroundWork {
+        parts.messages.service.handle(.metricHistory) { [store, local] in try store.answer($0, local: local) }
+        parts.gossip.liveness.listen { [store, metadata = parts.metadata] node, isAlive in
+            guard let member: Member = metadata.current?.member(node), member.state != .left else { return }
+            store.noteLiveness(of: member, isAlive: isAlive)
+        }
+        return parts.host.background.run("record the metric history", on: parts.host.loops[0]) {
+            var recorder: HistoryRecorder = self
+            await recorder.run()
+        }
+    }
+
+    private var exchange: HistoryExchange {
+        HistoryExchange(messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members)
+    }
+
+    private mutating func run() async {
+        sampler.beginInterval(parts.host.time)
+        await load()
+        noteOwn(.started, "started")
+        var count: Int = 0
+        while await waitForEndOfInterval() {
+            followRing()
+            // Sampling fails only while the node stops.
+            guard let sample: MetricSample = try? await sampler.sample(parts) else { continue }
+            if count == 0 { await recoverUnsavedSamples() }
+            store.add(sample)
+            exchange.publish(sample, of: local)
+            if let elapsed: UInt64 = sample[.duration], elapsed >= Self.stallMilliseconds {
+                noteOwn(.stalled, "resumed after a stall: no sample for \(elapsed / 1_000) s")
+            }
+            count += 1
+            if count.isMultiple(of: Self.samplesPerSave) { await save() }
+        }
+        noteOwn(.stopped, "shut down")
+        await save()
+    }
+
+    /// Intervals end at multiples of their length, so that the samples of all nodes line up. False when cancelled.
+    private func waitForEndOfInterval() async -> Bool {
+        let step: Int64 = Int64(MetricHistory.sampleSeconds) * 1_000_000
+        let remaining: Int64 = step - parts.host.time.wallMicroseconds % step
+        do throws(CancellationError) {
+            try await parts.host.time.sleep(for: .microseconds(remaining < step / 10 ? remaining + step : remaining))
+            return true
+        } catch { return false }
+    }
+
+    private mutating func followRing() {
+        guard let current: [Member] = parts.metadata.current?.members, current != members else { return }
+        for member in current {
+            let old: Member? = members.first { $0.id == member.id }
+            if let change: String = HistoryEvent.ringChange(from: old, to: member) { store.note(.ring, member, change) }
+        }
+        members = current
+        store.keepMirrored { exchange.mirrors(of: $0).contains(local) }
+    }
+
+    /// After a crash, only the mirrors have the samples since the last save.
+    private func recoverUnsavedSamples() async {
+        let step: UInt64 = MetricHistory.sampleSeconds
+        let query: HistoryQuery = HistoryQuery(
+            node: local, stepSeconds: step, sinceSeconds: store.own.latest.map { $0.seconds &+ step } ?? 0)
+        for sample in await exchange.fetchMirrored(query)?.samples ?? [] { store.add(sample) }
+    }
+
+    private func noteOwn(_ kind: HistoryEvent.Kind, _ predicate: String) {
+        if let own: Member = members.first(where: { $0.id == local }) { store.note(kind, own, predicate) }
+    }
+
+    private func load() async {
+        do {
+            if let bytes: [UInt8] = try await file.read() { store.restore(try MetricHistory(bytes: bytes)) }
+        } catch {
+            parts.log.notice(
+                "Cannot read the dashboard's history; starting a new one",
+                metadata: ["path": "\(file.path)", "reason": "\(StorageFailure.words(error))"])
+        }
+    }
+
+    private mutating func save() async {
+        do {
+            try await file.write(store.own.bytes)
+            isSaveFailing = false
+        } catch {
+            if !isSaveFailing {
+                parts.log.warning(
+                    "Cannot save the dashboard's history; a restart loses it unless a retry succeeds",
+                    metadata: ["path": "\(file.path)", "reason": "\(StorageFailure.words(error))"])
+            }
+            isSaveFailing = true
+        }
+    }
+}

@@ -1,0 +1,107 @@
+import Administration
+import Cluster
+import DataModel
+import Environment
+import NodeCore
+import Primitives
+
+/// `GET /history`: the metric history of all nodes, collected through internode messages.
+struct HistoryRoutes: Sendable {
+    /// The outcome of asking one node.
+    private enum Status: String, Sendable {
+        case ok, down, unresponsive, unsupported
+    }
+
+    private struct Answer: Sendable {
+        let status: Status
+        let failure: MessageFailure?
+        /// From a mirror unless the status is `ok`.
+        let excerpt: HistoryExcerpt?
+    }
+
+    private let source: PartsSource<any HistoryParts>
+
+    init(_ lifecycle: NodeLifecycle) {
+        self.source = PartsSource(lifecycle) { $0 }
+    }
+
+    var routes: [AdminRoute] {
+        [.get("/history") { (request) throws(AdminFailure) in try await self.history(request) }]
+    }
+
+    private func history(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
+        let (parts, metadata): (any HistoryParts, ClusterMetadata) = try source.current()
+        let range: Int = try request.number("range", usual: 900, in: 1...Int(MetricHistory.spanSeconds))
+        let start: UInt64 = UInt64(clamping: parts.host.time.wallSeconds - Int64(range))
+        let since: UInt64 = max(start, UInt64(try request.number("since", usual: 0, in: 0...Int.max)))
+        let step: UInt64 = MetricHistory.tiers.first { $0.spanSeconds >= range }?.stepSeconds ?? 0
+        let members: [Member] = metadata.members.filter { $0.state != .left }
+        let exchange: HistoryExchange = HistoryExchange(
+            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members)
+        let pending: [LoopWork<Answer, AdminFailure>] = members.map { member in
+            LoopWork<Answer, AdminFailure>(
+                "fetch a metric history", on: parts.host.loops[0], of: parts.host,
+                ifUnfinished: .unavailable("The node is stopping.")
+            ) { () async throws(AdminFailure) -> Answer in
+                await Self.ask(HistoryQuery(node: member.id, stepSeconds: step, sinceSeconds: since), exchange)
+            }
+        }
+        let endpoints: [EndpointState] = await parts.gossip.endpoints()
+        var nodes: [JSONValue] = []
+        var events: [(observer: String, event: HistoryEvent)] = []
+        for (member, work) in zip(members, pending) {
+            let answer: Answer = try await work.value()
+            nodes.append(Self.json(answer, member, release: endpoints.first { $0.id == member.id }?[.martletRelease]))
+            for event in answer.excerpt?.events ?? [] { events.append((member.id.description, event)) }
+        }
+        return .record([
+            "now": .big(parts.host.time.wallSeconds), "step": .big(step),
+            "columns": .texts(["time"] + HistoryMetric.allCases.map(\.name)), "nodes": .array(nodes),
+            "events": .array(ObservedEvent.merge(events).map { Self.json($0) }),
+        ])
+    }
+
+    private static func ask(_ query: HistoryQuery, _ exchange: HistoryExchange) async -> Answer {
+        do throws(MessageFailure) {
+            return Answer(status: .ok, failure: nil, excerpt: try await exchange.fetch(query, from: query.node))
+        } catch {
+            var status: Status = exchange.liveness.isAlive(query.node) ? .unresponsive : .down
+            if case .refused(_, TransportFailure.noHandler, _) = error { status = .unsupported }
+            return Answer(status: status, failure: error, excerpt: await exchange.fetchMirrored(query))
+        }
+    }
+
+    private static func json(_ answer: Answer, _ member: Member, release: String?) -> JSONValue {
+        let latest: JSONValue? = answer.excerpt?.latest.map { json($0) }
+        let samples: [JSONValue] = (answer.excerpt?.samples ?? []).map { json($0) }
+        return .record([
+            "host_id": .string(member.id.description), "address": .string(member.internode.hostText),
+            "status": .string(answer.status.rawValue), "error": .optional(answer.failure?.description),
+            "release": .optional(release), "uptime": number(answer.status == .ok ? answer.excerpt?.uptimeSeconds : nil),
+            "age": number(answer.excerpt?.ageSeconds), "latest": latest ?? .null, "samples": .array(samples),
+        ])
+    }
+
+    private static func json(_ sample: MetricSample) -> JSONValue {
+        .array([number(sample.seconds)] + sample.values.map(number))
+    }
+
+    private static func json(_ observed: ObservedEvent) -> JSONValue {
+        let event: HistoryEvent = observed.event
+        return .record([
+            "time": .big(event.seconds), "kind": .string("\(event.kind)"), "text": .string(event.text),
+            "host_id": event.subject.isEmpty ? .null : .string(event.subject), "seen_by": .texts(observed.observers),
+        ])
+    }
+
+    private static func number(_ value: UInt64?) -> JSONValue { value.map { .big($0) } ?? .null }
+}
+
+/// The parts of a node that `HistoryRoutes` uses.
+protocol HistoryParts: Sendable {
+    var host: Host { get }
+    var messages: NodeMessages { get }
+    var gossip: GossipLoop { get }
+}
+
+extension Node.Parts: HistoryParts {}

@@ -1,0 +1,85 @@
+import Primitives
+
+/// A day of one node's samples and events, in bounded space. A pure value.
+///
+/// Every sample is added to each tier. An interval in which the node did not run has no sample, which tells an outage
+/// from idleness. Tiers are bounded by count and not by age, so a clock that jumps ahead deletes nothing.
+struct MetricHistory: Sendable, Equatable {
+    struct Tier: Sendable {
+        let stepSeconds: UInt64
+        let spanSeconds: UInt64
+
+        /// Includes the interval that is still being filled.
+        var capacity: Int { Int(spanSeconds / stepSeconds) + 1 }
+    }
+
+    static let sampleSeconds: UInt64 = 5
+    static let spanSeconds: UInt64 = 86_400
+    static let tiers: [Tier] = [
+        Tier(stepSeconds: sampleSeconds, spanSeconds: 900), Tier(stepSeconds: 30, spanSeconds: 7_200),
+        Tier(stepSeconds: 300, spanSeconds: spanSeconds),
+    ]
+    /// For each kind, so that a schema migration does not displace node failures.
+    static let eventLimit: Int = 100
+    private static let version: UInt8 = 1
+
+    /// By tier, oldest first.
+    private var series: [[MetricSample]] = MetricHistory.tiers.map { _ in [] }
+    private(set) var events: [HistoryEvent] = []
+
+    init() {}
+
+    /// Decodes the body of the history file (docs/formats/history.md).
+    init(bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        guard try reader.readUInt8() == Self.version else {
+            throw .invalid(offset: 0, what: "an unknown version of the metric history")
+        }
+        for (index, tier) in Self.tiers.enumerated() {
+            series[index] = Array(try MetricSample.readList(from: &reader).suffix(tier.capacity))
+        }
+        for event in try HistoryEvent.readList(from: &reader) { add(event) }
+    }
+
+    var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        writer.write(Self.version)
+        for samples in series { MetricSample.write(samples, to: &writer) }
+        HistoryEvent.write(events, to: &writer)
+        return writer.array()
+    }
+
+    var latest: MetricSample? { series[0].last }
+
+    mutating func add(_ sample: MetricSample) {
+        for (index, tier) in Self.tiers.enumerated() {
+            var aligned: MetricSample = sample
+            aligned.seconds -= sample.seconds % tier.stepSeconds
+            // The clock was set back: these samples are now in the future.
+            while let last: MetricSample = series[index].last, last.seconds > aligned.seconds {
+                series[index].removeLast()
+            }
+            if series[index].last?.seconds == aligned.seconds {
+                series[index][series[index].count - 1].add(aligned)
+            } else {
+                if series[index].count == tier.capacity { series[index].removeFirst() }
+                series[index].append(aligned)
+            }
+        }
+    }
+
+    mutating func add(_ event: HistoryEvent) {
+        if events.count(where: { $0.kind == event.kind }) == Self.eventLimit,
+            let oldest: Int = events.firstIndex(where: { $0.kind == event.kind })
+        {
+            events.remove(at: oldest)
+        }
+        events.append(event)
+    }
+
+    /// The samples of the tier with this step, from the one that contains `since`; none if there is no such tier.
+    func samples(stepSeconds: UInt64, since: UInt64) -> [MetricSample] {
+        guard let index: Int = Self.tiers.firstIndex(where: { $0.stepSeconds == stepSeconds }) else { return [] }
+        return series[index].filter { $0.seconds >= since - since % stepSeconds }
+    }
+}

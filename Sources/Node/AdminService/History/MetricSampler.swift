@@ -1,0 +1,105 @@
+import Administration
+import Coordination
+import Environment
+import NodeCore
+import Primitives
+import Query
+import Storage
+
+/// Returns the CPU time of the process, in nanoseconds.
+package typealias CPUProbe = @Sendable () -> UInt64
+
+/// Turns the node's counters into one sample per interval. It adds no work to requests.
+struct MetricSampler: Sendable {
+    private let statistics: NodeStatistics
+    private let coverage: RepairCoverage
+    private let memory: MemoryProbe?
+    private let cpu: CPUProbe?
+    /// The counters at the start of the interval.
+    private var requests: RequestStatistics = RequestStatistics()
+    private var cpuNanoseconds: UInt64 = 0
+    private var startNanoseconds: UInt64 = 0
+    private var repairedPermille: UInt64?
+    private var coverageDueNanoseconds: UInt64 = 0
+
+    private static let coverageIntervalNanoseconds: UInt64 = 30_000_000_000
+    /// Coverage visits every range of every table. With a large schema, it waits this many times as long as that took.
+    private static let coverageRestFactor: UInt64 = 2_000
+    private static let counted: [(RequestKind, HistoryMetric)] = [
+        (.read, .reads), (.write, .writes), (.range, .scans), (.conditionalRead, .serialReads),
+        (.conditionalWrite, .conditionalWrites),
+    ]
+
+    init(statistics: NodeStatistics, coverage: RepairCoverage, memory: MemoryProbe?, cpu: CPUProbe?) {
+        self.statistics = statistics
+        self.coverage = coverage
+        self.memory = memory
+        self.cpu = cpu
+    }
+
+    mutating func beginInterval(_ time: any TimeSource) {
+        startNanoseconds = time.monotonicNanoseconds
+        cpuNanoseconds = cpu?() ?? 0
+    }
+
+    /// Ends the interval and begins the next.
+    mutating func sample(_ parts: Node.Parts) async throws(AdminFailure) -> MetricSample {
+        let time: any TimeSource = parts.host.time
+        let current: RequestStatistics = try await statistics.requests()
+        // The middle of the interval decides its place, so the timer may be early or late.
+        var sample: MetricSample = MetricSample(
+            seconds: UInt64(clamping: time.wallSeconds - Int64(MetricHistory.sampleSeconds / 2)))
+        sample[.duration] = (time.monotonicNanoseconds &- startNanoseconds) / 1_000_000
+        sample[.cpuTime] = cpu.map { ($0() &- cpuNanoseconds) / 1_000 }
+        addRequests(current, to: &sample)
+        requests = current
+        beginInterval(time)
+
+        sample[.connections] = UInt64(parts.sessions.reduce(0) { $0 + $1.descriptions.count })
+        sample[.memory] = memory.map { UInt64(clamping: $0().resident) }
+        sample[.hints] = UInt64(clamping: await parts.hints.backlog().reduce(0) { $0 + $1.byteCount })
+        sample[.repairCoverage] = repairCoverage(time)
+        // Storage reports its own failures. Here they leave a gap in one chart.
+        if let pending: [UUID: Int] = try? await parts.engine.pendingCompactions() {
+            sample[.pendingCompactions] = UInt64(clamping: pending.values.reduce(0, +))
+        }
+        if let free: Int = try? await parts.host.disk.freeByteCount(parts.configuration.dataDirectory) {
+            sample[.freeDisk] = UInt64(clamping: free)
+        }
+        return sample
+    }
+
+    private func addRequests(_ current: RequestStatistics, to sample: inout MetricSample) {
+        for (kind, metric) in Self.counted {
+            let (now, before): (RequestCounts, RequestCounts) = (current[kind], requests[kind])
+            sample[metric] = now.nanoseconds.count &- before.nanoseconds.count
+            sample[.timeouts] = (sample[.timeouts] ?? 0) &+ now.timeouts &- before.timeouts
+            sample[.unavailables] = (sample[.unavailables] ?? 0) &+ now.unavailables &- before.unavailables
+            sample[.failures] = (sample[.failures] ?? 0) &+ now.failures &- before.failures
+        }
+        sample[.readLatency] = p99Microseconds(of: [.read, .range, .conditionalRead], current)
+        sample[.writeLatency] = p99Microseconds(of: [.write, .conditionalWrite], current)
+    }
+
+    private func p99Microseconds(of kinds: [RequestKind], _ current: RequestStatistics) -> UInt64? {
+        var interval: LogHistogram = LogHistogram()
+        for kind in kinds where current[kind].nanoseconds.count > requests[kind].nanoseconds.count {
+            for (bucket, count) in current[kind].nanoseconds.filledBuckets {
+                let earlier: UInt64 = requests[kind].nanoseconds.count(inBuckets: bucket..<(bucket + 1))
+                if count > earlier { interval.record(LogHistogram.upperBound(of: bucket), times: count - earlier) }
+            }
+        }
+        return interval.isEmpty ? nil : (interval.percentile(0.99) + 999) / 1_000
+    }
+
+    private mutating func repairCoverage(_ time: any TimeSource) -> UInt64? {
+        let began: UInt64 = time.monotonicNanoseconds
+        if began >= coverageDueNanoseconds {
+            repairedPermille = coverage.repairedPercent().flatMap { UInt64(exactly: ($0 * 10).rounded(.down)) }
+            let rest: UInt64 = (time.monotonicNanoseconds &- began) &* Self.coverageRestFactor
+            let shortest: UInt64 = Self.coverageIntervalNanoseconds
+            coverageDueNanoseconds = began &+ min(max(shortest, rest), 20 * shortest)
+        }
+        return repairedPermille
+    }
+}

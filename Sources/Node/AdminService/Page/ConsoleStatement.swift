@@ -1,0 +1,54 @@
+import Administration
+import CQL
+import DataModel
+
+/// A statement from the dashboard's query box, with its consistency level.
+struct ConsoleStatement: Sendable {
+    let text: String
+    let consistency: Consistency
+
+    /// A prefix such as `CONSISTENCY QUORUM`, with or without a semicolon, takes precedence over `level`.
+    init(_ input: String, level: String?) throws(AdminFailure) {
+        let chosen: Consistency = try Self.consistency(named: level ?? Consistency.localOne.name)
+        let keyword: Substring = Self.firstWord(of: input[...])
+        guard keyword.uppercased() == "CONSISTENCY" else {
+            (text, consistency) = (input, chosen)
+            return
+        }
+        let name: Substring = Self.firstWord(of: input[keyword.endIndex...])
+        consistency = try Self.consistency(named: String(name))
+        text = String(input[name.endIndex...].drop { $0.isWhitespace || $0 == ";" })
+        if text.isEmpty {
+            throw .invalid("CONSISTENCY applies to one statement here: write the statement after the level.")
+        }
+    }
+
+    /// What the statement would drop or truncate, as a sentence; nil if nothing.
+    var destruction: String? {
+        // Running the statement reports its syntax error.
+        guard let parsed: ParsedStatement = try? CQLParser.parse(text) else { return nil }
+        switch parsed.statement {
+        case .truncate: return "This deletes all rows of the table on every node."
+        case .dropKeyspace: return "This drops the keyspace with all its tables and their data."
+        case .dropTable: return "This drops the table with all its data."
+        case .dropType, .dropIndex, .dropView, .dropFunction, .dropAggregate, .dropTrigger:
+            return "This drops part of the schema. Statements that depend on it will fail."
+        case .dropRole, .dropUser, .dropIdentity: return "Clients that log in with this role or identity lose access."
+        case .alterTable(let alteration):
+            guard case .dropColumns = alteration.change else { return nil }
+            return "This drops the columns with their values in all rows."
+        default: return nil
+        }
+    }
+
+    private static func firstWord(of text: Substring) -> Substring {
+        text.drop(while: \.isWhitespace).prefix { !$0.isWhitespace && $0 != ";" }
+    }
+
+    private static func consistency(named name: String) throws(AdminFailure) -> Consistency {
+        let levels: [Consistency] = Consistency.allCases.filter { $0 != .nodeLocal }
+        if let level: Consistency = Consistency(named: name), levels.contains(level) { return level }
+        let names: String = levels.map(\.name).joined(separator: ", ")
+        throw .invalid("'\(name.prefix(40))' is not a consistency level: use one of \(names).")
+    }
+}

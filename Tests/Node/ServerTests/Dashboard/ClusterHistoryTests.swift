@@ -1,0 +1,134 @@
+import Administration
+import CQL
+import Cluster
+import DataModel
+import Environment
+import NodeCore
+import SimulatedHost
+import Testing
+
+@testable import Simulation
+
+/// `GET /history` on simulated clusters.
+@Suite struct ClusterHistoryTests {
+    private static let path = "/data/metric-history"
+
+    private struct History {
+        let nodes: OperatedCluster
+        let json: JSONValue
+
+        init(_ nodes: OperatedCluster, at index: Int = 0, _ parameters: [(String, String)] = []) async throws {
+            self.nodes = nodes
+            json = try await nodes[index].request(.get, "/history", parameters, from: nodes.cluster.clients)
+        }
+
+        func node(_ index: Int) -> JSONValue {
+            json["nodes"].elements.first { $0["address"].plainText == nodes[index].address.hostText } ?? .null
+        }
+
+        func values(_ column: String, of index: Int) -> [Int] {
+            guard let place = json["columns"].elements.firstIndex(of: .string(column)) else { return [] }
+            return node(index)["samples"].elements.map { $0.elements[place].integerValue }
+        }
+
+        func total(_ column: String, of index: Int) -> Int { values(column, of: index).reduce(0, +) }
+
+        func events(_ kind: String) -> [String] {
+            json["events"].elements.filter { $0["kind"].plainText == kind }.map { $0["text"].plainText }
+        }
+    }
+
+    @Test func anyNodeReportsTheRequestsAndEventsOfAll() throws {
+        try OperatedCluster.run(["a", "a", "a"], running: 2, replication: "2", shardCount: 2) { nodes in
+            try await nodes.fill(at: 1, .all)
+            try await nodes[2].start()
+            try await nodes.wait(15)
+            for range in ["900", "3600", "86400"] {
+                let history = try await History(nodes, at: 2, [("range", range)])
+                #expect((0..<3).map { history.total("writes", of: $0) } == [0, OperatedCluster.rowCount, 0])
+            }
+            let history = try await History(nodes, at: 2)
+            #expect(history.total("write_p99_us", of: 1) > 0)
+            #expect(history.values("write_p99_us", of: 1).last == 0)
+            #expect(history.events("schema") == ["Keyspace k created", "Table k.t created"])
+            #expect(history.events("ring").count { $0 == "\(nodes[2].address.hostText) joined the ring" } == 1)
+            #expect(history.events("up").isEmpty)
+            let last: Int = try #require(history.values("time", of: 0).last)
+            #expect(try await History(nodes, [("since", "\(last)")]).values("time", of: 0).first == last)
+            await #expect(throws: AdminRequestFailure.self) { _ = try await History(nodes, [("range", "86401")]) }
+        }
+    }
+
+    @Test func aKilledNodeKeepsItsHistoryAndLeavesAGap() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: ["hinted_handoff_enabled": "true"]) {
+            nodes in
+            try await nodes.fill(at: 2, .all)
+            try await nodes.wait(6)
+            try await nodes.kill(2)
+            await #expect(throws: (any Error).self) { try await nodes.fill(.all) }
+            try await nodes.fill(.quorum)
+            try await nodes.wait(16)
+            let during = try await History(nodes, at: 1)
+            #expect(during.node(2)["status"].plainText == "down")
+            #expect(during.node(2)["age"].integerValue >= 30)
+            #expect(during.total("writes", of: 2) == OperatedCluster.rowCount)
+            #expect(["unavailables", "timeouts", "failures"].map { during.total($0, of: 0) } == [1, 0, 0])
+            #expect(during.total("hint_bytes", of: 0) > 0)
+            try await nodes.restart(2)
+            try await nodes.wait(6)
+            let after = try await History(nodes, at: 2)
+            let times: [Int] = after.values("time", of: 2)
+            #expect(zip(times, times.dropFirst()).contains { $1 - $0 >= 30 })
+            #expect(after.total("writes", of: 2) == OperatedCluster.rowCount)
+            #expect(after.events("down") == ["\(nodes[2].address.hostText) is down"])
+            #expect(after.events("up").count == 1)
+        }
+    }
+
+    @Test func toleratesAFrozenNodeAndAnEarlierRelease() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            nodes[1].running?.parts.messages.service.handle(.metricHistory) { _ in
+                throw Refusal(code: TransportFailure.noHandler, reason: "unknown verb")
+            }
+            nodes[2].machine.suspend()
+            let history = try await History(nodes)
+            #expect((0..<3).map { history.node($0)["status"].plainText } == ["ok", "unsupported", "unresponsive"])
+            try await nodes.wait(20)
+            nodes[2].machine.resume()
+            try await nodes.wait(10)
+            #expect(try await History(nodes).events("stalled").count == 1)
+        }
+    }
+
+    @Test(arguments: [true, false]) func theFileSurvivesARestart(isClean: Bool) throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.fill(.one)
+            try await nodes.wait(isClean ? 6 : 66)
+            if isClean { await nodes[0].stop() } else { nodes[0].crash() }
+            try await nodes.restart(0)
+            let history = try await History(nodes)
+            #expect(history.total("writes", of: 0) == OperatedCluster.rowCount)
+            #expect(history.events("started").count == 2)
+            #expect(history.events("stopped").count == (isClean ? 1 : 0))
+            #expect(history.events("schema").count == 2)
+        }
+    }
+
+    @Test func aCorruptOrUnwritableFileCostsOnlyTheHistory() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            await nodes[0].stop()
+            let disk = nodes[0].machine.disk
+            disk.flipBit(0, ofByte: 12, in: Self.path)
+            try await nodes.restart(0)
+            disk.faults.failingPathPart = Self.path
+            disk.faults.failureProbability = 1
+            try await nodes.wait(125)
+            try await nodes.fill(.one)
+            try await nodes.wait(6)
+            #expect(try await History(nodes).total("writes", of: 0) == OperatedCluster.rowCount)
+            for words in ["Cannot read the dashboard", "Cannot save the dashboard"] {
+                #expect(nodes[0].logLines.count { $0.contains(words) } == 1)
+            }
+        }
+    }
+}
