@@ -3,13 +3,17 @@
 import json
 import pathlib
 import re
+import signal
 import subprocess
 import urllib.error
 import urllib.request
 
+import pytest
 import yaml
 
 import connections
+from browser import Browser
+from martlet_cluster import MartletCluster
 from martlet_node import binary
 
 ROOT = pathlib.Path(__file__).parents[2]
@@ -33,7 +37,32 @@ def browse(url, profile):
         capture_output=True, text=True, timeout=60, check=True).stdout
 
 
-def test_the_page_shows_the_node(make_node, tmp_path):
+@pytest.fixture(scope="module")
+def page(tmp_path_factory):
+    browser = Browser(tmp_path_factory.mktemp("profile"))
+    yield browser
+    browser.close()
+
+
+@pytest.fixture
+def three_nodes(tmp_path):
+    cluster = MartletCluster(tmp_path / "cluster")
+    try:
+        yield cluster.up("--nodes", 3)
+    finally:
+        cluster.destroy()
+
+
+def open_dashboard(page, port):
+    page.call("Page.navigate", url=f"http://127.0.0.1:{port}/")
+    page.wait_for("#nodes", "127.0.0.1 (this node)")
+
+
+def run_in_query_box(page, statement):
+    page.evaluate(f"at('statement').value = {json.dumps(statement)}; at('run').click()")
+
+
+def test_the_page_shows_the_node(make_node, page):
     node = make_node().start()
     with connections.connected(node) as session:
         session.execute(connections.CREATE_KEYSPACE)
@@ -41,10 +70,60 @@ def test_the_page_shows_the_node(make_node, tmp_path):
         insert = session.prepare("INSERT INTO tests.t (k, v) VALUES (?, ?)")
         for number in range(200):
             session.execute(insert, (number, "v"))
-    shown = browse(f"http://127.0.0.1:{node.admin_port}/", tmp_path / "profile")
-    assert "The node is healthy." in shown and "127.0.0.1 (this node)" in shown
-    assert re.search(r"<td[^>]*>tests\.t</td>", shown)
-    assert shown.count("<svg") >= 3, "the ring and two charts"
+    open_dashboard(page, node.admin_port)
+    page.wait_for("#health", "The node is healthy.")
+    page.wait_for("#tables", "tests.t")
+    page.wait_for("#events", "Table tests.t created")
+    page.wait_for(".plot .event")
+    page.wait_for(".plot .time", ":")
+    page.wait_for("#owners", "owns 100%")
+    assert page.evaluate("[...at('tables').querySelectorAll('[data-label=data]')].every((cell) => cell.textContent !== '0 B')")
+    page.evaluate("at('range').value = 86400; at('range').onchange()")
+    page.wait_for("#resolution", "5 min per point")
+    page.call("Emulation.setDeviceMetricsOverride", width=360, height=700, deviceScaleFactor=1, mobile=False)
+    assert page.evaluate("[...document.querySelectorAll('html, .scroll')].every((box) => box.scrollWidth <= box.clientWidth)")
+
+
+def test_the_query_box_asks_before_it_truncates(node, session, new_table, page):
+    name = new_table("k text PRIMARY KEY")
+    session.execute(f"INSERT INTO {name} (k) VALUES ('<b>x</b>')")
+    open_dashboard(page, node.admin_port)
+    run_in_query_box(page, f"SELECT k FROM tests.{name}")
+    page.wait_for("#answer td", "<b>x</b>")
+    for button, outcome, rows in [("cancel", "not run", 1), ("run", "Done.", 0)]:
+        run_in_query_box(page, f"/* all */ truncate tests.{name}")
+        page.wait_for("dialog[open]", "deletes all rows")
+        page.evaluate(f"at('confirm-{button}').click()")
+        page.wait_for("#run:enabled")
+        page.wait_for("#answer", outcome)
+        assert len(session.execute(f"SELECT k FROM {name}").all()) == rows
+
+
+def test_the_query_box_has_a_level_for_one_statement(node, new_table, page):
+    select = f"SELECT k FROM tests.{new_table('k int PRIMARY KEY')} WHERE k = 1"
+    open_dashboard(page, node.admin_port)
+    for statement, outcome in [
+        ("consistency two;", "set to TWO"), (f"CONSISTENCY QUORUM {select}", "0 rows (QUORUM"), (select, "consistency level TWO"),
+    ]:
+        run_in_query_box(page, statement)
+        page.wait_for("#answer", outcome)
+
+
+def test_the_page_shows_a_killed_node_and_notices_that_its_own_hangs(three_nodes, page):
+    open_dashboard(page, three_nodes.admin_port())
+    page.wait_for("#health", "All 3 nodes are healthy.")
+    for row in (1, 2, 3):
+        page.wait_for(f"#nodes tr:nth-child({row}) [data-label=CPU]", "%")
+    three_nodes.signal(3, signal.SIGKILL)
+    page.wait_for("#health.bad", "127.0.0.3 is down.")
+    page.wait_for(".plot .outage")
+    page.wait_for("#nodes", " old")
+    three_nodes.signal(1, signal.SIGSTOP)
+    page.wait_for("#health.bad", "The node is not responding. The figures are from")
+    page.wait_for("#age", "ago")
+    page.wait_for("#nodes .badge", "unknown")
+    three_nodes.signal(1, signal.SIGCONT)
+    page.wait_for("#age", "Live")
 
 
 def test_the_report_of_a_load_is_a_page(node, tmp_path):

@@ -26,6 +26,12 @@ const unsigned char *_Nonnull martlet_dashboard_css(void) {
 
 const unsigned char *_Nonnull martlet_dashboard_js(void) {
     static const unsigned char text[] = {
+#embed "Pages/dashboard-parts.js" suffix(,)
+#embed "Pages/dashboard-history.js" suffix(,)
+#embed "Pages/dashboard-charts.js" suffix(,)
+#embed "Pages/dashboard-cluster.js" suffix(,)
+#embed "Pages/dashboard-local.js" suffix(,)
+#embed "Pages/dashboard-query.js" suffix(,)
 #embed "Pages/dashboard.js" suffix(,)
         0};
     return text;
