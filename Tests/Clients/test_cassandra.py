@@ -54,6 +54,7 @@ def test_snapshots_of_several_nodes_come_in_once(cluster, restored):
     # The second time from the working folder, at another node.
     shown = nodetool(cluster, "import", restored)
     assert shown.count("moved.overlap: ") == 2
+    assert all(f"SSTables in {restored}/{old}/moved/overlap-" in shown for old in ("db1", "db2"))
     assert sstable(
         "import", "-h", "127.0.0.2", "-p", cluster.admin_port(), "db2", folder=restored).count("moved.counters: ") == 1
     for number in (1, 2, 3):
@@ -67,6 +68,16 @@ def test_snapshots_of_several_nodes_come_in_once(cluster, restored):
         assert [row.a for row in times] == [line["writetime"].get("a") for line in rows(restored, "overlap")]
         session.execute("UPDATE counters SET hits = hits + 1 WHERE k = 'a' AND c = 0")
         assert session.execute("SELECT hits FROM counters WHERE k = 'a' AND c = 0").one().hits == 1002
+
+
+def test_an_import_says_that_the_cluster_is_too_small_for_a_quorum(restored, tmp_path):
+    single = MartletCluster(tmp_path).up("--nodes", 1)
+    try:
+        single.cql(1, "CREATE KEYSPACE moved WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+        shown = sstable("import", "-p", single.admin_port(), restored / "db1", status=2)
+        assert "(replicas required: 2, up: 1). The cluster has too few nodes" in shown and f"({restored}/db1/" in shown
+    finally:
+        single.destroy()
 
 
 def test_a_damaged_file_is_named_and_the_other_tables_come(cluster, restored, tmp_path):

@@ -123,7 +123,7 @@ package struct TableImport: Sendable {
         let isThere: Bool = try wanted != nil || own(found) != nil
         if isThere { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
         if isThere { try await target.begin(table.id) } else { try checkCanBeMade(found) }
-        progress.note(outcome.table ?? name)
+        progress.note("\(outcome.table ?? name) from \(folder.path)")
         if verifies {
             for file in found.files { try await read(file, table, found) { _ in } }
         }

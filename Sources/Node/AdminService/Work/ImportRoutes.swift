@@ -98,7 +98,8 @@ struct ImportRoutes: Sendable {
         let good: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
         guard good.count == outcomes.count else {
             let done: [String] = good.map { outcome in
-                "\(outcome.table ?? outcome.folder) was imported: \(outcome.counts.rows) rows in \(outcome.counts.partitions) partitions."
+                "\(outcome.table ?? outcome.folder) was imported: \(outcome.counts.rows) rows in "
+                    + "\(outcome.counts.partitions) partitions, from \(outcome.folder)."
             }
             throw .unavailable(
                 "\(outcomes.count - good.count) of \(outcomes.count) tables were not imported"
@@ -112,7 +113,7 @@ struct ImportRoutes: Sendable {
                     .record([
                         "table": .optional(outcome.table), "files": .integer(outcome.fileCount),
                         "partitions": .integer(outcome.counts.partitions), "rows": .integer(outcome.counts.rows),
-                        "tombstones": .integer(outcome.counts.tombstones),
+                        "tombstones": .integer(outcome.counts.tombstones), "directory": .string(outcome.folder),
                     ])
                 }),
         ])
@@ -129,7 +130,7 @@ struct ImportRoutes: Sendable {
                 outcome.counts.partitions > 0 ? " It was partly imported; importing it again is safe." : ""
             let reason: String = failure + end + began
             if tables[reason] == nil { reasons.append(reason) }
-            tables[reason, default: []].append(outcome.table ?? outcome.folder)
+            tables[reason, default: []].append(outcome.table.map { "\($0) (\(outcome.folder))" } ?? outcome.folder)
         }
         return reasons.map { reason in
             let named: [String] = tables[reason] ?? []
@@ -286,6 +287,7 @@ private final class LiveImportTarget: ImportTarget {
                 waiting, .quorum, .simple, ticket: ticket,
                 timeoutMilliseconds: LiveImportTarget.timeoutMilliseconds)
             guard let failure = failures.compactMap({ $0 }).first else { return }
+            try requireQuorumInReach(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)
             guard attempt < LiveImportTarget.attemptCount else {
                 throw AdminFailure.unavailable(try await parts.group.run(on: 0) { $0.clientError(failure).message })
             }
@@ -293,6 +295,20 @@ private final class LiveImportTarget: ImportTarget {
             try await parts.host.time.sleep(for: pause)
             pause = pause * 2
         }
+    }
+
+    /// Explains a missing quorum: at once if the cluster is too small ever to have one, otherwise after the last attempt.
+    private func requireQuorumInReach(after failure: CoordinationFailure, isLastAttempt: Bool) throws(AdminFailure) {
+        guard case .unavailable(_, let required, let alive) = failure else { return }
+        let nodeCount: Int = parts.metadata.current?.members.count { $0.state != .left } ?? required
+        guard nodeCount < required || isLastAttempt else { return }
+        let remedy: String =
+            nodeCount < required
+            ? "The cluster has too few nodes: add nodes, or lower the replication factor with ALTER KEYSPACE"
+            : "Start the nodes that are down, or check the keyspace's replication"
+        throw .unavailable(
+            "Cannot achieve consistency level QUORUM, which an import needs (replicas required: \(required), "
+                + "up: \(alive)). \(remedy). Then import again.")
     }
 }
 

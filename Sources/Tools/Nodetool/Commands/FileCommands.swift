@@ -93,8 +93,9 @@ enum FileCommands {
     /// What was taken in of a table.
     private static func line(_ table: JSONValue) -> String {
         func count(_ name: String) -> String { table[name].plainText }
+        let source: String = table["directory"] == .null ? "" : " in \(count("directory"))"
         return "\(count("table")): \(count("rows")) rows in \(count("partitions")) partitions, \(count("tombstones")) "
-            + "tombstones, from \(count("files")) SSTables\n"
+            + "tombstones, from \(count("files")) SSTables\(source)\n"
     }
 
     /// Folders as they fit into a request each.

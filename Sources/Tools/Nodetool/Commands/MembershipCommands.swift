@@ -117,7 +117,10 @@ enum MembershipCommands {
             operands: "ADDRESS | ID…", 1...1_000
         ) { (call) throws(AdminClientError) in
             try await call.post("/ring/recovervoters", .many("node", call.operands))
-            return .done
+            let message: String =
+                "New metadata voters were chosen without \(call.operands.joined(separator: ", ")); "
+                + "'nodetool describecluster' lists them. Now replace or remove the dead nodes."
+            return NodetoolOutput(.record(["message": .string(message)]), message + "\n")
         },
     ]
 
