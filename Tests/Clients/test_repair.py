@@ -105,3 +105,36 @@ def test_a_repair_says_what_it_cannot_do(cluster):
         assert time.monotonic() < end
         time.sleep(0.1)
     nodetool(cluster, "repair", "--force", "k")
+
+
+def test_a_cluster_repair_is_resumed_after_its_coordinator_was_killed(tmp_path):
+    cluster = MartletCluster(tmp_path / "cluster").up(
+        "--nodes", 3, "--set", "continuous_repair=false", "--set", "hinted_handoff_enabled=false")
+    try:
+        for name, factor in (("k", 2), ("single", 1)):
+            cluster.cql(1, f"CREATE KEYSPACE {name} WITH replication = "
+                           f"{{'class': 'SimpleStrategy', 'replication_factor': {factor}}}")
+            assert f"keyspace {name} has no replicated tables" in nodetool(cluster, "repair", name)
+            cluster.cql(1, f"CREATE TABLE {name}.t (id text PRIMARY KEY)")
+        assert "Nothing to repair.\nSkipped in single: each range has one replica" in nodetool(cluster, "repair", "single")
+        cluster.run("stop", 3)
+        cluster.cql(1, "".join(f"INSERT INTO k.t (id) VALUES ('key{number}');" for number in range(60)))
+        nodetool(cluster, "repair", "--cluster", "k", status=2)
+        cluster.run("kill", 1)
+        cluster.run("start", 1)
+        cluster.run("start", 3)
+        end = time.monotonic() + 120
+        while any(nodetool(cluster, "status", number=number).count("UN ") < 3 for number in (1, 2, 3)):
+            assert time.monotonic() < end
+            time.sleep(0.1)
+        assert "is unfinished" in nodetool(cluster, "repair", "--status")
+        check = ("repair", "--cluster", "--preview", "--fail-on-differences", "k")
+        shown = nodetool(cluster, *check, status=3)
+        missing = repair(cluster, "--cluster", "--preview", "k")["differences"]
+        assert f"node 127.0.0.3: {missing} absent" in shown and 'sample keys: "key' in shown
+        resumed = repair(cluster, "--resume")
+        assert 0 < resumed["ranges_resumed"] < resumed["ranges"] and resumed["rows_streamed"] == missing, resumed
+        nodetool(cluster, *check, number=2)
+        nodetool(cluster, "repair", "--resume", status=1)
+    finally:
+        cluster.destroy()

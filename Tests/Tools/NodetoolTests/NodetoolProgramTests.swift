@@ -252,6 +252,59 @@ private struct Run: Equatable, Sendable {
         #expect(told.errors.hasSuffix(")\n") && !told.errors.contains("\r"))
     }
 
+    private static func operation(_ activities: [String], result: JSONValue?) -> @Sendable (HTTPRequest) -> [UInt8] {
+        var report = OperationReport(id: "o-1", name: "work", state: .running, done: 1, total: 2, unit: "ranges")
+        var lines = ""
+        for activity in activities {
+            report.activity = activity
+            lines += report.json.compactText + "\n"
+        }
+        if let result {
+            (report.state, report.activity, report.result) = (.done, nil, result)
+            lines += report.json.compactText + "\n"
+        }
+        return { [lines] _ in HTTPResponse.streamHead(contentType: HTTPResponse.lineStreamType) + Array(lines.utf8) }
+    }
+
+    @Test func theBarOfAClusterRepairStaysOnOneLine() throws {
+        let answer = Self.operation(["r 1 123456789012 123456789 99 86400000", "r 2 1 1 1"], result: .object([]))
+        let result: Run = try run("repair", "--cluster", "k", answer: answer)
+        #expect(result.asked == ["POST /repair/cluster?keyspace=k"])
+        #expect(result.errors.contains("24 h 0 min left") && !result.errors.contains("\n"))
+        #expect(result.errors.split(separator: "\r").map(\.count) == [79, 79, 79])
+    }
+
+    @Test func aLostCoordinatorEndsWithHowToResume() throws {
+        let result: Run = try run("repair", "--cluster", answer: Self.operation(["r 2 1 1 1"], result: nil))
+        #expect(result.status == 2 && result.errors.contains("repair --resume"))
+    }
+
+    @Test(arguments: [("differences", 3), ("wrong_hashes", 3), ("rows_compared", 0)])
+    func aPreviewFailsOnDifferencesIfAskedTo(name: String, status: Int) throws {
+        let answer = Self.operation([], result: .record([name: .integer(1)]))
+        let result: Run = try run("repair", "--validate", "--fail-on-differences", answer: answer)
+        #expect(Int(result.status) == status && result.output.contains("Differences"))
+    }
+
+    @Test(arguments: [
+        ("--resume", "k"), ("--resume", "--preview"), ("--cluster", "--off"), ("--fail-on-differences", "k"),
+        ("--details", "k"),
+    ])
+    func repairOptionsThatWouldBeIgnoredAreRefused(first: String, second: String) throws {
+        let result: Run = try run("repair", first, second, answer: Self.repairing)
+        #expect(result.status == 1 && result.asked == [])
+    }
+
+    @Test func progressIsNotRepeated() throws {
+        let answer = Self.operation(["k.t", "k.t", "k.u", "k.u"], result: .object([]))
+        #expect(try run("import", "--progress", "/restore", answer: answer).errors.split(separator: "\n").count == 3)
+    }
+
+    @Test func recoveringVotersSaysWhatWasDone() throws {
+        let result: Run = try run("recovervoters", "127.0.0.2", answer: Self.json(200, "{}"))
+        #expect(result.status == 0 && result.output.hasPrefix("New metadata voters were chosen without 127.0.0.2;"))
+    }
+
     @Test func passesOnWhatTheNodeSays() throws {
         let refused = NodetoolProgramTests.json(400, "{\"error\":\"There is no keyspace k.\"}")
         #expect(

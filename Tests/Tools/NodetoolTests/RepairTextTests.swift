@@ -63,11 +63,37 @@ import Testing
                 "end_token": "3", "state": "missed", "verified_seconds_ago": null, "missed": true,
                 "waits_for": ["127.0.0.3:7000"]}]}
                 """)
-        let text: String = RepairText.status(json)
+        let text: String = RepairStatusText.text(json, isDetailed: true)
         #expect(text.hasPrefix("Every range is verified within 24 h 0 min.\n"))
         #expect(text.contains("1 min 1 s ago"))
         #expect(text.contains("never"))
         #expect(text.contains("127.0.0.3:7000"))
         #expect(text.hasSuffix("2 ranges: 1 missed, 1 current\n"))
+    }
+
+    @Test func theStatusOfManyTablesIsOneScreenWithTheWorstFirst() {
+        let ranges: [JSONValue] = (0..<600).map { index in
+            .record([
+                "keyspace": .string(String(repeating: "k", count: 48)), "table": .string("t\(index / 10)"),
+                "state": .string(index == 577 ? "missed" : "current"), "verified_seconds_ago": .integer(3_000 + index),
+                "waits_for": .texts(["10.0.0.\(index % 9):7000"]),
+            ])
+        }
+        let json: JSONValue = .record(["ranges": .array(ranges), "cluster_repair": .record(["ranges": .integer(9)])])
+        let lines: [Substring] = RepairStatusText.text(json, isDetailed: false).split(separator: "\n")
+        #expect(lines.count < 24 && lines.allSatisfy { $0.count <= 80 })
+        #expect(lines[2].contains("--resume") && lines[4].contains(".t57 ") && lines[4].hasSuffix("59 min 39 s ago"))
+        #expect(lines.contains { $0.contains("48 more tables") } && lines.last == "600 ranges: 1 missed, 599 current")
+    }
+
+    @Test func aPreviewShowsTheLargestRangesAndEscapesKeys() {
+        let ranges: [JSONValue] = (1...7).map { .record(["start_token": .integer($0), "differences": .integer($0)]) }
+        let table: JSONValue = .record([
+            "ranges_differing": .integer(7), "ranges": .array(ranges), "sample_keys": .texts(["é\u{1B}[2J\n"]),
+        ])
+        let text: String = RepairPreviewText.text([table], isDetailed: false)
+        #expect(text.contains("(7,") && !text.contains("(2,") && text.hasSuffix("and 2 more ranges; use --details\n"))
+        #expect(text.contains(#"sample keys: "é\u{1B}[2J\n""#))
+        #expect(RepairPreviewText.text([table], isDetailed: true).contains("(1,"))
     }
 }

@@ -33,13 +33,39 @@ package struct RepairReport: Sendable, Hashable {
     package var failures: [String] = []
     /// The same by their reasons.
     package var obstacles: [RepairObstacle] = []
+    /// Ranges among the done ones that were repaired before the repair was resumed.
+    package var resumedRangeCount: Int = 0
+    package var omissions: [RepairOmission] = []
+    /// Empty unless this is a preview.
+    package var findings: RepairFindings = RepairFindings()
 
     package static let failureLimit = 100
 
     /// How long the rest takes if it goes on like this; nil before that can be said.
     package var remainingMilliseconds: Int64? {
-        guard state == .running, doneShare > 0.001 else { return nil }
-        return Int64(Double(durationMilliseconds) * (1 - doneShare) / doneShare)
+        let ownShare: Double = doneShare - Double(resumedRangeCount) / Double(max(1, rangeCount))
+        guard state == .running, ownShare > 0.001 else { return nil }
+        return Int64(Double(durationMilliseconds) * (1 - doneShare) / ownShare)
+    }
+}
+
+/// What a repair needs to continue after an interruption or a ring change.
+package struct RepairContinuation: Sendable {
+    let earlier: RepairProgress
+    let epoch: @Sendable () -> UInt64?
+    let plan: @Sendable () -> RepairPlan?
+
+    /// - Parameters:
+    ///   - earlier: what was done before the interruption.
+    ///   - epoch: of the cluster's metadata.
+    ///   - plan: for the current ring and schema; nil to keep the last one.
+    package init(
+        after earlier: RepairProgress, epoch: @escaping @Sendable () -> UInt64?,
+        plan: @escaping @Sendable () -> RepairPlan?
+    ) {
+        self.earlier = earlier
+        self.epoch = epoch
+        self.plan = plan
     }
 }
 
@@ -47,13 +73,40 @@ package struct RepairReport: Sendable, Hashable {
 package final class RepairJob: Sendable {
     private struct State {
         var report: RepairReport
-        /// For each range, how much of it is done.
-        var done: [Double]
+        var plan: RepairPlan
+        var progress: RepairProgress
+        /// Released at the end, because it refers to the node that keeps this job.
+        var continuation: RepairContinuation?
+        /// The ranges of the plan that were not done when it was adopted.
+        var targets: [RepairTarget] = []
+        /// For each of those, how much of it is done.
+        var done: [Double] = []
         var next = 0
+        /// The metadata epoch in which the plan was last checked.
+        var epoch: UInt64?
+        var planCount: Int = 0
+
+        /// Starts on what is left of a plan. Ranges that have failed get another attempt.
+        mutating func adopt(_ plan: RepairPlan, earlier: RepairProgress) {
+            let finished: [RepairTarget] = plan.targets.filter { progress.contains($0) }
+            self.plan = plan
+            planCount += 1
+            targets = plan.remainder(after: progress).targets
+            done = targets.map { _ in 0 }
+            next = 0
+            report.rangeCount = plan.targets.count
+            report.omissions = plan.omissions
+            report.doneRangeCount = finished.count
+            report.resumedRangeCount = finished.count { earlier.contains($0) }
+            report.unverifiedRangeCount = finished.count { [progress] in !progress.isVerified($0) }
+            (report.failedRangeCount, report.failures, report.obstacles) = (0, [], [])
+        }
     }
 
+    /// After this many plans the last one stays, and ranges whose replicas change fail.
+    private static let planLimit: Int = 256
+
     package let id: UUID
-    private let targets: [RepairTarget]
     private let manner: RepairManner
     private let state: Mutex<State>
     private let cancellation = RepairCancellation()
@@ -64,20 +117,28 @@ package final class RepairJob: Sendable {
     private let ended: @Sendable (RepairedRange) async -> Void
 
     init(
-        _ id: UUID, _ options: RepairOptions, _ targets: [RepairTarget], _ parts: RepairCoordinator.Parts,
+        _ id: UUID, _ options: RepairOptions, _ plan: RepairPlan, _ parts: RepairCoordinator.Parts,
+        continuation: RepairContinuation?,
         ended: @escaping @Sendable (RepairedRange) async -> Void
     ) {
         self.id = id
-        self.targets = targets
         self.manner = options.manner
         self.parts = parts
         self.ended = ended
         self.startedAtNanoseconds = parts.host.time.monotonicNanoseconds
         let report = RepairReport(
             id: id, options: options, coordinator: parts.local, startedAtMicroseconds: parts.host.time.wallMicroseconds,
-            rangeCount: targets.count)
-        self.state = Mutex(State(report: report, done: targets.map { _ in 0 }))
+            rangeCount: plan.targets.count)
+        let earlier: RepairProgress = continuation?.earlier ?? RepairProgress()
+        var state: State = State(report: report, plan: plan, progress: earlier, continuation: continuation)
+        state.adopt(plan, earlier: earlier)
+        self.state = Mutex(state)
     }
+
+    private var continuation: RepairContinuation? { state.withLock { $0.continuation } }
+
+    /// The ranges that are done; empty for a repair without a continuation.
+    package var progress: RepairProgress { state.withLock { $0.progress } }
 
     /// How it stands.
     package var report: RepairReport {
@@ -86,7 +147,8 @@ package final class RepairJob: Sendable {
             var report: RepairReport = state.report
             guard report.state == .running else { return report }
             report.durationMilliseconds = Int64((now &- startedAtNanoseconds) / 1_000_000)
-            report.doneShare = state.done.isEmpty ? 1 : state.done.reduce(0, +) / Double(state.done.count)
+            let done: Double = state.done.reduce(Double(report.rangeCount - state.targets.count), +)
+            report.doneShare = report.rangeCount == 0 ? 1 : done / Double(report.rangeCount)
             return report
         }
     }
@@ -98,8 +160,29 @@ package final class RepairJob: Sendable {
 
     /// Repairs all ranges. On loop 0.
     func run() async {
+        repeat {
+            await repairUntilEpochChanges()
+        } while !cancellation.isCancelled && followMetadata()
+        finish()
+    }
+
+    /// Plans again if the metadata has changed, and returns whether ranges are left. No range is running meanwhile.
+    private func followMetadata() -> Bool {
+        guard let continuation else { return false }
+        let epoch: UInt64? = continuation.epoch()
+        let isStale: Bool = state.withLock { $0.epoch != epoch && $0.planCount < RepairJob.planLimit }
+        let plan: RepairPlan? = isStale ? continuation.plan() : nil
+        return state.withLock { state in
+            state.epoch = epoch
+            if let plan, plan != state.plan { state.adopt(plan, earlier: continuation.earlier) }
+            return state.next < state.targets.count
+        }
+    }
+
+    private func repairUntilEpochChanges() async {
+        let targetCount: Int = state.withLock { $0.targets.count }
         let count: Int = min(max(1, state.withLock { $0.report.options.jobCount }), RepairOptions.jobLimit)
-        let workers: [LoopWork<Void, any Error>] = (0..<min(count, max(1, targets.count))).map { _ in
+        let workers: [LoopWork<Void, any Error>] = (0..<min(count, max(1, targetCount))).map { _ in
             LoopWork("repair ranges", on: parts.host.loops[0], of: parts.host) { [self] in
                 while let index = takeNext() { await repair(index) }
             }
@@ -110,20 +193,20 @@ package final class RepairJob: Sendable {
                 cancellation.cancel()
             }
         }
-        finish()
     }
 
     private func takeNext() -> Int? {
         if cancellation.isCancelled { return nil }
+        let epoch: UInt64? = continuation?.epoch()
         return state.withLock { state in
-            guard state.next < targets.count else { return nil }
+            guard state.epoch == epoch, state.next < state.targets.count else { return nil }
             state.next += 1
             return state.next - 1
         }
     }
 
     private func repair(_ index: Int) async {
-        let target: RepairTarget = targets[index]
+        let target: RepairTarget = state.withLock { $0.targets[index] }
         let startedAt: Int64 = parts.host.time.wallMicroseconds
         let down: [NodeID] = target.replicas.filter { !parts.liveness.isAlive($0) }.sorted()
         var failure: RepairFailure? = down.isEmpty ? nil : .down(down)
@@ -137,8 +220,11 @@ package final class RepairJob: Sendable {
                     state.done[index] = max(state.done[index], min(1, share))
                 }
             }
+            if manner.isPreview { recordFindings(of: session, target) }
             do throws(RepairFailure) {
-                if let cut = try await session.run(), let tokens = target.range.tokens {
+                let cut: Int64? = try await session.run()
+                if continuation != nil { state.withLock { $0.progress.insert(target, isVerified: cut != nil) } }
+                if let cut, let tokens = target.range.tokens {
                     parts.missed?.clear(target.table.id, tokens, cutAtSeconds: cut)
                 } else if !manner.isPreview {
                     state.withLock { $0.report.unverifiedRangeCount += 1 }
@@ -152,8 +238,16 @@ package final class RepairJob: Sendable {
                 endedAtMicroseconds: parts.host.time.wallMicroseconds))
     }
 
+    private func recordFindings(of session: RepairSession, _ target: RepairTarget) {
+        var isFirst: Bool = true
+        session.foundDifferences = { [self] differences in
+            state.withLock { [isFirst] in $0.report.findings.add(differences, in: target, isFirst: isFirst) }
+            isFirst = false
+        }
+    }
+
     private func note(_ index: Int, _ failure: RepairFailure?) {
-        let target: RepairTarget = targets[index]
+        let target: RepairTarget = state.withLock { $0.targets[index] }
         state.withLock { state in
             state.done[index] = 1
             guard let failure else {
@@ -176,7 +270,8 @@ package final class RepairJob: Sendable {
         state.withLock { state in
             state.report.durationMilliseconds = Int64((now &- startedAtNanoseconds) / 1_000_000)
             state.report.doneShare = 1
-            if state.report.doneRangeCount + state.report.failedRangeCount < targets.count {
+            state.continuation = nil
+            if state.report.doneRangeCount + state.report.failedRangeCount < state.report.rangeCount {
                 state.report.state = .cancelled
             } else {
                 state.report.state = state.report.failedRangeCount > 0 ? .failed : .completed
@@ -225,14 +320,15 @@ package final class RepairCoordinator: Sendable {
     /// Begins a repair of what `plan` names; it runs in the background.
     ///
     /// - Parameters:
+    ///   - continuation: nil for a repair that keeps its plan and cannot be resumed.
     ///   - ended: told of each range when it has ended.
     ///   - finished: told when all have.
     package func start(
-        _ options: RepairOptions, _ plan: RepairPlan,
+        _ options: RepairOptions, _ plan: RepairPlan, continuation: RepairContinuation? = nil,
         ended: @escaping @Sendable (RepairedRange) async -> Void = { _ in },
         finished: @escaping @Sendable (RepairReport) async -> Void = { _ in }
     ) throws(RepairRefusal) -> RepairJob {
-        let job = RepairJob(makeID(), options, plan.targets, parts, ended: ended)
+        let job = RepairJob(makeID(), options, plan, parts, continuation: continuation, ended: ended)
         let isTaken: Bool = jobs.withLock { jobs in
             guard jobs.count(where: { $0.report.state == .running }) < RepairCoordinator.runningLimit else {
                 return false

@@ -22,6 +22,8 @@ package struct RepairOptions: Hashable, Sendable {
     package var parallelism = RepairManner.Parallelism.parallel
     /// Only ranges of which this node is the primary replica (`-pr`).
     package var isPrimaryOnly = false
+    /// All ranges, whichever nodes replicate them (`--cluster`).
+    package var isClusterWide: Bool = false
     /// Only these tokens (`-st`, `-et`).
     package var range: RingRange?
     /// Only replicas in these data centres (`--in-dc`); empty for all.
@@ -60,6 +62,7 @@ package enum RepairRefusal: Error, Hashable, Sendable, CustomStringConvertible {
     case localHostMissing
     /// A part of the replicas would not see the ranges for which they are the primary ones.
     case primaryOfSome
+    case primaryOfCluster
     case tooManyJobs(limit: Int)
     case replication(String)
 
@@ -71,6 +74,7 @@ package enum RepairRefusal: Error, Hashable, Sendable, CustomStringConvertible {
         case .localHostMissing: "This node must be part of the repair."
         case .primaryOfSome:
             "Primary ranges are repaired on all replicas: they cannot be combined with datacenters or hosts."
+        case .primaryOfCluster: "A cluster repair covers each range once already: omit -pr."
         case .tooManyJobs(let limit): "\(limit) repairs are running already."
         case .replication(let failure): failure
         }
@@ -81,6 +85,7 @@ package enum RepairRefusal: Error, Hashable, Sendable, CustomStringConvertible {
 package struct RepairPlan: Hashable, Sendable {
     /// In the order of tables, then of ranges.
     package private(set) var targets: [RepairTarget] = []
+    package private(set) var omissions: [RepairOmission] = []
 
     /// - Parameter isAlive: who is up: with `isForced` the others are left out.
     package init(
@@ -93,14 +98,7 @@ package struct RepairPlan: Hashable, Sendable {
             do throws(ReplicationError) {
                 placement = try topology.placement(forKeyspace: table.keyspace, replication: table.replication)
             } catch { throw .replication("\(error)") }
-            let shares: [NodeID: Double] = placement.shares
-            for placed in placement.scanRanges where RepairPlan.isWanted(placed, options, local) {
-                let parts: [RingRange] = options.range.map { placed.range.intersection($0) } ?? [placed.range]
-                for part in parts {
-                    targets +=
-                        RepairPlan.target(table, part, placed.replicas, options, shares, isAlive).map { [$0] } ?? []
-                }
-            }
+            add(table, placement, options, local, isAlive)
         }
     }
 
@@ -111,24 +109,69 @@ package struct RepairPlan: Hashable, Sendable {
         try self.init(options, tables: [table], topology: topology, local: .none) { _ in true }
     }
 
+    /// The same without the ranges that are done.
+    package func remainder(after progress: RepairProgress) -> RepairPlan {
+        var rest: RepairPlan = self
+        rest.targets.removeAll { progress.contains($0) }
+        return rest
+    }
+
+    private mutating func add(
+        _ table: RepairTable, _ placement: Placement, _ options: RepairOptions, _ local: NodeID,
+        _ isAlive: (NodeID) -> Bool
+    ) {
+        let ranges: [PlacedRange] = placement.scanRanges
+        let replicaCount: Int = ranges.lazy.map { $0.replicas.natural.count }.max() ?? 0
+        guard replicaCount > 1 else {
+            return omit(ranges.count, of: table, replicaCount == 0 ? .noReplica : .singleReplica)
+        }
+        let shares: [NodeID: Double] = placement.shares
+        var isAnyWanted: Bool = false
+        for placed in ranges where RepairPlan.isWanted(placed, options, local) {
+            let parts: [RingRange] = options.range.map { placed.range.intersection($0) } ?? [placed.range]
+            for part in parts {
+                isAnyWanted = true
+                if let target = RepairPlan.target(table, part, placed.replicas, options, shares, isAlive) {
+                    targets.append(target)
+                    continue
+                }
+                let ifAllUp: RepairTarget? = RepairPlan.target(table, part, placed.replicas, options, shares) { _ in
+                    true
+                }
+                omit(1, of: table, ifAllUp == nil ? .notSelected : .replicasDown)
+            }
+        }
+        if !isAnyWanted { omit(ranges.count, of: table, options.isPrimaryOnly ? .notPrimary : .notReplica) }
+    }
+
+    private mutating func omit(_ rangeCount: Int, of table: RepairTable, _ cause: RepairOmission.Cause) {
+        if let index = omissions.lastIndex(where: { $0.keyspace == table.keyspace && $0.cause == cause }) {
+            omissions[index].rangeCount += rangeCount
+        } else {
+            omissions.append(RepairOmission(keyspace: table.keyspace, cause: cause, rangeCount: rangeCount))
+        }
+    }
+
     private static func check(
         _ options: RepairOptions, _ topology: Topology, _ local: NodeID
     ) throws(RepairRefusal) {
         let isSelective: Bool = !options.datacenters.isEmpty || !options.hosts.isEmpty
+        if options.isPrimaryOnly, options.isClusterWide { throw .primaryOfCluster }
         if options.isPrimaryOnly, isSelective { throw .primaryOfSome }
         for name in options.datacenters where !topology.datacenters.contains(name) { throw .unknownDatacenter(name) }
-        if !options.datacenters.isEmpty, !options.datacenters.contains(topology.localDatacenter) {
+        if !options.isClusterWide, !options.datacenters.isEmpty, !options.datacenters.contains(topology.localDatacenter)
+        {
             throw .localDatacenterMissing(topology.localDatacenter)
         }
         for host in options.hosts where topology.member(host) == nil { throw .unknownHost(host) }
-        if !options.hosts.isEmpty, !options.hosts.contains(local) { throw .localHostMissing }
+        if !options.isClusterWide, !options.hosts.isEmpty, !options.hosts.contains(local) { throw .localHostMissing }
     }
 
     /// Whether a range is one of those that a command to this node is about: those it holds; with tokens named, whoever
     /// holds them.
     private static func isWanted(_ placed: PlacedRange, _ options: RepairOptions, _ local: NodeID) -> Bool {
         if options.isPrimaryOnly { return placed.replicas.natural.first == local }
-        return options.range != nil || placed.replicas.containsNatural(local)
+        return options.isClusterWide || options.range != nil || placed.replicas.containsNatural(local)
     }
 
     /// Nil when there is nobody to compare with.

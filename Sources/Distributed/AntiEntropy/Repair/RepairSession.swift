@@ -73,6 +73,8 @@ package final class RepairSession {
     private var unresolvedCount = 0
     /// The oldest of the truncations that each replica had finished when that was fetched.
     private var truncations: [Int: Int64] = [:]
+    /// Receives the differences of each page that has any.
+    var foundDifferences: (([UnitDifference]) -> Void)?
 
     package init(
         _ target: RepairTarget, _ manner: RepairManner, local: NodeID, messenger: any Messenger, host: Host,
@@ -215,6 +217,7 @@ package final class RepairSession {
             var counts = RepairCounts()
             counts.differences = comparison.differences.count
             progress(counts, 0)
+            if !comparison.differences.isEmpty { foundDifferences?(comparison.differences) }
             if !manner.isPreview { try await exchange(comparison.differences) }
         } while mark != nil
         try await send()

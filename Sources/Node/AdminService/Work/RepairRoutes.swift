@@ -14,6 +14,7 @@ struct RepairRoutes: Sendable {
     private let source: PartsSource<any RepairParts>
     private let operations: Operations
     private let settings: SettingRoutes
+    private let slot: ClusterRepairSlot = ClusterRepairSlot()
 
     init(_ lifecycle: NodeLifecycle, operations: Operations, settings: SettingRoutes) {
         self.source = PartsSource(lifecycle) { $0 }
@@ -24,8 +25,12 @@ struct RepairRoutes: Sendable {
     var routes: [AdminRoute] {
         [
             .work("/repair") { (request) throws(AdminFailure) in try self.repair(request) },
+            // Not parameters of /repair: an older node would ignore them and report success for its own ranges.
+            .work("/repair/cluster") { (request) throws(AdminFailure) in try self.repairCluster(request) },
+            .work("/repair/resume") { (request) throws(AdminFailure) in try await self.resume(request) },
             .get("/repair/status") { (request) throws(AdminFailure) in
-                try self.repairStatus(keyspace: request.parameter("keyspace"))
+                try await self.repairStatus(
+                    keyspace: request.parameter("keyspace"), tables: request.parameters("table"))
             },
             .get("/repairs") { (request) throws(AdminFailure) in
                 guard let id = request.parameter("id") else {
@@ -35,7 +40,7 @@ struct RepairRoutes: Sendable {
                 guard let report = reports.first(where: { $0.id.description == id }) else {
                     throw .invalid("There is no repair \(id).")
                 }
-                return self.json(report)
+                return report.detailedJSON(try self.source.current().metadata)
             },
             .change("/repairs/cancel") { (request) throws(AdminFailure) in
                 guard let text = request.parameter("id"), let id = UUID(text: text),
@@ -58,93 +63,52 @@ struct RepairRoutes: Sendable {
 
     // MARK: Beginning
 
-    /// How often it is looked how far a repair is.
-    private static let lookPeriod: Duration = .milliseconds(250)
-
     private func repair(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
-        let (parts, metadata) = try source.current()
-        guard let running = parts.repair.current else {
-            throw .unavailable("The node is starting.")
+        let repair: ManualRepair = try manualRepair(request, isClusterWide: false)
+        return operations.begin("repair") { try await repair.run($0) }
+    }
+
+    private func repairCluster(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
+        try request.refuseParameters(
+            except: "keyspace", "table", "keyspaces", "tables", "kind", "parallelism", "primary", "start_token",
+            "end_token", "datacenter", "host", "force", "jobs")
+        try request.refuseEmpty("keyspace", "table")
+        let repair: ManualRepair = try manualRepair(request, isClusterWide: true)
+        if repair.options.manner.isPreview { return operations.begin("repair") { try await repair.run($0) } }
+        return try begin(
+            repair,
+            from: RepairCheckpoint(startedAtSeconds: repair.parts.host.time.wallSeconds, parameters: request.query))
+    }
+
+    private func resume(_ request: HTTPRequest) async throws(AdminFailure) -> Operation {
+        try request.refuseParameters(except: "wait")
+        if let running = slot.running { return running }
+        guard let checkpoint = try await slot.load(try source.current().parts) else {
+            throw .invalid(
+                "There is nothing to resume: this node has completed its last cluster repair, or has started none. "
+                    + "'nodetool repair_admin' lists its repairs, and 'nodetool repair --cluster' starts one.")
         }
+        var original: HTTPRequest = request
+        original.query = checkpoint.parameters
+        do throws(AdminFailure) {
+            return try begin(try manualRepair(original, isClusterWide: true), from: checkpoint)
+        } catch {
+            guard case .invalid(let reason) = error else { throw error }
+            throw .unavailable("The repair cannot be resumed; start again with 'nodetool repair --cluster'. \(reason)")
+        }
+    }
+
+    private func begin(_ repair: ManualRepair, from checkpoint: RepairCheckpoint) throws(AdminFailure) -> Operation {
+        try slot.claim { operations.begin("repair") { try await repair.run($0, from: checkpoint, in: slot) } }
+    }
+
+    private func manualRepair(_ request: HTTPRequest, isClusterWide: Bool) throws(AdminFailure) -> ManualRepair {
+        let (parts, metadata): (any RepairParts, ClusterMetadata) = try source.current()
+        let coordinator: RepairCoordinator = try repairs().coordinator
         let tables: [RepairTable] = try repairTables(request, parts.repair.tables(), metadata.schema)
-        let options: RepairOptions = try repairOptions(request, tables, metadata)
-        // Options that are wrong are refused now, not after a wait.
-        _ = try RepairRoutes.plan(options, tables, parts)
-        let time: any TimeSource = parts.host.time
-        let engine = parts.engine
-        let history: RepairHistory = parts.history(of: options)
-        return operations.begin("repair") { [self] operation in
-            let plan: RepairPlan = try await RepairRoutes.planInTurn(options, tables, parts, operation)
-            let job: RepairJob = try running.coordinator.start(
-                options, plan, ended: { await history.note($0) }, finished: { await history.finish($0) })
-            history.begin(job.report, plan)
-            operation.whenStopped { job.cancel() }
-            while job.report.state == .running {
-                RepairRoutes.note(job.report, operation)
-                try await time.sleep(for: RepairRoutes.lookPeriod)
-            }
-            // What was hashed need not be hashed again by the next process.
-            try await engine.saveHashes()
-            let report: RepairReport = job.report
-            RepairRoutes.note(report, operation)
-            switch report.state {
-            case .cancelled: throw CancellationError()
-            case .failed: throw AdminFailure.unavailable(RepairRoutes.failureText(report))
-            case .completed, .running: return json(report)
-            }
-        }
-    }
-
-    private static func plan(
-        _ options: RepairOptions, _ tables: [RepairTable], _ parts: any RepairParts
-    ) throws(AdminFailure) -> RepairPlan {
-        guard let topology = parts.repair.topology() else { throw .unavailable("The node is starting.") }
-        let liveness: Liveness = parts.gossip.liveness
-        do throws(RepairRefusal) {
-            return try RepairPlan(options, tables: tables, topology: topology, local: NodeID(parts.local.hostID)) {
-                liveness.isAlive($0)
-            }
-        } catch { throw .invalid(error.description) }
-    }
-
-    /// Waits until no ALTER KEYSPACE is moving the data of the tables, and plans the repair of their replicas then.
-    private static func planInTurn(
-        _ options: RepairOptions, _ tables: [RepairTable], _ parts: any RepairParts, _ operation: Operation
-    ) async throws -> RepairPlan {
-        let keyspaces: [String] = Set(tables.map(\.keyspace)).sorted()
-        while let metadata = parts.metadata.current,
-            let keyspace = keyspaces.first(where: { metadata.isChangingReplication(of: $0) })
-        {
-            if operation.isStopWanted { throw CancellationError() }
-            operation.note("Waiting for the replication change of \(keyspace) to end; see nodetool ringchanges")
-            try await parts.host.time.sleep(for: lookPeriod)
-        }
-        try await parts.waitForNewRanges(of: keyspaces, operation)
-        let ids: Set<UUID> = Set(tables.map(\.id))
-        return try plan(options, parts.repair.tables().filter { ids.contains($0.id) }, parts)
-    }
-
-    private static func note(_ report: RepairReport, _ operation: Operation) {
-        operation.note(
-            done: report.doneRangeCount + report.failedRangeCount, of: report.rangeCount, unit: "ranges")
-        var text =
-            "\(report.id) \(Int(report.doneShare * 1_000)) \(report.counts.rowsCompared) \(report.counts.rowsStreamed) "
-            + "\(report.counts.bytesStreamed)"
-        if let left = report.remainingMilliseconds { text += " \(left)" }
-        operation.note(text)
-    }
-
-    private static func failureText(_ report: RepairReport) -> String {
-        var lines: [String] = [
-            "\(report.failedRangeCount) of \(report.rangeCount) ranges were not repaired (repair \(report.id)):"
-        ]
-        for obstacle in report.obstacles.sorted(by: { $0.rangeCount > $1.rangeCount }).prefix(10) {
-            let count: String = obstacle.rangeCount == 1 ? "1 range" : "\(obstacle.rangeCount) ranges"
-            lines.append("  \(obstacle.words): \(count) not repaired")
-        }
-        let hidden: Int = report.obstacles.count - 10
-        if hidden > 0 { lines.append("  and \(hidden) more reasons") }
-        return lines.joined(separator: "\n")
+        var options: RepairOptions = try repairOptions(request, tables, metadata)
+        options.isClusterWide = isClusterWide
+        return try ManualRepair(options, tables, parts, coordinator)
     }
 
     /// The shared tables that a request names; all that have several copies when it names none.
@@ -226,46 +190,17 @@ struct RepairRoutes: Sendable {
     // MARK: Watching
 
     func repairReports() throws(AdminFailure) -> [JSONValue] {
-        try repairs().coordinator.reports().map { self.json($0) }
+        try repairs().coordinator.reports().map(\.json)
     }
 
-    private func json(_ report: RepairReport) -> JSONValue {
-        .record([
-            "id": .string(report.id.description), "keyspace": .string(report.options.keyspace),
-            "tables": .texts(report.options.tables), "kind": .string(report.options.kind.rawValue),
-            "coordinator": .string(report.coordinator.description), "state": .string(report.state.rawValue),
-            "started_ms": .integer(Int(clamping: report.startedAtMicroseconds / 1_000)),
-            "ranges": .integer(report.rangeCount), "ranges_done": .integer(report.doneRangeCount),
-            "ranges_failed": .integer(report.failedRangeCount),
-            "ranges_unverified": .integer(report.unverifiedRangeCount),
-            "rows_compared": .integer(report.counts.rowsCompared),
-            "rows_streamed": .integer(report.counts.rowsStreamed),
-            "bytes_streamed": .integer(report.counts.bytesStreamed),
-            "bytes_read": .integer(report.counts.bytesRead), "differences": .integer(report.counts.differences),
-            "wrong_hashes": .integer(report.counts.wrongLeaves),
-            "duration_ms": .integer(Int(clamping: report.durationMilliseconds)),
-            "failures": .texts(report.failures),
-            "obstacles": .array(
-                report.obstacles.map { obstacle in
-                    var nodes: [NodeID] = []
-                    switch obstacle.failure {
-                    case .participant(let node, _): nodes = [node]
-                    case .down(let down): nodes = down
-                    case .cancelled: break
-                    }
-                    return .record([
-                        "nodes": .texts(nodes.map(\.description)), "reason": .string(obstacle.words),
-                        "ranges": .integer(obstacle.rangeCount),
-                    ])
-                }),
-        ])
-    }
-
-    private func repairStatus(keyspace: String?) throws(AdminFailure) -> JSONValue {
+    private func repairStatus(keyspace: String?, tables: [String]) async throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
         let continuous: ContinuousRepair = try repairs().continuous
         let now: Int64 = parts.host.time.wallSeconds
-        let ranges: [RangeStatus] = continuous.status().filter { keyspace == nil || $0.keyspace == keyspace }
+        let ranges: [RangeStatus] = continuous.status().filter {
+            (keyspace == nil || $0.keyspace == keyspace) && (tables.isEmpty || tables.contains($0.table))
+        }
+        let clusterRepair: JSONValue = await slot.status(parts)
         let counters: ContinuousRepair.Counters = continuous.counters
         return .record([
             "enabled": .boolean(continuous.isEnabled),
@@ -274,7 +209,7 @@ struct RepairRoutes: Sendable {
             "rows_compared": .integer(counters.counts.rowsCompared),
             "rows_streamed": .integer(counters.counts.rowsStreamed),
             "bytes_streamed": .integer(counters.counts.bytesStreamed),
-            "last_failure": .optional(counters.lastFailure),
+            "last_failure": .optional(counters.lastFailure), "cluster_repair": clusterRepair,
             "ranges": .array(
                 ranges.map { range in
                     .record([

@@ -13,6 +13,8 @@ import Synchronization
 package final class NodeRepair: Sendable {
     package let watermarks: RepairWatermarks
     package let missed: MissedWrites
+    /// Where repair state is stored.
+    package let directory: String
     private let local: NodeID
     private let metadata: MetadataLog
     private let time: any TimeSource
@@ -39,8 +41,9 @@ package final class NodeRepair: Sendable {
 
     private init(
         _ watermarks: RepairWatermarks, _ missed: MissedWrites, _ local: NodeID, _ metadata: MetadataLog,
-        _ time: any TimeSource
+        _ time: any TimeSource, directory: String
     ) {
+        self.directory = directory
         self.time = time
         self.watermarks = watermarks
         self.missed = missed
@@ -53,7 +56,8 @@ package final class NodeRepair: Sendable {
         try await LoopWork("open what is known of repairs", on: host.loops[0], of: host) {
             NodeRepair(
                 await RepairWatermarks.open(directory: directory, disk: host.disk),
-                await MissedWrites.open(directory: directory, host: host), local, metadata, host.time)
+                await MissedWrites.open(directory: directory, host: host), local, metadata, host.time,
+                directory: directory)
         }.value()
     }
 

@@ -1,5 +1,6 @@
 import Administration
 import DataModel
+import Synchronization
 
 /// Making the copies of data equal, and seeing how equal they are.
 enum RepairCommands {
@@ -9,6 +10,8 @@ enum RepairCommands {
         "repair", "Run anti-entropy repair: compare replicas and stream the differences",
         operands: "[KEYSPACE [TABLE…]]", 0...1_000,
         options: [
+            .init(["--cluster"], "Repair the whole cluster, each range once."),
+            .init(["--resume"], "Continue this node's unfinished cluster repair, or follow the running one."),
             .init(["-full", "--full"], "Run a full repair, including data known to be unchanged."),
             .init(["-pr", "--partitioner-range"], "Only the node's primary ranges."),
             .init(["-st", "--start-token"], value: "TOKEN", "Only tokens after this one."),
@@ -20,11 +23,13 @@ enum RepairCommands {
             .init(["-prv", "--preview"], "Report differences without repairing them."),
             .init(
                 ["-vd", "--validate"], "Read all data, check it against the stored hashes, and report differences."),
+            .init(["--fail-on-differences"], "With --preview or --validate: exit with status 3 if anything differs."),
             .init(["-force", "--force"], "Skip replicas that are down."),
             .init(["-seq", "--sequential"], "One replica at a time."),
             .init(["-dcpar", "--dc-parallel"], "One replica per datacenter at a time."),
             .init(["-j", "--job-threads"], value: "N", "Number of ranges to repair concurrently, 1 to 4."),
             .init(["--status"], "Show the repair status of the node's ranges."),
+            .init(["--details"], "With --status, --preview or --validate: list all tables and ranges."),
             .init(["--on"], "Enable continuous repair until the node restarts."),
             .init(["--off"], "Disable continuous repair."),
             .init(["--progress"], "Print progress to standard error even if it is not a terminal."),
@@ -40,15 +45,44 @@ enum RepairCommands {
                 ["-skip-paxos", "--skip-paxos"], "Lightweight transactions need no separate repair.", isNeedless: true),
         ]
     ) { (call) throws(AdminClientError) in
+        try RepairCommands.checkOptions(call)
         if call.has("--on") || call.has("--off") {
             try await call.post("/repair/continuous", .given(["enabled": call.has("--off") ? "false" : "true"]))
             return .done
         }
         if call.has("--status") {
-            let json: JSONValue = try await call.get("/repair/status", .given(["keyspace": call.operands.first]))
-            return NodetoolOutput(json, RepairText.status(json))
+            let json: JSONValue = try await call.get("/repair/status", .tables(call.operands))
+            return NodetoolOutput(json, RepairStatusText.text(json, isDetailed: call.has("--details")))
         }
         return try await RepairCommands.run(call)
+    }
+
+    static func isResumable(_ arguments: NodetoolArguments) -> Bool {
+        arguments.flags.contains("--resume") || arguments.flags.contains("--cluster") && !isPreview(arguments)
+    }
+
+    private static func isPreview(_ arguments: NodetoolArguments) -> Bool {
+        arguments.flags.contains("-prv") || arguments.flags.contains("-vd")
+    }
+
+    /// Refuses options that would be ignored.
+    private static func checkOptions(_ call: NodetoolCall) throws(AdminClientError) {
+        let given: [String] = call.arguments.flags + call.arguments.values.map(\.name) + call.operands
+        let resuming: Set<String> = ["--resume", "--cluster", "--progress", "--no-progress", "--background"]
+        if call.has("--resume"), let other = given.first(where: { !resuming.contains($0) }) {
+            throw .invalid("--resume uses the keyspace, tables and options of the unfinished repair: omit \(other).")
+        }
+        let local: String? = ["--status", "--on", "--off"].first { call.has($0) }
+        if call.has("--cluster"), let local {
+            throw .invalid("\(local) applies to one node and cannot be combined with --cluster.")
+        }
+        let showsPreview: Bool = isPreview(call.arguments) && local == nil && !call.has("--background")
+        if call.has("--fail-on-differences"), !showsPreview {
+            throw .invalid("--fail-on-differences requires --preview or --validate, in the foreground.")
+        }
+        if call.has("--details"), !showsPreview, !call.has("--status") {
+            throw .invalid("--details requires --status, or --preview or --validate in the foreground.")
+        }
     }
 
     private static func run(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
@@ -63,26 +97,53 @@ enum RepairCommands {
                 "end_token": call.value("-et"), "force": call.has("-force") ? "true" : nil, "jobs": call.value("-j"),
                 "parallelism": call.has("-seq") ? "sequential" : (call.has("-dcpar") ? "dc_parallel" : nil),
             ]) + .many("datacenter", datacenters) + .many("host", list(call.values("-hosts")))
-        if call.has("--background") { return try await begin(query, call) }
-        let isTold: Bool = !call.has("--no-progress") && (call.canRedraw || call.has("--progress"))
-        let tell: (@Sendable (String) -> Void)? = isTold ? call.tell : nil
-        // In a file a line that is drawn over and over would be one endless line.
-        let (start, end) = call.canRedraw ? ("\r", "") : ("", "\n")
-        let report: OperationReport = try await call.client.operate("/repair", query) { report in
-            guard report.state == .running, let line = RepairText.progress(report) else { return }
-            tell?(start + line + end)
+        let path: String =
+            call.has("--resume") ? "/repair/resume" : call.has("--cluster") ? "/repair/cluster" : "/repair"
+        if call.has("--background") { return try await begin(path, query, call) }
+        let report: OperationReport = try await follow(path, query, call)
+        guard report.state == .done else {
+            let canResume: Bool = report.state == .stopped && isResumable(call.arguments)
+            throw .failed((report.reason ?? "The repair did not finish.") + (canResume ? resumeAdvice : ""))
         }
-        if call.canRedraw { tell?("\n") }
-        guard report.state == .done else { throw .failed(report.reason ?? "The repair did not finish.") }
-        return NodetoolOutput(report.result, RepairText.summary(report.result))
+        let json: JSONValue = report.result
+        var output: NodetoolOutput = NodetoolOutput(json, RepairText.summary(json, isDetailed: call.has("--details")))
+        let differs: Bool = json["differences"].integerValue > 0 || json["wrong_hashes"].integerValue > 0
+        output.failsCheck = differs && call.has("--fail-on-differences")
+        return output
+    }
+
+    private static let resumeAdvice: String = " 'nodetool repair --resume' on the same node continues the repair."
+
+    /// Waits for the end of a repair, and shows its progress.
+    private static func follow(
+        _ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
+    ) async throws(AdminClientError) -> OperationReport {
+        let isShown: Bool = !call.has("--no-progress") && (call.canRedraw || call.has("--progress"))
+        let progress: ProgressLine? = isShown ? ProgressLine(call.tell) : nil
+        let hasBegun: Atomic<Bool> = Atomic(false)
+        defer { progress?.erase() }
+        do throws(AdminClientError) {
+            return try await call.client.operate(path, query) { report in
+                hasBegun.store(true, ordering: .relaxed)
+                guard report.state == .running else { return }
+                if call.canRedraw, let line = RepairText.shortProgress(report) {
+                    progress?.draw(line)
+                } else if let line = RepairText.progress(report) {
+                    progress?.append(line)
+                }
+            }
+        } catch {
+            guard hasBegun.load(ordering: .relaxed), isResumable(call.arguments) else { throw error }
+            throw .failed(error.description + resumeAdvice)
+        }
     }
 
     /// Has the node begin a repair, and waits only until it is known by the name that 'repair_admin' knows.
     private static func begin(
-        _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
+        _ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
     ) async throws(AdminClientError) -> NodetoolOutput {
         let report: OperationReport = try await call.client.operate(
-            "/repair", query, hear: { _ in }, isEnough: { RepairText.id($0) != nil })
+            path, query, hear: { _ in }, isEnough: { RepairText.id($0) != nil })
         guard let id = RepairText.id(report) else {
             throw .failed(report.reason ?? "The repair ended in state \(report.state.rawValue).")
         }
@@ -110,7 +171,7 @@ enum RepairCommands {
             return .done
         case ("summarize", let id?):
             let json: JSONValue = try await call.get("/repairs", .given(["id": id]))
-            return NodetoolOutput(json, RepairText.summary(json))
+            return NodetoolOutput(json, RepairText.summary(json, isDetailed: true))
         default: throw .invalid("repair_admin takes list, cancel ID or summarize ID.")
         }
     }

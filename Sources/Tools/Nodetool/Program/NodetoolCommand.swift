@@ -105,6 +105,8 @@ package struct NodetoolCommand: Sendable, Equatable {
 package struct NodetoolOutput: Sendable {
     package var json: JSONValue
     package var text: String
+    /// Whether the command ran, and found what it was asked to fail on.
+    var failsCheck: Bool = false
 
     init(_ json: JSONValue, _ text: String) {
         self.json = json
@@ -153,9 +155,9 @@ struct NodetoolCall: Sendable {
                 "Running in the background as \(json["id"].plainText); 'nodetool operations' shows its progress.\n")
             return json
         }
-        let tell: (@Sendable (String) -> Void)? = has("--progress") ? self.tell : nil
+        let progress: ProgressLine? = has("--progress") ? ProgressLine(tell) : nil
         let report: OperationReport = try await client.operate(path, query) { report in
-            tell?(OperationText.line(report) + "\n")
+            progress?.append(OperationText.line(report))
         }
         guard report.state == .done else {
             throw .failed(report.reason ?? "The operation ended in state \(report.state.rawValue).")

@@ -26,6 +26,7 @@ package struct NodetoolProgram: Sendable {
     private static let done: Int32 = 0
     private static let misused: Int32 = 1
     private static let failed: Int32 = 2
+    private static let failedCheck: Int32 = 3
 
     /// - Parameters:
     ///   - nearby: nodes of a cluster in the working folder: their ports are taken where none is given, and the first is
@@ -46,7 +47,8 @@ package struct NodetoolProgram: Sendable {
 
     /// Does what a command line says.
     ///
-    /// - Returns: the exit status: 0 when it was done, 1 when the question was wrong, 2 when it could not be done.
+    /// - Returns: the exit status: 0 when it was done, 1 when the question was wrong, 2 when it could not be done,
+    ///   3 when a preview has found differences and was asked to fail on them.
     package func run(_ arguments: [String]) async -> Int32 {
         var parsed: NodetoolArguments
         do throws(NodetoolArguments.Fault) {
@@ -71,6 +73,10 @@ package struct NodetoolProgram: Sendable {
         guard let parsed = try? NodetoolArguments(arguments), case .run(let command) = parsed.request,
             command.options.contains(where: { $0.names == ["--background"] }), !parsed.flags.contains("--status")
         else { return nil }
+        if command.name == "repair", RepairCommands.isResumable(parsed) {
+            return
+                "The repair continues; 'nodetool repair --resume' follows it, and 'nodetool repair_admin' can cancel it."
+        }
         return command.name == "repair"
             ? "The repair continues; 'nodetool repair_admin' shows it and can cancel it."
             : "The operation continues on the node; 'nodetool operations' shows it and can stop it."
@@ -86,7 +92,9 @@ package struct NodetoolProgram: Sendable {
             return NodetoolProgram.failed
         case .ask(let work):
             do throws(AdminClientError) {
-                show(try await answer(work, arguments), arguments.format)
+                let output: NodetoolOutput = try await answer(work, arguments)
+                show(output, arguments.format)
+                if output.failsCheck { return NodetoolProgram.failedCheck }
             } catch {
                 writeError("nodetool: \(NodetoolProgram.words(error, arguments))\n")
                 switch error {

@@ -4,6 +4,8 @@ import DataModel
 /// Repairs, as people read them.
 enum RepairText {
     private static let barWidth = 30
+    private static let shortBarWidth: Int = 16
+    private static let keyspaceLimit: Int = 10
 
     /// A line that says how far a repair is; nil when that cannot be said.
     ///
@@ -12,9 +14,25 @@ enum RepairText {
         if let activity = report.activity, activity.hasPrefix("Waiting") { return activity }
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
         guard let words = progress(activity: report.activity ?? ""), let share = Int(parts[1]) else { return nil }
-        let full: Int = max(0, min(barWidth, share * barWidth / 1_000))
-        let bar: String = String(repeating: "#", count: full) + String(repeating: ".", count: barWidth - full)
-        return "[\(bar)] \(report.done)/\(report.total) ranges, \(words)"
+        return "\(bar(share, width: barWidth)) \(report.done)/\(report.total) ranges, \(words)"
+    }
+
+    /// The same for a narrow terminal, with the most important figures first; nil before the repair has started.
+    static func shortProgress(_ report: OperationReport) -> String? {
+        let parts: [Substring] = (report.activity ?? "").split(separator: " ")
+        guard progress(activity: report.activity ?? "") != nil, let share = Int(parts[1]) else { return nil }
+        var line: String = "\(bar(share, width: shortBarWidth)) \(report.done)/\(report.total) ranges"
+        if parts.count > 5, let left = Int(parts[5]) { line += ", \(duration(left)) left" }
+        for figure in [", \(parts[2]) rows", ", \(parts[3]) streamed"]
+        where line.count + figure.count <= ProgressLine.width {
+            line += figure
+        }
+        return line
+    }
+
+    private static func bar(_ thousandths: Int, width: Int) -> String {
+        let full: Int = max(0, min(1_000, thousandths)) * width / 1_000
+        return "[\(String(repeating: "#", count: full))\(String(repeating: ".", count: width - full))]"
     }
 
     /// The id by which the node knows the repair that an operation is; nil while there is none.
@@ -44,7 +62,7 @@ enum RepairText {
         return "\(seconds / 3_600) h \(seconds / 60 % 60) min"
     }
 
-    static func summary(_ json: JSONValue) -> String {
+    static func summary(_ json: JSONValue, isDetailed: Bool = false) -> String {
         var table = TextTable(separator: " ")
         table.add("Repair", json["id"].plainText)
         table.add("State", json["state"].plainText)
@@ -66,7 +84,29 @@ enum RepairText {
             + json["obstacles"].elements.map { obstacle in
                 let count: Int = obstacle["ranges"].integerValue
                 return "\(obstacle["reason"].plainText): \(count) \(count == 1 ? "range" : "ranges") not repaired\n"
-            }.joined()
+            }.joined() + skipped(json)
+            + RepairPreviewText.text(json["differing_tables"].elements, isDetailed: isDetailed)
+    }
+
+    /// What the repair has left out, and why.
+    private static func skipped(_ json: JSONValue) -> String {
+        // An older node gives no reasons.
+        guard case .array(let skipped) = json["skipped"] else { return "" }
+        var text: String = ""
+        let resumed: Int = json["ranges_resumed"].integerValue
+        if resumed > 0 { text += "Resumed after \(count(resumed, "range")); the row and byte counts cover the rest.\n" }
+        if json["ranges"].integerValue == 0 {
+            let keyspace: String = json["keyspace"].plainText
+            let subject: String = keyspace.isEmpty ? "the cluster" : "keyspace \(keyspace)"
+            text +=
+                skipped.isEmpty ? "Nothing to repair: \(subject) has no replicated tables.\n" : "Nothing to repair.\n"
+        }
+        let reasons: [String: [JSONValue]] = Dictionary(grouping: skipped) { $0["reason"].plainText }
+        for (reason, keyspaces) in reasons.sorted(by: { $0.key < $1.key }) {
+            text +=
+                "Skipped in \(names(keyspaces.map { $0["keyspace"].plainText }, limit: keyspaceLimit)): \(reason).\n"
+        }
+        return text
     }
 
     static func list(_ repairs: [JSONValue]) -> String {
@@ -83,34 +123,15 @@ enum RepairText {
         return table.text()
     }
 
-    static func status(_ json: JSONValue) -> String {
-        let window: String = duration(json["window_seconds"].integerValue * 1_000)
-        var text: String =
-            json["enabled"].isTrue
-            ? "Every range is verified within \(window).\n" : "Ranges are not verified continuously.\n"
-        var table = TextTable(separator: " ")
-        table.add("keyspace", "table", "range", "state", "verified", "missed", "waiting for")
-        for range in json["ranges"].elements {
-            let age: JSONValue = range["verified_seconds_ago"]
-            table.add(
-                range["keyspace"].plainText, range["table"].plainText,
-                "(\(range["start_token"].plainText),\(range["end_token"].plainText)]", range["state"].plainText,
-                age == .null ? "never" : "\(duration(age.integerValue * 1_000)) ago",
-                range["missed"].isTrue ? "yes" : "no",
-                range["waits_for"].elements.map(\.plainText).joined(separator: ","))
-        }
-        text += table.text() + sum(json["ranges"].elements.map { $0["state"].plainText })
-        let failure: JSONValue = json["last_failure"]
-        return failure == .null ? text : text + "Last failure: \(failure.plainText)\n"
+    static func tableName(_ json: JSONValue) -> String { "\(json["keyspace"].plainText).\(json["table"].plainText)" }
+
+    static func bounds(_ range: JSONValue) -> String {
+        "(\(range["start_token"].plainText),\(range["end_token"].plainText)]"
     }
 
-    /// How many ranges there are, and in which states.
-    private static func sum(_ states: [String]) -> String {
-        let counts: [String] = ["running", "missed", "overdue", "due", "current"].compactMap { state in
-            let count: Int = states.count { $0 == state }
-            return count == 0 ? nil : "\(count) \(state)"
-        }
-        let total: String = "\(states.count) \(states.count == 1 ? "range" : "ranges")"
-        return counts.isEmpty ? "" : "\(total): \(counts.joined(separator: ", "))\n"
+    static func count(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
+
+    static func names(_ names: [String], limit: Int) -> String {
+        names.prefix(limit).joined(separator: ", ") + (names.count > limit ? " and \(names.count - limit) more" : "")
     }
 }

@@ -4,6 +4,7 @@ import Coordination
 import DataModel
 import Environment
 import Primitives
+import Storage
 import Testing
 
 @testable import CoordinationTests
@@ -94,5 +95,43 @@ import Testing
         let forced: RepairPlan = try RepairPlanTests.plan(0, options, dead: [3])
         #expect(forced.targets.count == whole.targets.count)
         #expect(forced.targets.allSatisfy { !$0.isComplete && $0.replicas.count == 2 })
+    }
+
+    @Test func aClusterRepairIsTheRingOnceFromAnyNode() throws {
+        var options = RepairOptions(keyspace: "ks")
+        options.isClusterWide = true
+        let plans: [RepairPlan] = try (0..<4).map { try RepairPlanTests.plan($0, options) }
+        for plan in plans { #expect(abs(RepairPlanTests.share([plan]) - 1) < 0.000_001) }
+        options.isPrimaryOnly = true
+        #expect(throws: RepairRefusal.primaryOfCluster) { try RepairPlanTests.plan(0, options) }
+    }
+
+    private func target(_ end: Int, _ replicas: [Int], isComplete: Bool = true) -> RepairTarget {
+        RepairTarget(
+            table: RepairPlanTests.table, range: RingRange(after: Token(-1), through: Token(Int64(end))),
+            replicas: replicas.map { ReplicaWorld.id($0) }, shares: [], isComplete: isComplete, datacenters: [])
+    }
+
+    @Test func aRangeIsSkippedOnlyIfAnotherRepairWouldProveNoMore() {
+        var progress = RepairProgress()
+        progress.insert(target(1, [0, 1]), isVerified: true)
+        progress.insert(target(2, [0, 1]), isVerified: false)
+        #expect(progress.contains(target(1, [1, 0])))
+        #expect(!progress.contains(target(1, [0, 2])) && !progress.contains(target(3, [0, 1])))
+        #expect(!progress.contains(target(2, [0, 1])))
+        #expect(progress.contains(target(2, [0, 1], isComplete: false)))
+    }
+
+    @Test func findingsCountAllRangesAndListALimitedNumber() {
+        var findings = RepairFindings()
+        let row = UnitDifference(token: Token(0), key: [1], clustering: [], hashes: [nil, UnitHash(low: 1, high: 1)])
+        for end in 0...RepairFindings.rangeLimit {
+            for isFirst in [true, false] { findings.add([row], in: target(end, [0, 1]), isFirst: isFirst) }
+        }
+        let table = findings.tables[0]
+        #expect(table.ranges.count == RepairFindings.rangeLimit && table.rangeCount == RepairFindings.rangeLimit + 1)
+        #expect(table.rowCount == 2 * table.rangeCount && table.ranges[0].rowCount == 2 && table.sampleKeys == [[1]])
+        #expect(table.nodes[ReplicaWorld.id(0)]?.absentCount == table.rowCount)
+        #expect(table.nodes[ReplicaWorld.id(1)]?.otherVersionCount == table.rowCount)
     }
 }

@@ -1,0 +1,87 @@
+import Administration
+import DataModel
+
+/// The output of `repair --status`: one screen, or a line for each range.
+enum RepairStatusText {
+    /// The most urgent first.
+    private static let states: [String] = ["missed", "overdue", "due", "current"]
+    private static let tableLimit: Int = 12
+    private static let nameWidth: Int = 34
+    private static let nodeLimit: Int = 2
+
+    static func text(_ json: JSONValue, isDetailed: Bool) -> String {
+        let ranges: [JSONValue] = json["ranges"].elements
+        var text: String =
+            json["enabled"].isTrue
+            ? "Every range is verified within \(duration(json["window_seconds"])).\n"
+            : "Ranges are not verified continuously.\n"
+        text +=
+            isDetailed ? rangeTable(ranges) : clusterRepair(json["cluster_repair"]) + overview(ranges) + waits(ranges)
+        text += sum(ranges.map { $0["state"].plainText })
+        let failure: JSONValue = json["last_failure"]
+        return failure == .null ? text : text + "Last failure: \(failure.plainText)\n"
+    }
+
+    private static func clusterRepair(_ json: JSONValue) -> String {
+        if json == .null { return "" }
+        if json["error"] != .null { return json["error"].plainText + "\n" }
+        let isRunning: Bool = json["running"].isTrue
+        return "A cluster repair from \(age(json["started_seconds_ago"])) is \(isRunning ? "running" : "unfinished"): "
+            + "\(json["ranges_done"].plainText) of \(json["ranges"].plainText) ranges done.\n"
+            + "'nodetool repair --resume' \(isRunning ? "follows" : "continues") it.\n"
+    }
+
+    /// A line for each of the tables that most need a repair.
+    private static func overview(_ ranges: [JSONValue]) -> String {
+        if ranges.isEmpty { return "No ranges: no such table has replicas on both this node and another one.\n" }
+        let tables: [String: [JSONValue]] = Dictionary(grouping: ranges, by: RepairText.tableName)
+        var rows: [(name: String, counts: [Int])] = tables.map { name, ranges in
+            (name, states.map { state in ranges.count { $0["state"].plainText == state } })
+        }
+        rows.sort { $0.counts == $1.counts ? $0.name < $1.name : $1.counts.lexicographicallyPrecedes($0.counts) }
+        var table: TextTable = TextTable(separator: " ")
+        table.add(cells: ["table"] + states + ["all verified"])
+        for (name, counts) in rows.prefix(tableLimit) {
+            let ages: [JSONValue] = tables[name, default: []].map { $0["verified_seconds_ago"] }
+            let oldest: JSONValue = ages.contains(.null) ? .null : .optional(ages.map(\.integerValue).max())
+            let short: String = name.count > nameWidth ? "…\(name.suffix(nameWidth - 1))" : name
+            table.add(cells: [short] + counts.map { String($0) } + [age(oldest)])
+        }
+        let rest: String =
+            rows.count > tableLimit ? "and \(RepairText.count(rows.count - tableLimit, "more table")); " : ""
+        return table.text() + "(\(rest)--details lists each range)\n"
+    }
+
+    private static func waits(_ ranges: [JSONValue]) -> String {
+        let waits: [[JSONValue]] = ranges.map { $0["waits_for"].elements }.filter { !$0.isEmpty }
+        if waits.isEmpty { return "" }
+        let nodes: [String] = Set(waits.joined().map(\.plainText)).sorted()
+        return
+            "Down, holding up \(RepairText.count(waits.count, "range")): \(RepairText.names(nodes, limit: nodeLimit))\n"
+    }
+
+    private static func rangeTable(_ ranges: [JSONValue]) -> String {
+        var table: TextTable = TextTable(separator: " ")
+        table.add("keyspace", "table", "range", "state", "verified", "missed", "waiting for")
+        for range in ranges {
+            table.add(
+                range["keyspace"].plainText, range["table"].plainText, RepairText.bounds(range),
+                range["state"].plainText, age(range["verified_seconds_ago"]), range["missed"].isTrue ? "yes" : "no",
+                range["waits_for"].elements.map(\.plainText).joined(separator: ","))
+        }
+        return table.text()
+    }
+
+    /// How many ranges there are, and in which states.
+    private static func sum(_ found: [String]) -> String {
+        let counts: [String] = (["running"] + states).compactMap { state in
+            let count: Int = found.count { $0 == state }
+            return count == 0 ? nil : "\(count) \(state)"
+        }
+        return counts.isEmpty ? "" : "\(RepairText.count(found.count, "range")): \(counts.joined(separator: ", "))\n"
+    }
+
+    private static func age(_ seconds: JSONValue) -> String { seconds == .null ? "never" : "\(duration(seconds)) ago" }
+
+    private static func duration(_ seconds: JSONValue) -> String { RepairText.duration(seconds.integerValue &* 1_000) }
+}
