@@ -12,6 +12,8 @@ final class OpenRepairs: Sendable {
         /// The generation of the table's purge holds at the cut; nil if the table was held.
         let holdGeneration: Int?
         let startedAtNanoseconds: UInt64
+        /// The same on the wall clock, for comparison with watermarks.
+        var startedAtSeconds: Int64 = .min
         /// Whether rows were compared one by one, which includes those in memory. Leaves cover SSTables only.
         var hasComparedRows = false
     }
@@ -53,6 +55,15 @@ final class OpenRepairs: Sendable {
 
     func repair(_ place: RepairPlace, of coordinator: NodeID) -> Repair? {
         repairs.withLock { $0[Key(coordinator: coordinator, place: place)] }
+    }
+
+    /// When a coordinator last began a repair of a token; nil if none is open.
+    func latestStartSeconds(at token: Token, in table: UUID, of coordinator: NodeID) -> Int64? {
+        repairs.withLock { repairs in
+            repairs.filter { key, _ in
+                key.coordinator == coordinator && key.place.table == table && key.place.tokens.contains(token)
+            }.values.map(\.startedAtSeconds).max()
+        }
     }
 
     func end(_ place: RepairPlace, of coordinator: NodeID) {

@@ -73,7 +73,7 @@ package final class RepairReplica: Sendable {
         handle(.repairUnits, messenger) { replica, message in try await replica.units(message.body, message.sender) }
         handle(.repairFetch, messenger) { replica, message in try await replica.fetch(message.body) }
         handle(.repairFetchPart, messenger) { replica, message in try await replica.fetchPart(message.body) }
-        handle(.repairApply, messenger) { replica, message in try await replica.apply(message.body) }
+        handle(.repairApply, messenger) { replica, message in try await replica.apply(message.body, message.sender) }
         handle(.repairMark, messenger) { replica, message in
             [try await replica.mark(message.body, message.sender).rawValue]
         }
@@ -109,15 +109,36 @@ package final class RepairReplica: Sendable {
     /// that they covered; and its cached hashes still describe what it had. A former replica refuses too: it has missed the
     /// deletions since, and their tombstones may be purged.
     private func requireSound(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
-        guard isReplica(table, tokens) else {
-            throw Refusal(
-                code: RepairReplica.refusesFailure,
-                reason: "It is no longer a replica of this range, because the ring has changed; run the repair again")
-        }
+        try requireReplica(table, tokens)
         guard engine.health.incompleteRanges(of: table).intersects(tokens) else { return }
         throw Refusal(
             code: RepairReplica.refusesFailure,
             reason: "It has lost data in this range and has not recovered it yet; see nodetool status")
+    }
+
+    private func requireReplica(_ table: UUID, _ tokens: ClosedRange<Token>) throws(Refusal) {
+        if isReplica(table, tokens) { return }
+        throw Refusal(
+            code: RepairReplica.refusesFailure,
+            reason: "It is no longer a replica of this range, because the ring has changed; run the repair again")
+    }
+
+    /// Refuses rows that a paused coordinator may have fetched before a cleanup, or before a deletion that is purged by now.
+    private func requireCurrent(_ table: UUID, _ token: Token, from coordinator: NodeID) throws(Refusal) {
+        let tokens: ClosedRange<Token> = token...token
+        try requireReplica(table, tokens)
+        let present: Set<NodeID> = owners(table, tokens) ?? []
+        // No watermark advances while an owner is paused.
+        if present.contains(coordinator) { return }
+        let now: Int64 = host.time.wallSeconds
+        // A node that has become the only replica purges without repairs.
+        let watermark: Int64 = present.count == 1 ? now : watermarks.watermark(table: table, tokens: tokens)
+        guard watermark > TokenSeconds.never, watermark <= now else { return }
+        let start: Int64 = open.latestStartSeconds(at: token, in: table, of: coordinator) ?? .min
+        guard start < min(watermark, purgedBefore(table)) else { return }
+        throw Refusal(
+            code: RepairReplica.refusesFailure,
+            reason: "It may have purged tombstones since this repair began; run the repair again")
     }
 
     // MARK: Comparing
@@ -129,7 +150,7 @@ package final class RepairReplica: Sendable {
         try requireSound(place.table, place.tokens)
         let repair = OpenRepairs.Repair(
             holdGeneration: watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds),
-            startedAtNanoseconds: host.time.monotonicNanoseconds)
+            startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
         open.begin(place, of: coordinator, repair)
         switch request.extent {
         case .nothing: break
@@ -257,7 +278,7 @@ package final class RepairReplica: Sendable {
         }
     }
 
-    private func apply(_ body: [UInt8]) async throws -> [UInt8] {
+    private func apply(_ body: [UInt8], _ coordinator: NodeID) async throws -> [UInt8] {
         var reader = ByteReader(body.span.bytes)
         let high: UInt64 = try reader.readUInt64()
         let table = UUID(high: high, low: try reader.readUInt64())
@@ -272,11 +293,14 @@ package final class RepairReplica: Sendable {
             byShard[node.slices.shard(of: token)] += try MutationSplitter.split(mutation, byteLimit: node.mutationLimit)
         }
         for (index, mutations) in byShard.enumerated() where !mutations.isEmpty {
-            try await node.run(on: index) { [node] shard in
+            try await node.run(on: index) { [self] shard in
                 let table: TableStore = try RepairReplica.table(table, shard)
                 var last: LogPosition = .start
                 let madeAt: Int64? = shard.dateOfStoredRows(in: table.id)
                 for mutation in mutations {
+                    if let token = Token(ofMutation: mutation.span.bytes) {
+                        try requireCurrent(table.id, token, from: coordinator)
+                    }
                     do throws(ReplicaError) {
                         last = max(last, try await shard.applyWithPatience(mutation, to: table, ticket))
                     } catch {
