@@ -176,8 +176,8 @@ struct RebuildPlan: Sendable {
         }
     }
 
-    /// The replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, those of other
-    /// datacenters come first: the node's own may be as empty as the node.
+    /// The replicas that intersect every quorum, as far as they are up. Unless a datacenter is named, they include
+    /// enough of the other datacenters alone: the node's own may be as empty as the node.
     ///
     /// - Parameter needsAll: whether to take every replica that is up, of the datacenter if one is named.
     private static func sources(
@@ -187,14 +187,18 @@ struct RebuildPlan: Sendable {
         var replicas: [NodeID] = set.natural
         if let datacenter {
             replicas = replicas.filter { topology.member($0)?.datacenter == datacenter }
-        } else if !needsAll {
-            let remote: [NodeID] = replicas.filter { topology.member($0)?.datacenter != topology.localDatacenter }
-            if remote.contains(where: isAlive) { replicas = remote }
         }
-        if needsAll { return replicas.filter { $0 != local && isAlive($0) }.sorted() }
-        return QuorumCover(
-            replicas: replicas, for: local, lost: [local], strategy: set.strategy, in: topology, isAlive: isAlive
-        ).sources
+        // A dead node that is left out was part of larger quorums than these replicas form.
+        if needsAll || set.omitsDead { return replicas.filter { $0 != local && isAlive($0) }.sorted() }
+        let remote: [NodeID] = replicas.filter { topology.member($0)?.datacenter != topology.localDatacenter }
+        var sources: [NodeID] = []
+        for group in [remote, replicas] {
+            let cover: QuorumCover = QuorumCover(
+                replicas: group, for: local, lost: [local], preferred: sources, strategy: set.strategy, in: topology,
+                isAlive: isAlive)
+            sources = Set(sources + cover.sources).sorted()
+        }
+        return sources
     }
 }
 

@@ -92,7 +92,9 @@ package final class NodeRepair: Sendable {
                 scopes[keyspace.name] = placement.map { WatermarkScope($0, local: local, isStreaming: isStreaming) }
                 let voided: TokenRanges = scopes[keyspace.name]?.voided(since: known?.scopes[keyspace.name]) ?? .all
                 let kept: TokenRanges = TokenRanges(current.retained.unstreamed(of: keyspace.name))
+                let bypassed: TokenRanges = placement.map { tokensMoving(without: current.lostNodes, in: $0) } ?? .none
                 for table in keyspace.sortedTables {
+                    for tokens in bypassed.runs { missed.note(table.id, tokens: tokens) }
                     if !kept.isEmpty { unstreamed[table.id] = kept }
                     watermarks.forget(table.id, voided)
                     tables.append(NodeRepair.table(table, keyspace.replication, isReplicated: isReplicated))
@@ -107,6 +109,17 @@ package final class NodeRepair: Sendable {
             known = made
             return made
         }
+    }
+
+    /// This node's tokens that change replicas without waiting for a lost one. If that one returns, it may have the only
+    /// copy of acknowledged writes, so they are marked for repair.
+    private func tokensMoving(without lost: Set<NodeID>, in placement: Placement) -> TokenRanges {
+        if lost.isEmpty { return .none }
+        let moving: [PlacedRange] = placement.ranges.filter { placed in
+            let set: ReplicaSet = placed.replicas
+            return !set.isSettled && set.position(of: local) != nil && set.natural.contains(where: lost.contains)
+        }
+        return TokenRanges(moving.map(\.range))
     }
 
     private static func table(
