@@ -17,6 +17,14 @@ package struct Hint: Hashable, Sendable {
     /// The largest mutation that is kept: the commit log takes no larger one.
     package static let maximumMutationByteCount = 16 << 20
 
+    /// In place of `graceSeconds`, marks rows that were repaired during a ring change. No table's grace period is that long.
+    ///
+    /// A replica that took no part in the repair may have a tombstone of any age for these rows, which can be purged as soon
+    /// as the change has ended. The hint is therefore valid only during the change.
+    static let repairedRows: UInt32 = 1 << 31
+    /// Keeps such a hint from waiting for a later change. A change waits this long for hints.
+    private static let repairedRowsSeconds: UInt32 = 30
+
     package init(createdMicroseconds: Int64, graceSeconds: UInt32, mutation: [UInt8]) {
         self.createdMicroseconds = createdMicroseconds
         self.graceSeconds = graceSeconds
@@ -31,8 +39,10 @@ package struct Hint: Hashable, Sendable {
         WriteTicket(.hint, schemaEpoch: sent?.schemaEpoch, truncation: sent?.truncation, madeAt: createdMicroseconds)
     }
 
+    var hasRepairedRows: Bool { graceSeconds == Hint.repairedRows }
+
     package func isExpired(atMicroseconds now: Int64) -> Bool {
-        now &- createdMicroseconds > Int64(graceSeconds) &* 1_000_000
+        now &- createdMicroseconds > Int64(hasRepairedRows ? Hint.repairedRowsSeconds : graceSeconds) &* 1_000_000
     }
 }
 

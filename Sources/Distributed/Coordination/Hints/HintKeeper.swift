@@ -23,7 +23,7 @@ final class HintKeeper: HintSink {
     }
 
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
-        let grace: UInt32 = min(graceSeconds, grace(of: mutation))
+        let grace: UInt32 = grace(of: mutation, atMost: graceSeconds)
         do throws(HintRefusal) {
             try store.append(for: node, created: madeAt, grace: grace, mutation: mutation, on: replica.store.loop.index)
         } catch {
@@ -36,7 +36,7 @@ final class HintKeeper: HintSink {
         store.forwardedCount.add(1, ordering: .relaxed)
         do throws(HintRefusal) {
             try store.append(
-                for: node, created: madeAt, grace: min(graceSeconds, grace(of: mutation)), mutation: mutation,
+                for: node, created: madeAt, grace: grace(of: mutation, atMost: graceSeconds), mutation: mutation,
                 on: replica.store.loop.index, isInherited: true)
         } catch {
             switch error {
@@ -67,6 +67,10 @@ final class HintKeeper: HintSink {
     }
 
     func missedHere(_ mutation: RawSpan) { missed?.note(mutation) }
+
+    private func grace(of mutation: RawSpan, atMost seconds: UInt32) -> UInt32 {
+        seconds == Hint.repairedRows ? seconds : min(seconds, grace(of: mutation))
+    }
 
     /// How long the deletions of the mutation's table are kept, in seconds: hints must not outlive them.
     private func grace(of mutation: RawSpan) -> UInt32 {

@@ -62,6 +62,10 @@ package final class NodeReplica: Sendable {
         let index: Int = slices.shard(of: token)
         try await run(on: index) { [self] shard in
             guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
+            if !handover.isEmpty, handover[index].hasOutlivedItsChange(hint) {
+                shard.missed?.note(hint.mutation.span.bytes)
+                return
+            }
             do throws(ReplicaError) {
                 try await shard.apply(hint.mutation, hint.ticket)
             } catch {

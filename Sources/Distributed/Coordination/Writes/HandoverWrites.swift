@@ -38,22 +38,27 @@ package final class HandoverWrites: @unchecked Sendable {
         return false
     }
 
-    /// Has those who come to own a partition get a hint that was applied here just now.
+    /// Has those who come to own a partition get a hint that was applied here just now. It may be the only copy of a write
+    /// at ANY, so it is kept even if hinted handoff is disabled here.
     func passOn(_ hint: Hint) {
         for node in gainers(of: hint.mutation) {
-            hints.keep(
-                hint.mutation.span.bytes, for: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds)
+            hints.forward(
+                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds)
         }
     }
 
     /// The same for the rows of a repair.
     func passOn(_ mutation: [UInt8], madeAt: Int64? = nil) {
-        let nodes: [NodeID] = gainers(of: mutation)
-        guard !nodes.isEmpty, let table = UUID(mutation.span.bytes).flatMap(tables) else { return }
-        let madeAt: Int64 = madeAt ?? view.clock.current
-        let life: UInt32 = RepairedRows.hintSeconds(
-            mutation.span.bytes, madeAt: madeAt, graceSeconds: table.graceSeconds)
-        for node in nodes { hints.keep(mutation.span.bytes, for: node, madeAt: madeAt, graceSeconds: life) }
+        for node in gainers(of: mutation) {
+            hints.keep(
+                mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.current, graceSeconds: Hint.repairedRows)
+        }
+    }
+
+    /// Whether a hint carries rows that were repaired during a ring change that is over.
+    func hasOutlivedItsChange(_ hint: Hint) -> Bool {
+        guard hint.hasRepairedRows, let set = replicas(of: hint.mutation) else { return false }
+        return hint.isExpired(atMicroseconds: view.clock.current) || set.pending.isEmpty && !set.isHandedOver
     }
 
     private func gainers(of mutation: [UInt8]) -> [NodeID] {

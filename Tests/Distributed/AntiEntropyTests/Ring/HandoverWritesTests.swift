@@ -36,9 +36,10 @@ import Testing
             mutation: ReplicaWorld.mutation(key, value, at: test.time))
     }
 
-    @Test func aHintComesToAJoiningNodeAsWell() throws {
+    @Test(arguments: [true, false]) func aHintComesToAJoiningNodeAsWell(isHandoffEnabled: Bool) throws {
         try withJoining { test, key in
             let (sender, owner) = (try #require(test.nodes[1]), try #require(test.nodes[0]))
+            await owner.hints.setEnabled(isHandoffEnabled)
             let batch = HintBatch(target: owner.id, hints: [hint(key, "late", test)])
             _ = try await sender.messages.request(.hint, batch.bytes, to: owner.id, timeout: .seconds(5))
             #expect(try await owner.own(key) == "late")
@@ -85,6 +86,21 @@ import Testing
             #expect(try await node.read(key, .all) == "seen")
             await test.pause(.seconds(5))
             #expect(try await test.nodes[3]?.own(key) == "seen")
+        }
+    }
+
+    @Test func repairedRowsAreNotAppliedAfterTheChange() throws {
+        try withJoining { test, key in
+            let (node, other) = (try #require(test.nodes[0]), try #require(test.nodes[1]))
+            for case let each? in test.nodes { await each.delivery.pause() }
+            try await other.replica.apply(ReplicaWorld.mutation(key, "seen", at: test.time))
+            #expect(try await node.read(key, .all) == "seen")
+            #expect(await node.hints.hasHints(for: [ReplicaWorld.id(3)]))
+            for case let each? in test.nodes { try await each.take(test.members) }
+            await node.delivery.resume()
+            await test.pause(.seconds(5))
+            #expect(await !node.hints.hasHints(for: [ReplicaWorld.id(3)]))
+            #expect(try await test.nodes[3]?.own(key) == nil)
         }
     }
 

@@ -1,12 +1,13 @@
 import AntiEntropy
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import Primitives
 import SimulatedHost
 import Storage
 import Synchronization
+
+@testable import Coordination
 
 /// Nodes with everything that coordinates (writes, reads, counters, batches, truncation, hints), and nothing above, in a
 /// world that follows from a seed. Who is up is said by the test.
@@ -146,7 +147,7 @@ final class CoordinatedNode: @unchecked Sendable {
         }
         let replica = NodeReplica(
             shards: shards, host: host, truncations: times,
-            handover: zip(views, sinks).map { HandoverWrites(view: $0, tables: lookup, hints: $1) }, missed: missed)
+            handover: zip(views, shards).map { handover($0, lookup, hints, $1) }, missed: missed)
         for index in shards.indices { try await replica.run(on: index) { $0.watchLog() } }
         self.id = member.id
         self.host = host
@@ -336,4 +337,10 @@ final class StoredHints: HintSink, @unchecked Sendable {
             }
         }
     }
+}
+
+private func handover(
+    _ view: ClusterView, _ tables: @escaping TableLookup, _ store: HintStore, _ shard: ReplicaShard
+) -> HandoverWrites {
+    HandoverWrites(view: view, tables: tables, hints: HintKeeper(store: store, replica: shard))
 }

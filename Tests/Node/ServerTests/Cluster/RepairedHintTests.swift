@@ -10,7 +10,7 @@ import Testing
 /// Rows that a read repairs during a ring change go on to the new replicas as hints.
 @Suite struct RepairedHintTests {
     @Test(arguments: [false, true])
-    func theHintExpiresIfATombstoneOfItsRowCanBePurged(isOld: Bool) throws {
+    func theHintExpiresWhateverTheAgeOfItsRow(isOld: Bool) throws {
         try OperatedCluster.run(["east", "east", "west"], replication: "'east': 2") { nodes in
             try await nodes.fillLarge()
             try await nodes.query("CREATE TABLE k.r (id int PRIMARY KEY)")
@@ -28,8 +28,8 @@ import Testing
             try await nodes[1].carryOut { await $0.parts.delivery.resume() }
             try await nodes.wait(15)
             let counters = try await nodes[1].carryOut { await $0.parts.delivery.currentCounters() }
-            #expect(counters.expired == (isOld ? 1 : 0))
-            #expect(counters.delivered == (isOld ? 0 : 1))
+            #expect(counters.expired == 1)
+            #expect(counters.delivered == 0)
         }
     }
 }
