@@ -2,9 +2,11 @@
 
 import base64
 import json
+import re
 import struct
 import subprocess
 import time
+import uuid
 import zlib
 
 import pytest
@@ -54,13 +56,13 @@ token_range_queries:
 """
 
 
-def martlet(node, tool, *arguments, status=0):
+def martlet(node, tool, *arguments, status=0, with_errors=False):
     target = [f"127.0.0.1:{node.port}"] if tool == "bench" else ["-node", "127.0.0.1", "-port", f"native={node.port}"]
     words = [*map(str, arguments)]
     command = [binary(), tool, *words[:1], *target, *words[1:]] if tool == "bench" else [binary(), tool, *words, *target]
     done = subprocess.run(command, capture_output=True, text=True, timeout=100, stdin=subprocess.DEVNULL)
     assert done.returncode == status, done.stdout + done.stderr
-    return done.stdout
+    return done.stdout + (done.stderr if with_errors else "")
 
 
 def bench(node, *arguments, status=0):
@@ -153,6 +155,70 @@ def test_the_usual_commands_of_cassandra_stress(node, session):
         node, "stress", "mixed", "ratio(write=1,read=3)", "n=1000", "no-warmup", "-rate", "threads=10", "-pop",
         "dist=uniform(1..1000)")
     assert "READ: " in said and "WRITE: " in said and "Total errors              : 0" in said
+
+
+def stress(node, line, status=0):
+    command, *rest = line.split()
+    return martlet(node, "stress", command, "no-warmup", *rest, "-rate", "threads=4", status=status, with_errors=True)
+
+
+@pytest.mark.parametrize("options, checksum", [
+    ("", 648262975645), ("keysize=40 -col size=uniform(1..700)", 646628661538), ("-col size=gaussian(1..100)", 646769295454),
+    ("-col size=exp(1..100)", 622582106991), ("-col size=extreme(1..100,2)", 619023982715), ("-pop generator=scylla", 650243247490),
+])
+def test_rows_are_those_of_cassandra_stress(node, session, options, checksum):
+    """The checksums come from its Java classes HexBytes and Bytes."""
+    stress(node, f"write n=300 truncate=once {options} -schema keyspace=same")
+    assert sum(zlib.crc32(b"".join(row)) for row in session.execute("SELECT * FROM same.standard1")) == checksum
+    stress(node, f"read n=100 {options} -schema keyspace=same")
+
+
+def test_stress_validates_what_it_reads(node, session):
+    stress(node, "write n=10 -col timestamp=5 -schema keyspace=valid")
+    where = f"WHERE key = 0x{b'708PK46680'.hex()}"
+    assert session.execute(f'SELECT writetime("C0") FROM valid.standard1 {where}').one()[0] == 5
+    session.execute(f'UPDATE valid.standard1 SET "C2" = 0x{"00" * 34} {where}')
+    read = "read n=13 -pop seq=1..13 -schema keyspace=valid"
+    said = stress(node, read, status=1)
+    assert re.search(r" 3 × .*the row is missing\n  1 × .*the values differ", said) and "validation 4" in said
+    assert "Total errors              : 4" in stress(node, read + " -errors ignore")
+    assert "3 reads found no row" in stress(node, read + " -errors skip-read-validation")
+
+
+def test_a_table_of_the_earlier_generator_needs_its_option(node):
+    stress(node, "write n=20 -pop generator=martlet -schema keyspace=earlier")
+    assert "add -pop generator=martlet" in stress(node, "read n=20 -schema keyspace=earlier", status=2)
+    stress(node, "read n=20 -pop generator=martlet -schema keyspace=earlier")
+
+
+def test_counters_can_be_mixed_with_rows(node, session):
+    stress(node, "mixed ratio(write=1,counter_write=1) add=fixed(2) n=100 -pop seq=1..100 -schema keyspace=both")
+    counters = [row[0] for row in session.execute('SELECT "C0" FROM both.counter1')]
+    assert set(counters) == {2} and session.execute("SELECT count(*) FROM both.standard1").one()[0] == 100 - len(counters) > 0
+    said = stress(node, "counter_read n=100 -pop seq=1..100 -schema keyspace=both", status=1)
+    assert f"Total errors              : {100 - len(counters)}\n" in said
+
+
+def test_several_profiles_get_the_partition_keys_of_cassandra_stress(node, session, tmp_path):
+    for name, encoding in (("First", "utf-8-sig"), ("second", "utf-16")):
+        (tmp_path / name).write_text(f"""
+keyspace: {name}
+keyspace_definition: "CREATE KEYSPACE {name} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}"
+table: T
+table_definition: CREATE TABLE T (a text, b int, c uuid, d timestamp, PRIMARY KEY ((a, b, c, d)))
+columnspec: [{{name: b, population: gaussian(1..1000)}}, {{name: misspelt}}]
+""", encoding=encoding)
+    said = stress(node, f"user profile={tmp_path}/First,{tmp_path}/second ops(insert=1,second.t.insert=1) n=60 -pop seq=1..1")
+    assert '"misspelt" has no effect' in said
+    expected = ("A\x12.G\x04Y{", 381, uuid.UUID("00000003-841b-1c60-0000-0003841b1c60"), 1206874633796)
+    for name in ("first", "second"):
+        assert [tuple(row) for row in session.execute(f"SELECT a, b, c, toUnixTimestamp(d) FROM {name}.t")] == [expected]
+
+
+@pytest.mark.parametrize("option", ["--report", "--hdr-log"])
+def test_an_unwritable_file_is_refused_before_the_run(node, session, tmp_path, option):
+    martlet(node, "bench", "write", *QUICK, "--keyspace", "never", option, tmp_path / "missing/file", status=2)
+    assert not session.execute("SELECT * FROM system_schema.keyspaces WHERE keyspace_name = 'never'").one()
 
 
 def counts(encoded):

@@ -65,6 +65,8 @@ struct BenchCommand: AsyncParsableCommand {
     var partitionRows = 100
     @Option(help: "For the user workload: a cassandra-stress YAML profile.")
     var profile: String?
+    @Option(help: "With --profile: the tool whose partition keys are generated.")
+    var generator: RowGenerator = .martlet
     @Option(help: "For the user and query workloads: the operation ratios, such as insert=1,simple1=9.")
     var ops: String?
     @Option(
@@ -78,21 +80,23 @@ struct BenchCommand: AsyncParsableCommand {
     var tokenAware = false
     @Option(help: "With --token-aware: the local datacenter (default: that of the contact point).")
     var datacenter: String?
-    @Option(help: "The consistency level.")
+    @Option(help: "The consistency level, or several to compare in one interleaved run, such as ONE,QUORUM,ALL.")
     var consistency: String = "LOCAL_ONE"
-    @Option(help: "The replication factor, if the keyspace is created.")
-    var replicationFactor = 1
+    @Option(help: "The contact points of a second cluster, to compare with in one interleaved run.")
+    var against: String?
+    @Option(help: "The replication factor, if the keyspace is created (default: 1; up to 3 when comparing levels).")
+    var replicationFactor: Int?
     @Option(help: "The keyspace; created if it does not exist.")
     var keyspace: String = "bench"
     @Flag(help: "Create the table even if the keyspace contains non-benchmark tables.")
     var joinOthers = false
-    @Flag(help: "Drop the table at the end.")
+    @Flag(help: "Drop the table at the end, without a snapshot.")
     var drop = false
     @Option(help: "The native protocol version: 3, 4 or 5 (default: the highest supported).")
     var protocolVersion: UInt8?
     @Flag(help: "Connect with TLS; the server certificate must be valid for HOST.")
     var ssl = false
-    @Option(help: "With --ssl: trust the CA certificates in this PEM file instead of the system's.")
+    @Option(help: "With --ssl: trust the CA certificates in this PEM file (default: $SSL_CERTFILE, or the system's).")
     var cafile: String?
     @Option(help: "With --ssl: the client certificate, in PEM.")
     var cert: String?
@@ -112,7 +116,7 @@ struct BenchCommand: AsyncParsableCommand {
     var seed: UInt64 = 1
     @Option(
         help:
-            "The server's process ID, to measure its CPU time; may be repeated (default: the process listening on the port)."
+            "The server's process ID, to measure its CPU time; may be repeated (default: the local processes listening at the targets)."
     )
     var serverPid: [Int32] = []
     @Option(help: "The report format: text or json.")
@@ -127,9 +131,13 @@ struct BenchCommand: AsyncParsableCommand {
 
     func validate() throws {
         do {
-            _ = try makePlan()
+            var plan: BenchPlan = try makePlan()
+            if let against { try plan.setTarget(against) }
         } catch let error as BenchError {
             throw ValidationError(error.description)
+        }
+        if against != nil, !serverPid.isEmpty {
+            throw ValidationError("--server-pid cannot be combined with --against, which finds processes by address.")
         }
         for process in serverPid where LocalProcess.processorNanoseconds(of: process) == nil {
             throw ValidationError("There is no process \(process).")
@@ -141,12 +149,13 @@ struct BenchCommand: AsyncParsableCommand {
         plan.credentials = try knownCredentials()
         var program = BenchProgram(plan: plan, target: target)
         program.threads = threads
+        program.against = against
         program.serverProcesses = serverPid
         program.page = try report.map { path in try ReportFile(path) }
         program.histogramLog = hdrLog
-        let result: BenchReport = try await program.run()
-        _ = Terminal.write(format == .json ? result.json + "\n" : result.text)
-        if !result.isClean { throw ExitCode(1) }
+        let results: [BenchReport] = try await program.run()
+        _ = Terminal.write(format == .json ? ComparisonText.json(results) + "\n" : ComparisonText.text(results))
+        if !results.allSatisfy(\.isClean) { throw ExitCode(1) }
     }
 
     /// Who has named a user is asked for the password; nil for servers that do not want to know.
@@ -171,7 +180,8 @@ struct BenchCommand: AsyncParsableCommand {
         plan.valueByteCount = valueSize
         plan.batchSize = batchSize
         plan.partitionRows = partitionRows
-        if let profile { plan.profile = try LoadProfile(try file(profile, "--profile")) }
+        if let profile { plan.profiles = [try LoadProfile(try file(profile, "--profile"))] }
+        plan.generator = generator
         if let ops { plan.operations = try OperationShare.list(ops) }
         plan.statements = query
         plan.isVerified = verify
@@ -179,7 +189,7 @@ struct BenchCommand: AsyncParsableCommand {
         plan.dataCenter = datacenter
         try plan.setCompression(compression)
         plan.keepsHistograms = hdrLog != nil
-        try plan.setConsistency(consistency)
+        try plan.setLevels(consistency)
         plan.replicationFactor = replicationFactor
         plan.keyspace = keyspace
         plan.joinsOthers = joinOthers
@@ -194,7 +204,7 @@ struct BenchCommand: AsyncParsableCommand {
         if let count { plan.extent = .requests(count) }
         if let duration { plan.extent = .duration(try length(duration, "--duration")) }
         guard (1...256).contains(threads) else { throw BenchError("--threads must be from 1 to 256.") }
-        try plan.validate()
+        try plan.validate(clusterCount: against == nil ? 1 : 2)
         return plan
     }
 
@@ -225,7 +235,11 @@ struct BenchCommand: AsyncParsableCommand {
             throw BenchError("--cafile, --cert and --key require --ssl.")
         }
         var security = ClientSecurity()
-        if let cafile { security.trusted = try file(cafile, "--cafile") }
+        if let cafile {
+            security.trusted = try file(cafile, "--cafile")
+        } else if let path = ProcessResources.environmentVariable("SSL_CERTFILE"), !path.isEmpty {
+            security.trusted = try file(path, "SSL_CERTFILE")
+        }
         if let cert {
             security.identity = TransportIdentity(
                 certificateChain: try file(cert, "--cert"), privateKey: try file(key ?? cert, "--key"))
@@ -251,3 +265,4 @@ struct BenchCommand: AsyncParsableCommand {
 
 extension BenchPlan.Workload: ExpressibleByArgument {}
 extension BenchPlan.Distribution: ExpressibleByArgument {}
+extension RowGenerator: ExpressibleByArgument {}

@@ -11,8 +11,10 @@ struct BenchProgram {
     var plan: BenchPlan
     /// Where somebody wants to connect; nil for a cluster of the folder, or else the usual address.
     var target: String?
+    /// The contact points of a second cluster to compare with.
+    var against: String?
     var threads = 1
-    /// The server's, when they are not found by the port.
+    /// The server's, when they are not found by address.
     var serverProcesses: [Int32] = []
     var page: ReportFile?
     /// The path of a log of HdrHistogram.
@@ -20,25 +22,25 @@ struct BenchProgram {
     /// Takes lines about the progress.
     var tell: @Sendable (String) -> Void = { line in _ = Terminal.write(line + "\n", to: .error) }
 
-    func run() async throws -> BenchReport {
-        var plan: BenchPlan = self.plan
+    func run() async throws -> [BenchReport] {
+        if let histogramLog { try ReportFile.checkWritable(histogramLog) }
         ProcessResources.raiseOpenFileLimit()
         let system = OperatingSystem(loopCount: threads, diskThreadCount: 2, securing: TLSSecuring())
         let near: [LocalEndpoint] = await ClusterFolder.endpoints(system)
-        if let target = target ?? near.first?.address {
-            try plan.setTarget(
-                target, ports: Dictionary(uniqueKeysWithValues: near.map { ($0.address, $0.nativePort) }))
-        }
+        let ports: [String: UInt16] = Dictionary(uniqueKeysWithValues: near.map { ($0.address, $0.nativePort) })
+        var plans: [BenchPlan] = against == nil ? [plan] : [plan, plan]
+        if let target = target ?? near.first?.address { try plans[0].setTarget(target, ports: ports) }
+        if let against { try plans[1].setTarget(against, ports: ports) }
         let stop = BenchStop()
         ProcessSignals.onTermination { _ in
             // The first time there is a report; who asks again wants none.
             if stop.want() { ProcessResources.exit(130) }
         }
-        let run = BenchRun(plan, on: system.host, clocks: clocks(plan), stop: stop, tell: tell)
+        let run = BenchRun(plans, on: system.host, clocks: { clocks($0) }, stop: stop, tell: tell)
         let started: Int64 = system.host.time.wallMicroseconds / 1_000
-        var report: BenchReport
+        var reports: [BenchReport]
         do {
-            report = try await run.run()
+            reports = try await run.run()
         } catch {
             let advice: String = (error as? BenchError)?.wantsLogin == true ? ": \(LoginSources.advice)" : ""
             _ = Terminal.write("martlet bench: \(error)\(advice)\n", to: .error)
@@ -46,17 +48,21 @@ struct BenchProgram {
             throw ExitCode(2)
         }
         await system.shutdown()
-        report.surroundings = BenchReport.Surroundings(
-            startedMilliseconds: started, target: "\(plan.host):\(plan.port)", machine: ReportFile.machine,
-            processorCount: ProcessResources.processorCount, threadCount: threads)
-        try page?.add(report)
-        if let histogramLog { try write(report, to: histogramLog) }
-        return report
+        let processorCount: Int = ProcessResources.processorCount
+        for (index, report) in reports.enumerated() {
+            reports[index].surroundings = BenchReport.Surroundings(
+                startedMilliseconds: started, target: report.setup?.targets.first ?? "", machine: ReportFile.machine,
+                processorCount: processorCount, threadCount: threads)
+            reports[index].warnings += BenchWarnings.bottlenecks(
+                report.used, threadCount: min(threads, plan.connections), processorCount: processorCount)
+        }
+        try page?.add(reports)
+        if let histogramLog { try write(reports.flatMap(\.histogramLog), started: started, to: histogramLog) }
+        return reports
     }
 
-    private func write(_ report: BenchReport, to path: String) throws {
-        let head: String = HistogramLog.head(startedMilliseconds: report.surroundings?.startedMilliseconds ?? 0)
-        let text: String = head + report.histogramLog.map { $0 + "\n" }.joined()
+    private func write(_ lines: [String], started: Int64, to path: String) throws {
+        let text: String = HistogramLog.head(startedMilliseconds: started) + lines.map { $0 + "\n" }.joined()
         do {
             try SmallFiles.write(Array(text.utf8), to: path)
         } catch {
@@ -65,16 +71,18 @@ struct BenchProgram {
         }
     }
 
-    private func clocks(_ plan: BenchPlan) -> ProcessorClocks {
+    private func clocks(_ addresses: [SocketAddress]) -> ProcessorClocks {
         var clocks = ProcessorClocks(client: { ProcessResources.processorNanoseconds })
-        if !serverProcesses.isEmpty {
-            let processes: [Int32] = serverProcesses
-            clocks.server = { processes.reduce(0) { $0 + (LocalProcess.processorNanoseconds(of: $1) ?? 0) } }
-        } else if plan.host == "localhost" || plan.host == "::1" || plan.host.hasPrefix("127."),
-            let process = LocalProcess.listening(at: plan.port)
-        {
-            clocks.server = { LocalProcess.processorNanoseconds(of: process) }
+        var lookups: [ServerClock.Lookup] = []
+        for process in serverProcesses { lookups.append { process } }
+        for address in addresses where serverProcesses.isEmpty {
+            lookups.append { LocalProcess.listening(at: address) }
         }
+        let server: ServerClock = ServerClock(lookups) { process in
+            LocalProcess.hasEnded(process) ? nil : LocalProcess.processorNanoseconds(of: process)
+        }
+        clocks.serverProcesses = server.processes
+        if !server.processes.isEmpty { clocks.server = { server.nanoseconds() } }
         let hasServer: Bool = clocks.server != nil
         clocks.devices = {
             DeviceCounters(hasServer: hasServer) { path in

@@ -23,10 +23,21 @@ struct ReportFile {
         } catch let error as DiskError {
             throw ValidationError("The report cannot be created: \(error).")
         }
+        try ReportFile.checkWritable(path)
     }
 
-    func add(_ report: BenchReport) throws {
-        let page: String = ReportPage.page(of: earlier + [report.json])
+    /// Creates an output file if it is missing, so that a wrong path fails before the run and not after it.
+    static func checkWritable(_ path: String) throws {
+        do {
+            try SmallFiles.append([], to: path)
+        } catch {
+            _ = Terminal.write("martlet bench: \(path) cannot be written: \(error)\n", to: .error)
+            throw ExitCode(2)
+        }
+    }
+
+    func add(_ reports: [BenchReport]) throws {
+        let page: String = ReportPage.page(of: earlier + reports.map(\.json))
         do {
             try SmallFiles.write(Array(page.utf8), to: path)
         } catch {

@@ -16,6 +16,9 @@ struct StressCommand: AsyncParsableCommand {
               martlet stress write n=1000000 -rate threads=50 -node 10.0.0.1
               martlet stress user profile=orders.yaml 'ops(insert=1,latest=9)' duration=5m cl=QUORUM -graph file=run.html
 
+            The keys are those of cassandra-stress, and reads of its predefined tables are validated. For a table from an \
+            earlier martlet stress or from ScyllaDB's cassandra-stress, add -pop generator=martlet or generator=scylla.
+
             Without threads=, concurrency increases until throughput stops improving. Options that have no effect print a \
             warning, and unknown options are rejected. `martlet bench` has more features and a shorter syntax.
             """)
@@ -43,7 +46,7 @@ struct StressCommand: AsyncParsableCommand {
         if stress.plan.credentials == nil { stress.logIn(try LoginArguments.parse([]).find().credentials) }
         let page: ReportFile? = try stress.page.map { path in try ReportFile(path) }
         let reports: [BenchReport] = try await measure(stress, page)
-        if !reports.allSatisfy(\.isClean) { throw ExitCode(1) }
+        if !stress.plan.ignoresErrors, !reports.allSatisfy(\.isClean) { throw ExitCode(1) }
     }
 
     /// Runs once, or with more and more requests at once until that brings nothing.
@@ -57,7 +60,8 @@ struct StressCommand: AsyncParsableCommand {
             program.page = page
             program.histogramLog = stress.histogramLog
             program.tell = { line in _ = Terminal.write(line + "\n") }
-            let report: BenchReport = try await program.run()
+            let report: BenchReport = try await program.run()[0]
+            Terminal.write(report.contextText, to: .error)
             if stress.printsSummary { Terminal.write(StressText.summary(report, names: stress.partNames)) }
             reports.append(report)
             page = try stress.page.map { path in try ReportFile(path) }

@@ -92,7 +92,7 @@ import Testing
         #expect(DurationText.parse(text) == .milliseconds(milliseconds))
     }
 
-    @Test(arguments: ["", "s", "-1s", "1d", "1 s", "1..2s", "1e3", "99999999999999h"])
+    @Test(arguments: ["", "s", "-1s", "1w", "1 s", "1..2s", "1e3", "99999999999999h"])
     func whatIsNoDurationIsRefused(_ text: String) {
         #expect(DurationText.parse(text) == nil)
     }

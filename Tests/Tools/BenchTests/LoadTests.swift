@@ -56,22 +56,27 @@ import Testing
         #expect(seen.count >= min(rows, 1_500))
     }
 
-    /// The most popular rows, and all between two of them, are asked for as often as 1/k says.
-    @Test(arguments: [1, 3, 1_000, 1_024, 1_000_000])
-    func zipfianRowsAreAsPopularAsTheirRank(_ rows: Int) {
-        var sequence = RequestSequence(rows: rows, distribution: .zipfian, seed: 5)
-        let drawnCount = 200_000
-        var counts = [Int](repeating: 0, count: rows)
-        for _ in 0..<drawnCount { counts[Int(sequence.next().row)] += 1 }
-        let whole: Double = (1...rows).reduce(0) { $0 + 1 / Double($1) }
-        var start = 0
-        while start < rows {
-            let end: Int = min(rows, start == 0 ? 1 : start * 3)
-            let expected: Double = ((start + 1)...end).reduce(0) { $0 + 1 / Double($1) } / whole * Double(drawnCount)
-            let found = Double(counts[start..<end].reduce(0, +))
-            #expect(abs(found - expected) <= 5 * expected.squareRoot() + 1, "rows \(start) to \(end)")
-            start = end
+    private func shares(_ distribution: BenchPlan.Distribution) -> [Double] {
+        var sequence = RequestSequence(rows: 1_000, distribution: distribution, seed: 5)
+        var shares = [Double](repeating: 0, count: 1_000)
+        for _ in 0..<100_000 { shares[Int(sequence.next().row)] += 1e-5 }
+        return shares
+    }
+
+    /// The expected shares are from four million draws of YCSB's `ZipfianGenerator`.
+    @Test func zipfianAndLatestRowsAreAsPopularAsInYCSB() {
+        for ranked in [shares(.zipfian), shares(.latest).reversed()] {
+            for (count, share) in [(1, 0.1295), (2, 0.1946), (10, 0.3985), (100, 0.6955), (500, 0.9078)] {
+                #expect(abs(ranked.prefix(count).reduce(0, +) - share) < 0.004, "the first \(count) rows")
+            }
         }
+    }
+
+    /// The same for `ScrambledZipfianGenerator`, as `CoreWorkload` uses it.
+    @Test func theSameRowsAreHotAsInYCSB() {
+        let shares: [Double] = shares(.scrambled)
+        for (row, share) in [(144, 0.0387), (610, 0.0201), (213, 0.0161)] { #expect(abs(shares[row] - share) < 0.002) }
+        #expect(abs(shares.sorted().suffix(100).reduce(0, +) - 0.290) < 0.01)
     }
 
     @Test(arguments: [1, 4, 5, 1_000]) func mostRequestsAreForTheHotRows(_ rows: Int) {
@@ -104,17 +109,11 @@ import Testing
         #expect((0..<5).map { _ in sequence.next().row } == [3, 5, 7, 3, 5])
     }
 
-    /// As popular as in their order, and elsewhere.
-    @Test(arguments: [1, 2, 10, 1_000, 99_991]) func scrambledRowsAreAllTheRows(_ rows: Int) {
-        var straight = RequestSequence(rows: rows, distribution: .zipfian, seed: 5)
-        var scrambled = RequestSequence(rows: rows, distribution: .scrambled, seed: 5)
-        var places: [UInt64: UInt64] = [:]
-        for _ in 0..<50_000 {
-            let (rank, row) = (straight.next().row, scrambled.next().row)
-            #expect(row < UInt64(rows))
-            #expect(places.updateValue(row, forKey: rank) ?? row == row)
-        }
-        #expect(Set(places.values).count == places.count)
+    @Test(arguments: [1, 2, 3, 101, 1_000_000_000_000], BenchPlan.Distribution.allCases)
+    func everyDistributionStaysWithinTheRows(_ rows: Int, _ distribution: BenchPlan.Distribution) {
+        var sequence = RequestSequence(rows: rows, distribution: distribution, seed: 5)
+        let seen: Set<UInt64> = Set((0..<1_000).map { _ in sequence.next().row })
+        #expect(seen.allSatisfy { $0 < UInt64(rows) } && seen.count >= min(rows, 50))
     }
 
     @Test func theLatestRowsAreTheMostPopular() {

@@ -14,7 +14,7 @@ import Testing
         let stress = try plan(
             "write", "n=10", "-rate", "threads=2 throttle=100/s", "-col", "size=FIXED(16) n=FIXED(2)", "-schema",
             "keyspace=k replication(factor=1) compaction(strategy=LeveledCompactionStrategy)")
-        #expect(stress.threads == 2 && stress.plan.rate == 100 && stress.plan.profile?.keyspace == "k")
+        #expect(stress.threads == 2 && stress.plan.rate == 100 && stress.plan.profiles[0].keyspace == "k")
     }
 
     @Test func pathsAndBracketsKeepTheirSpaces() throws {

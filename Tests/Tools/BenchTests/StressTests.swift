@@ -15,7 +15,7 @@ import Testing
         #expect(stress.plan.extent == .requests(1_000_000))
         #expect("\(stress.plan.consistency)" == "QUORUM")
         #expect(stress.plan.population == .inTurn(1...1_000_000, wraps: true))
-        #expect(stress.plan.profile?.table == "standard1" && stress.plan.profile?.keyspace == "keyspace1")
+        #expect(stress.plan.profiles[0].table == "standard1" && stress.plan.profiles[0].keyspace == "keyspace1")
         #expect(stress.target == "10.0.0.1:9142,10.0.0.2:9142")
         #expect(stress.threads == 50 && stress.notes.isEmpty)
         let each: BenchPlan = stress.plan(threads: 50)
@@ -43,6 +43,14 @@ import Testing
         #expect(try plan("mixed").plan.extent == .steady(error: 0.02, seconds: 30...200))
     }
 
+    @Test func theLessCommonFormsAreAccepted() throws {
+        #expect(try plan("write duration=1d").plan.extent == .duration(.seconds(86_400)))
+        #expect(try plan("write n=1 -rate threads=2 throttle=0/s").plan.rate == nil)
+        #expect(try plan("write n=1 -jmx user=a password=b -tokenrange wrap").notes.count == 3)
+        #expect(try plan("mixed ratio(write=0,read=1)").plan.operations == [OperationShare("read", 1)])
+        #expect(try plan("counteradd n=1 -mode native cql3 port=7").target == "127.0.0.1:7")
+    }
+
     @Test func whatHasNoEffectIsSaid() throws {
         let notes: [String] = try plan("write n=1 tries=3 -mode native cql3 unprepared -log level=verbose").notes
         #expect(notes.count == 3 && notes[1].contains("-mode"))
@@ -58,6 +66,9 @@ import Testing
         ("user profile=orders.yaml ops(insert=1", "no closing bracket"), ("write n=1 cl=MOST", "MOST"),
         ("write n=1 -pop seq=5", "\"5\""), ("write n=1 -transport truststore=a.jks", "Java"),
         ("mixed ratio(scan=1)", "not scan"),
+        ("read -pop generator=x", "cassandra, scylla or martlet"), ("write -col timestamp=now", "microseconds"),
+        ("write keysize=65536", "65535"), ("write -col size=1B", "MiB"),
+        ("user profile=orders.yaml,orders.yaml ops(insert=1)", "specname"),
     ])
     func whatIsNotUnderstoodIsRefused(_ line: String, _ words: String) throws {
         let error = #expect(throws: BenchError.self) { try plan(line) }

@@ -1,3 +1,4 @@
+package import Environment
 import Glibc
 
 /// Another process of this machine, as `/proc` shows it.
@@ -19,13 +20,11 @@ package enum LocalProcess {
         return user &+ system
     }
 
-    /// The process that listens at a TCP port; nil when there is none, or it belongs to somebody else.
-    package static func listening(at port: UInt16) -> Int32? {
-        var sockets: Set<String> = []
-        for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
-            guard let bytes = try? SmallFiles.read(table) else { continue }
-            sockets.formUnion(listeners(String(decoding: bytes, as: UTF8.self), port))
-        }
+    /// The process that listens at a TCP address; nil if there is none on this machine, or it belongs to another user.
+    package static func listening(at address: SocketAddress) -> Int32? {
+        // A kernel without IPv6 has no second table.
+        let tables: [UInt8] = ["/proc/net/tcp", "/proc/net/tcp6"].flatMap { (try? SmallFiles.read($0)) ?? [] }
+        let sockets: [String] = listeners(String(decoding: tables, as: UTF8.self), at: address)
         if sockets.isEmpty { return nil }
         for name in names(in: "/proc") {
             guard let process = Int32(name) else { continue }
@@ -35,16 +34,37 @@ package enum LocalProcess {
         return nil
     }
 
-    /// The sockets that listen at a port, in the form of links in `/proc/PID/fd`.
-    static func listeners(_ table: String, _ port: UInt16) -> [String] {
-        let digits = String(port, radix: 16, uppercase: true)
-        let suffix: String = ":" + String(repeating: "0", count: 4 - digits.count) + digits
-        return table.split(separator: "\n").compactMap { line in
-            let fields: [Substring] = line.split(separator: " ")
-            // Local address, and 0A for a socket that listens.
-            guard fields.count > 9, fields[1].hasSuffix(suffix), fields[3] == "0A" else { return nil }
-            return "socket:[\(fields[9])]"
+    /// The sockets that accept connections to an address, in the form of links in `/proc/PID/fd`.
+    ///
+    /// A wildcard listener counts only if the address is a loopback address or the local end of some socket.
+    package static func listeners(_ table: String, at address: SocketAddress) -> [String] {
+        // Field 1 is the local address, field 3 the state (0A for listening), and field 9 the inode.
+        let rows: [[Substring]] = table.split(separator: "\n").map { $0.split(separator: " ") }.filter { $0.count > 9 }
+        let isVersion4: Bool = address.host.count == 4
+        let mapped: [UInt8] = [UInt8](repeating: 0, count: 10) + [0xFF, 0xFF] + address.host
+        var hosts: [String] = (isVersion4 ? [address.host, mapped] : [address.host]).map(tableText)
+        let isLoopback: Bool = isVersion4 ? address.host[0] == 127 : address.host.drop { $0 == 0 } == [1]
+        if isLoopback || rows.contains(where: { row in hosts.contains { row[1].hasPrefix($0 + ":") } }) {
+            hosts += [address.host.count, 16].map { tableText([UInt8](repeating: 0, count: $0)) }
         }
+        for host in hosts {
+            let local: String = "\(host):\(hexadecimal(address.port))"
+            let found: [String] = rows.filter { $0[1] == local && $0[3] == "0A" }.map { "socket:[\($0[9])]" }
+            if !found.isEmpty { return found }
+        }
+        return []
+    }
+
+    /// The kernel prints an address as 32-bit words in the machine's byte order.
+    private static func tableText(_ host: [UInt8]) -> String {
+        stride(from: 0, to: host.count - 3, by: 4).map { start in
+            hexadecimal(host.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: start, as: UInt32.self) })
+        }.joined()
+    }
+
+    private static func hexadecimal(_ number: some FixedWidthInteger) -> String {
+        let digits: String = String(number, radix: 16, uppercase: true)
+        return String(repeating: "0", count: number.bitWidth / 4 - digits.count) + digits
     }
 
     private static func names(in folder: String) -> [String] {

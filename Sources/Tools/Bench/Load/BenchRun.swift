@@ -1,64 +1,144 @@
 import CQL
+import DataModel
 import Driver
 package import Environment
 
-/// Carries out a plan: makes the table, prepares the statements, writes the rows, warms up, measures.
+/// Runs a benchmark: creates the table, preloads it, warms up and measures, for each cluster and consistency level.
 package struct BenchRun: Sendable {
-    private let plan: BenchPlan
+    /// One cluster at one consistency level.
+    private struct Variant {
+        let phase: LoadPhase
+        /// Each level has its own: a read at QUORUM need not see a write that was acknowledged at ONE.
+        let checkers: [RowChecker]
+        var warnings: [String]
+    }
+
+    private let plans: [BenchPlan]
     private let host: Host
-    private let clocks: ProcessorClocks
+    private let clocks: @Sendable ([SocketAddress]) -> ProcessorClocks
     private let tell: @Sendable (String) -> Void
     private let stop: BenchStop
 
     /// - Parameters:
-    ///   - stop: ends the measurement early when somebody wants it.
+    ///   - plans: one for each cluster; they differ only in their targets.
+    ///   - clocks: returns the CPU clocks for the nodes that get load.
+    ///   - stop: ends the measurement early.
     ///   - tell: takes lines about the progress.
     package init(
-        _ plan: BenchPlan, on host: Host, clocks: ProcessorClocks, stop: BenchStop = BenchStop(),
-        tell: @escaping @Sendable (String) -> Void
+        _ plans: [BenchPlan], on host: Host, clocks: @escaping @Sendable ([SocketAddress]) -> ProcessorClocks,
+        stop: BenchStop = BenchStop(), tell: @escaping @Sendable (String) -> Void
     ) {
-        self.plan = plan
+        self.plans = plans
         self.host = host
         self.clocks = clocks
         self.stop = stop
         self.tell = tell
     }
 
+    /// Returns a report for each cluster and level.
+    ///
     /// - Throws: `BenchError`.
-    package func run() async throws -> BenchReport {
-        do {
-            return try await carryOut()
-        } catch let error as CQLError {
-            throw BenchError("The server refused: \(error.message)")
-        } catch ClientError.authenticationRequired {
-            throw BenchError("The server requires authentication", wantsLogin: true)
-        } catch let error as ClientError {
-            // Of several nodes it may be any.
-            throw BenchError((plan.others.isEmpty ? "\(plan.host): " : "") + error.description)
+    package func run() async throws -> [BenchReport] {
+        var sites: [LoadSite] = []
+        for plan in plans {
+            try plan.validate(clusterCount: plans.count)
+            sites.append(try await explainingErrors(plan) { try await .open(plan, on: host, tell: tell) })
+        }
+        let differences: [String] = BenchWarnings.differences(sites.map(\.setup))
+        var variants: [Variant] = []
+        for (plan, site) in zip(plans, sites) {
+            variants += try await explainingErrors(plan) { try await prepare(site, plan, warnings: differences) }
+        }
+        var reports: [BenchReport] = try await measure(variants)
+        for (index, variant) in variants.enumerated() {
+            reports[index].warnings = variant.warnings + BenchWarnings.ofResult(reports[index], variant.phase.plan)
+            guard let found = reports[index].verified else { continue }
+            reports[index].verified = try await variant.phase.readBack(variant.checkers, after: found)
+        }
+        for (plan, site) in zip(plans, sites) { try await explainingErrors(plan) { try await close(site, plan) } }
+        return reports
+    }
+
+    private func prepare(_ site: LoadSite, _ plan: BenchPlan, warnings: [String]) async throws -> [Variant] {
+        if plan.isTokenAware { tell(try await site.group.routing(host.time)) }
+        let clocks: ProcessorClocks = clocks(site.targets.map(\.address))
+        let all: [String] = warnings + site.warnings + BenchWarnings.ofSetup(site.setup, plan)
+        for warning in all where !plan.showsStressLines { tell("warning: \(warning)") }
+        var variants: [Variant] = []
+        for level in plan.levels {
+            var own: BenchPlan = plan
+            own.consistency = level
+            let names: [String] =
+                (plans.count > 1 ? [plan.targetNames[0]] : []) + (plan.levels.count > 1 ? [level.name] : [])
+            let bound: BoundWorkload = try await StatementBinder(
+                plan: own, control: site.control, workload: site.workload
+            ).bind()
+            let phase: LoadPhase = LoadPhase(
+                name: names.joined(separator: " "), site: site, bound: bound, plan: own, host: host, clocks: clocks,
+                stop: stop, tell: tell)
+            variants.append(Variant(phase: phase, checkers: phase.makeCheckers(), warnings: all))
+        }
+        if site.workload.needsRows, plan.isPreloading { try await preload(&variants, site.setup) }
+        return variants
+    }
+
+    /// Writes the rows at the strongest level that succeeds; with `--verify`, at every level.
+    private func preload(_ variants: inout [Variant], _ setup: BenchSetup) async throws {
+        let required: [Int] = variants.map { setup.requiredReplicas($0.phase.plan.consistency) }
+        var failureCount: Int = 0
+        for index in variants.indices.sorted(by: { required[$0] > required[$1] }) {
+            do {
+                try await variants[index].phase.fill(variants[index].checkers)
+                if variants[index].checkers.isEmpty { return }
+            } catch let error as BenchError {
+                failureCount += 1
+                if failureCount == variants.count || stop.isWanted { throw error }
+                variants[index].warnings.append("The preload failed at this level: \(error)")
+            }
         }
     }
 
-    private func carryOut() async throws -> BenchReport {
-        try plan.validate()
-        let site: LoadSite = try await .open(plan, on: host, tell: tell)
-        if plan.isTokenAware { tell(try await site.group.routing(host.time)) }
-        let phase = LoadPhase(site: site, plan: plan, host: host, clocks: clocks, stop: stop, tell: tell)
-        let checkers: [RowChecker] = phase.makeCheckers()
-        if site.workload.needsRows, plan.isPreloading, site.filling != nil { try await phase.fill(checkers) }
-        if plan.warmup > .zero {
-            tell("warming up")
-            _ = try await phase.run(.duration(plan.warmup), rate: plan.rate, checkers)
+    private func measure(_ variants: [Variant]) async throws -> [BenchReport] {
+        let plan: BenchPlan = plans[0]
+        if plan.warmup > .zero { tell("warming up") }
+        for variant in variants where plan.warmup > .zero {
+            _ = try await variant.phase.run(.duration(plan.warmup), rate: plan.rate, variant.checkers)
         }
-        var report: BenchReport
         if let objective = plan.objective {
-            report = try await RateSearch(phase: phase, objective: objective, tell: tell).run(plan.extent, checkers)
-        } else {
-            report = try await phase.run(plan.extent, rate: plan.rate, checkers, isShown: true)
+            let search: RateSearch = RateSearch(phase: variants[0].phase, objective: objective, tell: tell)
+            return [try await search.run(plan.extent, variants[0].checkers)]
         }
-        if let found = report.verified { report.verified = try await phase.readBack(checkers, after: found) }
+        var measured: [LoadMeasurement] = variants.map { _ in LoadMeasurement() }
+        for (index, extent) in ComparisonSchedule.turns(of: plan.extent, runCount: variants.count) {
+            try await variants[index].phase.measure(
+                extent, rate: plan.rate, variants[index].checkers, isShown: true, into: &measured[index])
+            if stop.isWanted { break }
+        }
+        return zip(variants, measured).map { $0.phase.report($1, rate: plan.rate) }
+    }
+
+    private func close(_ site: LoadSite, _ plan: BenchPlan) async throws {
         site.group.close()
-        if plan.dropsTable { try await LoadSchema(plan: plan, control: site.control).drop(site.workload) }
-        site.control.close()
-        return report
+        defer { site.control.close() }
+        guard plan.dropsTable else { return }
+        let schema: LoadSchema = LoadSchema(plan: plan, control: site.control)
+        if let warning = try await schema.disableSnapshot(site.workload, host.time) { tell("warning: \(warning)") }
+        try await schema.drop(site.workload)
+    }
+
+    private func explainingErrors<Value>(_ plan: BenchPlan, _ body: () async throws -> Value) async throws -> Value {
+        let cluster: String = plans.count > 1 ? "\(plan.targetNames[0]): " : ""
+        do {
+            return try await body()
+        } catch let error as BenchError {
+            throw BenchError(cluster + error.description)
+        } catch let error as CQLError {
+            throw BenchError("\(cluster)The server refused: \(error.message)")
+        } catch ClientError.authenticationRequired {
+            throw BenchError("\(cluster)The server requires authentication", wantsLogin: true)
+        } catch let error as ClientError {
+            // Of several nodes it may be any.
+            throw BenchError((plan.others.isEmpty && cluster.isEmpty ? "\(plan.host): " : cluster) + error.description)
+        }
     }
 }

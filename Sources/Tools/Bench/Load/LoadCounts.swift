@@ -5,7 +5,7 @@ struct LoadCounts: Sendable {
     /// Nothing is awaited longer; longer latencies count as this.
     static let longestNanoseconds: UInt64 = 3_600_000_000_000
     /// Different errors that are told apart; further ones are only counted.
-    static let errorKindLimit = 16
+    static let errorMessageLimit = 16
 
     /// Latencies of successful requests in nanoseconds, by the place of their operation.
     private(set) var latencies: [Histogram<UInt64>]
@@ -18,8 +18,11 @@ struct LoadCounts: Sendable {
     var missingCount = 0
     /// Conditional statements whose condition did not hold.
     var refusedCount = 0
-    private(set) var errorKinds: [String: Int] = [:]
+    private(set) var errorMessages: [String: Int] = [:]
     var findings = Findings()
+    private(set) var errorsByKind: [FailureKind: Int] = [:]
+    /// Requests sent, by the index of the target. Targets past the end got none.
+    private(set) var sentCounts: [Int] = []
 
     init(operationCount: Int) {
         latencies = (0..<max(1, operationCount)).map { _ in
@@ -42,10 +45,17 @@ struct LoadCounts: Sendable {
         partitionCount &+= partitions
     }
 
-    mutating func noteError(_ words: String, count: Int = 1) {
+    /// Hot: once for every request.
+    mutating func noteSent(to target: Int, count: Int = 1) {
+        while sentCounts.count <= target { sentCounts.append(0) }
+        sentCounts[target] &+= count
+    }
+
+    mutating func noteError(_ kind: FailureKind, _ words: String, count: Int = 1) {
+        errorsByKind[kind, default: 0] += count
         errorCount += count
-        if errorKinds[words] == nil, errorKinds.count >= LoadCounts.errorKindLimit { return }
-        errorKinds[words, default: 0] += count
+        if errorMessages[words] == nil, errorMessages.count >= LoadCounts.errorMessageLimit { return }
+        errorMessages[words, default: 0] += count
     }
 
     mutating func add(_ other: LoadCounts) {
@@ -60,9 +70,11 @@ struct LoadCounts: Sendable {
         missingCount += other.missingCount
         refusedCount += other.refusedCount
         findings.add(other.findings)
-        for (words, count) in other.errorKinds
-        where errorKinds[words] != nil || errorKinds.count < LoadCounts.errorKindLimit {
-            errorKinds[words, default: 0] += count
+        errorsByKind.merge(other.errorsByKind, uniquingKeysWith: +)
+        for (target, count) in other.sentCounts.enumerated() { noteSent(to: target, count: count) }
+        for (words, count) in other.errorMessages
+        where errorMessages[words] != nil || errorMessages.count < LoadCounts.errorMessageLimit {
+            errorMessages[words, default: 0] += count
         }
     }
 }

@@ -22,7 +22,7 @@ struct LoadGroup: Sendable {
         // A request goes to a node that has the row, even if others have less to do.
         if !plan.isTokenAware { options.inFlightLimit = plan.inFlight }
         let loops: [any Loop] = Array(host.loops.prefix(plan.connections))
-        let workers: [LoadWorker] = loops.map { LoadWorker($0, time: host.time) }
+        let workers: [LoadWorker] = loops.map { LoadWorker($0, time: host.time, targetCount: targets.count) }
         var lanes: [(LoadLane, any Loop)] = []
         // Loop after loop: a node gives connections to its shards in turn, so that each loop gets to all of them.
         for index in loops.indices.flatMap({ stride(from: $0, to: plan.connections, by: loops.count) }) {
@@ -75,10 +75,16 @@ struct LoadGroup: Sendable {
         return found
     }
 
+    /// Whether a worker has lost all its connections.
+    func hasStrandedWorker() async -> Bool {
+        for worker in workers where await worker.loop.value({ worker.isStranded }) { return true }
+        return false
+    }
+
     /// Counts a failed request that no worker has sent, so that the report shows its reason.
-    func noteError(_ words: String) async {
+    func noteError(_ kind: FailureKind, _ words: String) async {
         guard let worker = workers.first else { return }
-        await worker.loop.value { worker.noteError(words) }
+        await worker.loop.value { worker.noteError(kind, words) }
     }
 
     /// The nodes that have answered UNPREPARED since the last time.
@@ -91,13 +97,15 @@ struct LoadGroup: Sendable {
     /// Connects anew what has lost its connection.
     ///
     /// - Parameters:
-    ///   - wanted: the node whose connections are made anew; nil for those of all.
+    ///   - wanted: the node whose connections are reopened; nil for one connection of each stranded worker.
     ///   - target: a node that answers, with its place.
     ///   - limit: how many connections at once, so that those that are up are looked after too.
     func reconnect(_ wanted: Int?, to target: LoadTarget, _ place: Int, limit: Int = 64) async {
         var count = 0
         for (lane, loop) in lanes where count < limit {
-            let isWanted: Bool = await loop.value { lane.isBroken && (wanted ?? lane.target) == lane.target }
+            let isWanted: Bool = await loop.value {
+                wanted == nil ? lane.worker?.isStranded == true : lane.isBroken && lane.target == wanted
+            }
             guard isWanted else { continue }
             count += 1
             // Who is gone again is found the next time.

@@ -64,6 +64,9 @@ final class LoadOperation: Sendable {
     let form: OperationPlan.Form
     let answer: OperationPlan.Answer
     let insertsRows: Bool
+    /// Whether a read must return a row with the `expected` values.
+    let isValidated: Bool
+    let expected: [MarkerValue]
     /// The operation that goes on with the same row, by its place; nil for most.
     let following: Int?
     let shape: PartitionShape
@@ -79,6 +82,8 @@ final class LoadOperation: Sendable {
         self.form = plan.form
         self.answer = plan.answer
         self.insertsRows = plan.insertsRows
+        self.isValidated = plan.expected != nil
+        self.expected = plan.expected ?? []
         self.following = following
         self.shape = shape
         var tail = ByteWriter()

@@ -12,7 +12,10 @@ struct LoadPhase: Sendable {
     /// A benchmark whose first requests all fail is pointless.
     private static let hopelessErrorCount = 1_000
 
+    /// What distinguishes the run in a comparison; empty otherwise.
+    let name: String
     let site: LoadSite
+    let bound: BoundWorkload
     let plan: BenchPlan
     let host: Host
     let clocks: ProcessorClocks
@@ -41,7 +44,7 @@ struct LoadPhase: Sendable {
 
     /// Writes every row once.
     func fill(_ checkers: [RowChecker]) async throws {
-        guard let filling = site.filling else { return }
+        guard let filling = bound.filling else { return }
         tell("writing \(plan.rowCount) rows")
         let (count, workers): (Int, Int) = (partitionCount, workerCount)
         let progress = site.group.start { index in
@@ -54,21 +57,30 @@ struct LoadPhase: Sendable {
             load.checker = checkers.isEmpty ? nil : checkers[index]
             return load
         }
+        var counts: LoadCounts = LoadCounts(operationCount: 1)
+        var checkedAt: UInt64 = host.time.monotonicNanoseconds
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
+            if host.time.monotonicNanoseconds &- checkedAt >= LoadPhase.silenceLimit {
+                let more: LoadCounts = await site.group.takeCounts()
+                if more.completedCount == 0, more.sentCounts.isEmpty { site.group.abandon() }
+                counts.add(more)
+                checkedAt = host.time.monotonicNanoseconds
+            }
             if stop.isWanted { throw BenchError("Stopped before anything was measured.") }
             // Rows that were on their way would be missing.
             if await !site.group.brokenTargets().isEmpty { site.group.stop() }
         }
-        let counts: LoadCounts = await site.group.takeCounts()
-        if let (words, times) = counts.errorKinds.max(by: { $0.value < $1.value }) {
+        counts.add(await site.group.takeCounts())
+        if let (words, times) = counts.errorMessages.max(by: { $0.value < $1.value }) {
             throw BenchError("\(counts.errorCount) rows could not be written, \(times) of them because: \(words)")
         }
+        if counts.completedCount < count { throw BenchError("The preload is incomplete: a connection was closed.") }
     }
 
     /// Reads all rows that were confirmed, and says whether they are there.
     func readBack(_ checkers: [RowChecker], after earlier: Findings) async throws -> Findings {
-        guard let read = site.checking else { return earlier }
+        guard let read = bound.checking else { return earlier }
         tell("reading all rows back")
         var findings: Findings = earlier
         await site.mend()
@@ -104,14 +116,33 @@ struct LoadPhase: Sendable {
     func run(
         _ extent: BenchPlan.Extent, rate: Double?, _ checkers: [RowChecker], isShown: Bool = false
     ) async throws -> BenchReport {
+        var measured: LoadMeasurement = LoadMeasurement()
+        try await measure(extent, rate: rate, checkers, isShown: isShown, into: &measured)
+        return report(measured, rate: rate)
+    }
+
+    func report(_ measured: LoadMeasurement, rate: Double?) -> BenchReport {
+        var report: BenchReport = BenchReport(
+            site, plan, rate: rate, measured.counts, measured.used, backlog: measured.backlog)
+        report.name = name
+        report.series = measured.series
+        report.histogramLog = measured.histogramLines
+        report.wasStopped = stop.isWanted
+        report.setup?.serverProcesses = clocks.serverProcesses
+        return report
+    }
+
+    /// Sends requests until the extent is reached, and adds the outcome to `measured`.
+    func measure(
+        _ extent: BenchPlan.Extent, rate: Double?, _ checkers: [RowChecker], isShown: Bool,
+        into measured: inout LoadMeasurement
+    ) async throws {
+        await site.mend()
         let clock = PhaseClock(host.time, clocks)
         let progress = site.group.start { index in
             load(index, extent, rate: rate, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
         }
-        var total = LoadCounts(operationCount: site.operations.count)
-        var series: [BenchReport.Sample] = []
-        var log: [String] = []
-        var seconds = SecondClock(clock)
+        var seconds = SecondClock(clock, offsetSeconds: measured.seconds)
         var stoppedAt: Duration?
         var answeredAt: UInt64 = clock.startNanoseconds
         while !progress.isDone {
@@ -120,6 +151,7 @@ struct LoadPhase: Sendable {
             var isOver: Bool = stop.isWanted
             if case .duration(let limit) = extent, elapsed >= limit { isOver = true }
             if case .steady(let error, let range) = extent {
+                let series: [BenchReport.Sample] = measured.series
                 isOver =
                     isOver || series.count >= range.upperBound
                     || series.count >= range.lowerBound && LoadPhase.standardError(series) < error
@@ -133,27 +165,26 @@ struct LoadPhase: Sendable {
             guard stoppedAt == nil, now &- seconds.startNanoseconds >= 1_000_000_000 else { continue }
             await site.mend()
             let counts: LoadCounts = await site.group.takeCounts()
-            if counts.completedCount > 0 { answeredAt = now }
+            let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
+            if counts.completedCount > 0 || expectsErrors && !counts.sentCounts.isEmpty { answeredAt = now }
             if now &- answeredAt >= LoadPhase.silenceLimit { _ = stop.want() }
-            total.add(counts)
-            log += histogramLines(counts, from: series.last?.seconds ?? 0, to: clock.elapsed / .seconds(1))
-            series.append(seconds.end(counts, clock))
-            if isShown { show(counts, total, series, extent) }
-            try checkHope(total)
+            measured.counts.add(counts)
+            measured.histogramLines += histogramLines(counts, seconds.interval(clock))
+            measured.series.append(seconds.end(counts, clock))
+            if isShown { show(counts, measured.counts, measured.series, plan.extent) }
+            try checkHope(measured.counts)
         }
-        let used = clock.end()
+        measured.add(clock.end())
+        measured.backlog += progress.backlog
         let rest: LoadCounts = await site.group.takeCounts()
-        total.add(rest)
-        log += histogramLines(rest, from: series.last?.seconds ?? 0, to: clock.elapsed / .seconds(1))
-        // A short rest would say little about a second.
-        if series.isEmpty || clock.elapsed - .seconds(series[series.count - 1].seconds) >= .milliseconds(500) {
-            series.append(seconds.end(rest, clock))
+        let interval: (start: Double, length: Double) = seconds.interval(clock)
+        measured.counts.add(rest)
+        measured.histogramLines += histogramLines(rest, interval)
+        // A short rest would say little about a second, but its errors must show on the time axis.
+        if seconds.startNanoseconds == clock.startNanoseconds || interval.length >= 0.5 || rest.errorCount > 0 {
+            measured.series.append(seconds.end(rest, clock))
+            if isShown, !name.isEmpty { show(rest, measured.counts, measured.series, plan.extent) }
         }
-        var report = BenchReport(site, plan, rate: rate, total, used, backlog: progress.backlog)
-        report.series = series
-        report.histogramLog = log
-        report.wasStopped = stop.isWanted
-        return report
     }
 
     /// Tells about the last second.
@@ -163,7 +194,8 @@ struct LoadPhase: Sendable {
         guard let last = series.last else { return }
         guard plan.showsStressLines else {
             let left: Double? = left(of: extent, total.completedCount, after: last.seconds)
-            return tell(ProgressLine.text(last, errorCount: counts.errorCount, left: left))
+            return tell(
+                ProgressLine.text(last, errorCount: counts.errorCount, left: left) + (name.isEmpty ? "" : "  " + name))
         }
         if series.count == 1 { tell(StressText.head) }
         let before: Double = series.dropLast().last?.seconds ?? 0
@@ -184,12 +216,13 @@ struct LoadPhase: Sendable {
         return (squares / (count - 1) / count).squareRoot() / mean
     }
 
-    private func histogramLines(_ counts: LoadCounts, from start: Double, to end: Double) -> [String] {
+    private func histogramLines(_ counts: LoadCounts, _ interval: (start: Double, length: Double)) -> [String] {
         guard plan.keepsHistograms else { return [] }
         let operations: [OperationPlan] = site.workload.operations
         return zip(operations, counts.latencies).filter { $0.1.totalCount > 0 }.map { operation, latencies in
-            HistogramLog.line(
-                latencies, tag: operations.count > 1 ? operation.name : "", start: start, length: end - start)
+            let tag: [Substring] = "\(name) \(operations.count > 1 ? operation.name : "")".split(separator: " ")
+            return HistogramLog.line(
+                latencies, tag: tag.joined(separator: "/"), start: interval.start, length: interval.length)
         }
     }
 
@@ -209,7 +242,7 @@ struct LoadPhase: Sendable {
         var remaining = Int.max
         if case .requests(let all) = extent { remaining = all / count + (index < all % count ? 1 : 0) }
         let load = WorkerLoad(
-            operations: site.operations, sequence: sequence(index, start, &remaining), inFlight: plan.inFlight,
+            operations: bound.operations, sequence: sequence(index, start, &remaining), inFlight: plan.inFlight,
             remainingCount: remaining)
         if let rate {
             var last: (requestsPerSecond: Double, after: Duration)?
@@ -242,8 +275,10 @@ struct LoadPhase: Sendable {
     }
 
     private func checkHope(_ counts: LoadCounts) throws(BenchError) {
-        guard counts.completedCount == 0, counts.errorCount >= LoadPhase.hopelessErrorCount,
-            let words = counts.errorKinds.max(by: { $0.value < $1.value })?.key
+        // In a comparison, a level that always fails is a result. Failed validations get their advice from the report.
+        guard name.isEmpty, !plan.ignoresErrors, counts.errorsByKind[.validation] == nil, counts.completedCount == 0,
+            counts.errorCount >= LoadPhase.hopelessErrorCount,
+            let words = counts.errorMessages.max(by: { $0.value < $1.value })?.key
         else { return }
         throw BenchError("Every request fails: \(words)")
     }

@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 import Driver
+import Environment
 
 /// Finds out what a plan's workload consists of, and makes the tables that are missing.
 struct LoadSchema: Sendable {
@@ -8,9 +9,17 @@ struct LoadSchema: Sendable {
     let control: CQLConnection
 
     func workload() async throws -> WorkloadPlan {
-        if let profile = plan.profile {
-            try await make(profile)
-            return try await ProfileWorkload(profile, plan, columns: columns(profile.keyspace, profile.table)).workload
+        var parts: [ProfileWorkload] = []
+        for given in plan.profiles {
+            let profile: LoadProfile = try await make(given)
+            try await checkGenerator(profile)
+            parts.append(ProfileWorkload(profile, plan, columns: try await columns(profile.keyspace, profile.table)))
+        }
+        if let first = parts.first { return try first.workload(with: Array(parts.dropFirst())) }
+        var plan: BenchPlan = self.plan
+        if plan.replicationFactor == nil, plan.levels.count > 1 {
+            // On one replica all levels are the same.
+            plan.replicationFactor = max(1, min(3, try await ClusterTopology.read(over: control).nodes.count))
         }
         if plan.workload == .query { return try await QueryWorkload(plan, control).workload() }
         let workload = try WorkloadPlan(standard: plan)
@@ -21,6 +30,20 @@ struct LoadSchema: Sendable {
         try await checkNeighbours()
         for statement in workload.schema { _ = try await control.query(statement) }
         return workload
+    }
+
+    /// Keeps the servers from taking a snapshot when the table is dropped.
+    ///
+    /// - Returns: a warning if a snapshot may be taken anyway.
+    func disableSnapshot(_ workload: WorkloadPlan, _ time: any TimeSource) async throws -> String? {
+        do {
+            _ = try await control.query(
+                "ALTER TABLE \"\(workload.keyspace)\".\"\(workload.table)\" WITH allow_auto_snapshot = false")
+        } catch let error as CQLError {
+            return
+                "The server may keep a snapshot of the table (\(error.message)): remove it with nodetool clearsnapshot."
+        }
+        return await control.awaitSchemaAgreement(time) { _ in true }
     }
 
     /// Removes the table, and the keyspace if it holds nothing else.
@@ -40,16 +63,44 @@ struct LoadSchema: Sendable {
     }
 
     private func tables(_ keyspace: String) async throws -> [String] {
-        let text = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = '\(keyspace)'"
+        let text: String =
+            "SELECT table_name FROM system_schema.tables WHERE keyspace_name = \(CQLType.quoted(keyspace))"
         return try await control.query(text).rows.compactMap { row in try row[0, as: String.self] }
     }
 
-    /// Carries out the definitions of a profile that are not true yet.
-    private func make(_ profile: LoadProfile) async throws {
+    /// Creates what a profile defines.
+    ///
+    /// - Returns: the profile with its names as the server spells them.
+    private func make(_ given: LoadProfile) async throws -> LoadProfile {
+        var profile: LoadProfile = given
         if let definition = profile.keyspaceDefinition { try await make(definition) }
-        _ = try await control.query("USE \"\(profile.keyspace)\"")
+        let keyspaces: [String] = try await control.query("SELECT keyspace_name FROM system_schema.keyspaces").rows
+            .compactMap { row in try row[0, as: String.self] }
+        profile.keyspace = Self.spelling(of: profile.keyspace, among: keyspaces)
+        _ = try await control.query("USE \(CQLIdentifier.quoted(profile.keyspace))")
         for definition in profile.definitions { try await make(definition) }
+        profile.table = Self.spelling(of: profile.table, among: try await tables(profile.keyspace))
         if plan.truncates { _ = try await control.query("TRUNCATE \(CQLIdentifier.quoted(profile.table))") }
+        return profile
+    }
+
+    /// Takes a name as it is written if that exists, and otherwise as CQL reads it.
+    private static func spelling(of name: String, among known: [String]) -> String {
+        [name, name.lowercased(), name.filter { $0 != "\"" }].first(where: known.contains) ?? name
+    }
+
+    /// Refuses to read a predefined table whose keys come from another generator.
+    private func checkGenerator(_ profile: LoadProfile) async throws {
+        guard profile.standardTable != nil, plan.generator != .martlet, plan.validatesReads,
+            plan.operations.contains(where: { $0.name.hasSuffix("read") })
+        else { return }
+        // A scan can fail where single reads succeed. Those report missing rows themselves.
+        guard let rows = try? await control.query("SELECT key FROM \(profile.table) LIMIT 1000").rows, !rows.isEmpty,
+            !rows.contains(where: { StressKey.matches($0.bytes(at: 0) ?? []) })
+        else { return }
+        throw BenchError(
+            "The keys in \(profile.name) are not those of cassandra-stress. If an earlier martlet stress wrote them, "
+                + "add -pop generator=martlet, or write the table again with truncate=once.")
     }
 
     private func make(_ definition: String) async throws {

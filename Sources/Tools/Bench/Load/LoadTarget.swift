@@ -13,4 +13,8 @@ struct LoadTarget: Sendable {
         options.security = security
         return options
     }
+
+    func connect(_ common: ConnectionOptions, on host: Host) async throws -> CQLConnection {
+        try await .connect(to: address, on: host.loops[0], network: host.network, options: options(common))
+    }
 }

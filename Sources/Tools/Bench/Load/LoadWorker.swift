@@ -4,74 +4,6 @@ import Driver
 import Environment
 import Primitives
 
-/// What a worker is to send, and how far it is.
-///
-/// A class, so that the hot path copies one reference and not all the parts. `Sendable` is unchecked because whoever
-/// makes it hands it over to the worker's loop.
-final class WorkerLoad: @unchecked Sendable {
-    let operations: [LoadOperation]
-    var sequence: RequestSequence
-    /// Requests of a connection that may be under way at once.
-    let inFlight: Int
-    /// Requests to send; `Int.max` until it is stopped.
-    var remainingCount: Int
-    /// Nil to send the next request when one is answered.
-    var pace: Pace?
-    /// Holds what is read against what was written; nil when nobody wants to know.
-    var checker: RowChecker?
-    /// Whether rows are only read to be looked at.
-    var isSweep = false
-    /// Finds the nodes that have a row; nil to send to all alike.
-    var routes: RouteTable?
-    /// Whether every row of every partition is written, one after the other.
-    var isFilling = false
-    /// What was drawn when no connection could take it.
-    private var unsent: (operation: Int, seed: RequestSeed)?
-    /// Of the partition that is being filled, the last row that was drawn, and how many come after it.
-    private var place: (seed: RequestSeed, restCount: UInt64) = (RequestSeed(), 0)
-
-    init(operations: [LoadOperation], sequence: RequestSequence, inFlight: Int, remainingCount: Int = .max) {
-        self.operations = operations
-        self.sequence = sequence
-        self.inFlight = inFlight
-        self.remainingCount = remainingCount
-    }
-
-    /// Whether there is nothing more to send.
-    var isDone: Bool { remainingCount == 0 && unsent == nil && place.restCount == 0 }
-
-    /// The next request: its operation and what its values follow from.
-    fileprivate func next() -> (operation: Int, seed: RequestSeed) {
-        if let again = unsent {
-            unsent = nil
-            return again
-        }
-        if place.restCount > 0 {
-            place.restCount -= 1
-            place.seed.place += 1
-            place.seed.noise = scattered(place.seed.noise)
-            return (0, place.seed)
-        }
-        remainingCount &-= 1
-        let choice: RequestSequence.Choice = sequence.next()
-        let operation: LoadOperation = operations[choice.operation]
-        var seed = RequestSeed(row: choice.row, noise: choice.noise)
-        if operation.insertsRows {
-            seed.row = sequence.addRow()
-        } else if let checker, !isSweep, !isFilling {
-            seed.row = checker.own(seed.row)
-        }
-        if isFilling {
-            place = (seed, operation.shape.rowCount(of: seed.row) - 1)
-        } else if !operation.shape.isSingle {
-            seed.place = operation.shape.place(of: seed.row, scattered(seed.noise))
-        }
-        return (choice.operation, seed)
-    }
-
-    fileprivate func putBack(_ operation: Int, _ seed: RequestSeed) { unsent = (operation, seed) }
-}
-
 /// Keeps the connections of one loop busy.
 ///
 ///     answer ─▶ completed: record its latency, send what may be sent now ─▶ … ─▶ one send for each read
@@ -94,11 +26,15 @@ final class LoadWorker: @unchecked Sendable {
     private var backlog = 0
     /// The connection that is next when all are alike.
     private var turn = 0
+    private var rotation: LaneRotation
+    /// Rows that earlier loads inserted.
+    private var newRowCount: UInt64 = 0
     private var scratch = ByteWriter()
     /// The nodes that did not know a prepared statement.
     private var forgetfulTargets: Set<Int> = []
 
-    init(_ loop: any Loop, time: any TimeSource) {
+    init(_ loop: any Loop, time: any TimeSource, targetCount: Int) {
+        self.rotation = LaneRotation(targetCount: targetCount)
         self.loop = loop
         self.time = time
     }
@@ -111,10 +47,12 @@ final class LoadWorker: @unchecked Sendable {
     /// Starts sending. `onEnd` is called once: when everything is sent and answered, or it was given up.
     func start(_ load: WorkerLoad, onEnd: @escaping @Sendable (_ backlog: Int) -> Void) {
         self.load = load
+        load.sequence.resume(afterNewRows: newRowCount)
         self.onEnd = onEnd
         loadNumber += 1
         counts = LoadCounts(operationCount: load.operations.count)
         isStopping = false
+        isWakePlanned = false
         backlog = 0
         proceed()
     }
@@ -139,7 +77,7 @@ final class LoadWorker: @unchecked Sendable {
     /// Gives up on the answers that have not come.
     func abandon() {
         guard load != nil else { return }
-        if inFlightCount > 0 { counts.noteError("no response", count: inFlightCount) }
+        if inFlightCount > 0 { counts.noteError(.noResponse, "no response", count: inFlightCount) }
         end()
     }
 
@@ -149,13 +87,15 @@ final class LoadWorker: @unchecked Sendable {
         return counts
     }
 
-    func noteError(_ words: String) { counts.noteError(words) }
+    func noteError(_ kind: FailureKind, _ words: String) { counts.noteError(kind, words) }
 
     /// Hands over the nodes that have answered UNPREPARED since the last time.
     func takeForgetfulTargets() -> Set<Int> {
         defer { forgetfulTargets = [] }
         return forgetfulTargets
     }
+
+    var isStranded: Bool { lanes.allSatisfy(\.isBroken) }
 
     private var inFlightCount: Int { lanes.reduce(0) { $0 + $1.inFlightCount } }
 
@@ -165,21 +105,51 @@ final class LoadWorker: @unchecked Sendable {
         guard let load, slot.loadNumber == loadNumber else { return }
         let envelope: Envelope = answer.header.flags.isEmpty ? answer : answer.withoutPrefix()
         let now: UInt64 = time.monotonicNanoseconds
-        if load.operations[slot.operation].insertsRows { load.sequence.settle(slot.seed.row) }
-        if envelope.header.opcode == .result {
+        let operation: LoadOperation = load.operations[slot.operation]
+        if operation.insertsRows { load.sequence.settle(slot.seed.row) }
+        if envelope.header.opcode != .result {
+            failed(slot, envelope, on: lane, load)
+        } else if !operation.isValidated || validate(envelope.body, operation.expected, slot.seed) {
             guard !take(slot, stream, envelope, on: lane, load) else { return }
             let latency: UInt64 = now > slot.sinceNanoseconds ? now &- slot.sinceNanoseconds : 0
             var rows: Int = slot.rows
-            if load.operations[slot.operation].answer.isRows, let found = RowsBody.rowCount(envelope.body) {
+            if operation.answer.isRows, let found = RowsBody.rowCount(envelope.body) {
                 rows = found
             }
             counts.record(latency, operation: slot.begunBy, rows: rows, partitions: slot.partitions)
-        } else {
-            if case .unprepared? = counts.noteError(envelope) { forgetfulTargets.insert(lane.target) }
-            if load.isSweep { counts.findings.unreadCount += 1 }
         }
         advance(now, lane)
         endIfDone()
+    }
+
+    /// Cold: counts a response that is not a result.
+    private func failed(_ slot: LoadLane.Slot, _ envelope: Envelope, on lane: LoadLane, _ load: WorkerLoad) {
+        if load.isSweep { counts.findings.unreadCount += 1 }
+        guard case .error(let error)? = try? Response.decode(envelope.header, envelope.body.bytes).response else {
+            return counts.noteError(.other, "unexpected response: \(envelope.header.opcode.name)")
+        }
+        let kind: FailureKind = FailureKind(error)
+        if kind == .unprepared { forgetfulTargets.insert(lane.target) }
+        if load.isFilling {
+            if kind.isTransient, load.retry(slot.seed) { return }
+            isStopping = true
+        }
+        counts.noteError(kind, kind == .unavailable ? "Unavailable: \(error.message)" : error.message)
+    }
+
+    /// Compares the row of a result with the generated values, and counts an error if it is missing or differs.
+    private func validate(_ body: UnsafeRawBufferPointer, _ expected: [MarkerValue], _ seed: RequestSeed) -> Bool {
+        if RowsBody.rowCount(body) == 0 {
+            counts.missingCount &+= 1
+            counts.noteError(.validation, "Data returned was not validated: the row is missing")
+            return false
+        }
+        scratch.removeAll()
+        for index in expected.indices { expected[index].write(seed, now: { 0 }, to: &scratch) }
+        if scratch.withUnsafeBytes({ RowsBody.ends(body, with: $0) }) { return true }
+        counts.noteError(
+            .validation, "Data returned was not validated: the values differ from those that -col describes")
+        return false
     }
 
     /// Looks at a result.
@@ -231,7 +201,7 @@ final class LoadWorker: @unchecked Sendable {
 
     func lost(_ lane: LoadLane, _ error: ClientError, requestCount: Int) {
         guard load != nil else { return }
-        counts.noteError(error.description, count: max(1, requestCount))
+        counts.noteError(.connection, error.description, count: max(1, requestCount))
         load?.sequence.settleAll()
         if load?.isSweep == true { counts.findings.unreadCount += requestCount }
         endIfDone()
@@ -247,15 +217,17 @@ final class LoadWorker: @unchecked Sendable {
             if load.routes != nil {
                 // Those who have the rows get the requests, however many that are.
                 guard inFlightCount < load.inFlight * lanes.count else { return }
-            } else if lane.isBroken || lane.inFlightCount >= load.inFlight {
-                // With a pace whoever is free takes what is due.
-                guard load.pace != nil, let other = freeLane(load.inFlight) else { return }
-                lane = other
+            } else if load.pace == nil, lane.isBroken || lane.inFlightCount >= load.inFlight {
+                return
             }
             var since: UInt64 = now
-            if load.pace != nil {
-                guard let due = load.pace?.take(at: now) else { return planWake(now) }
-                since = due
+            if let due = load.pace?.nextNanoseconds {
+                guard due <= now else { return planWake(now) }
+                if load.routes == nil {
+                    guard let next = rotation.next(of: lanes, limit: load.inFlight) else { return }
+                    lane = next
+                }
+                since = load.pace?.take(at: now) ?? due
             }
             let next: (operation: Int, seed: RequestSeed) = load.next()
             guard send(next.operation, next.seed, since: since, begunBy: next.operation, on: lane, load) else {
@@ -299,6 +271,7 @@ final class LoadWorker: @unchecked Sendable {
             stream = lane.pipeline.execute(bound.template) { writer in bound.write(seed, now: now, to: &writer) }
         }
         guard let stream else { return false }
+        counts.noteSent(to: lane.target)
         lane.note(
             LoadLane.Slot(
                 sinceNanoseconds: since, seed: seed, operation: index, statement: statement, begunBy: begunBy,
@@ -316,7 +289,11 @@ final class LoadWorker: @unchecked Sendable {
     private func route(_ token: Token?, _ routes: RouteTable, _ lane: LoadLane) -> LoadLane {
         let holders: [Int] = token.map { routes.targets(of: $0) } ?? []
         var (best, least): (LoadLane?, Int) = (nil, .max)
-        for other in lanes where !other.isBroken && other.pipeline.inFlightCount < other.pipeline.inFlightLimit {
+        // The search starts at another connection each time, or the first replica would win every tie.
+        turn = turn + 1 < lanes.count ? turn + 1 : 0
+        for step in turn..<(turn + lanes.count) {
+            let other: LoadLane = lanes[step < lanes.count ? step : step - lanes.count]
+            guard !other.isBroken, other.pipeline.inFlightCount < other.pipeline.inFlightLimit else { continue }
             guard holders.isEmpty || holders.contains(other.target) else { continue }
             // A node without shards is as good as the right shard.
             let isElsewhere: Bool = token.flatMap { other.shard?.owns($0) } == false
@@ -330,14 +307,17 @@ final class LoadWorker: @unchecked Sendable {
     func flush(besides lane: LoadLane?) {
         guard lane == nil || load?.routes != nil || load?.pace != nil else { return }
         for other in lanes where other !== lane && !other.isBroken { other.pipeline.flush() }
+        rotation.flushed()
     }
 
     private func planWake(_ now: UInt64) {
         guard !isWakePlanned, let due = load?.pace?.nextNanoseconds else { return }
         isWakePlanned = true
+        let number: Int = loadNumber
         let delay: UInt64 = due > now ? due &- now : 0
         // No weak reference: an object that has ever had one is slower to retain and release for ever.
         _ = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [self] in
+            guard number == loadNumber else { return }
             isWakePlanned = false
             proceed()
         }
@@ -350,24 +330,10 @@ final class LoadWorker: @unchecked Sendable {
 
     private func end() {
         guard load != nil else { return }
+        newRowCount = load?.sequence.newRowCount ?? 0
         load = nil
         let tell: (@Sendable (Int) -> Void)? = onEnd
         onEnd = nil
         tell?(backlog)
-    }
-}
-
-extension LoadCounts {
-    /// Cold: an answer that is not a result.
-    ///
-    /// - Returns: the error, if the answer is one.
-    fileprivate mutating func noteError(_ envelope: Envelope) -> CQLError? {
-        let decoded = try? Response.decode(envelope.header, envelope.body.bytes)
-        guard case .error(let error) = decoded?.response else {
-            noteError("unexpected response: \(envelope.header.opcode.name)")
-            return nil
-        }
-        if case .unavailable = error { noteError("Unavailable: \(error.message)") } else { noteError(error.message) }
-        return error
     }
 }

@@ -4,6 +4,8 @@ import Environment
 package struct ProcessorClocks: Sendable {
     /// Of the server; nil when it is not a process of this machine.
     package var server: (@Sendable () -> UInt64?)?
+    /// The processes that `server` counts at the start.
+    package var serverProcesses: [Int32] = []
     /// Of this process.
     package var client: (@Sendable () -> UInt64)?
     /// Of this machine.
@@ -60,10 +62,21 @@ struct PhaseClock {
 struct SecondClock {
     private(set) var startNanoseconds: UInt64
     private var processors: (server: UInt64?, client: UInt64?)
+    /// How long the run's earlier turns took.
+    private let offsetSeconds: Double
 
-    init(_ clock: PhaseClock) {
+    init(_ clock: PhaseClock, offsetSeconds: Double) {
+        self.offsetSeconds = offsetSeconds
         self.startNanoseconds = clock.startNanoseconds
         self.processors = clock.processors
+    }
+
+    /// The current second so far, in seconds of the run.
+    func interval(_ clock: PhaseClock) -> (start: Double, length: Double) {
+        (
+            offsetSeconds + Double(startNanoseconds &- clock.startNanoseconds) / 1e9,
+            Double(clock.now &- startNanoseconds) / 1e9
+        )
     }
 
     /// What the second has come to; the next one begins.
@@ -76,7 +89,7 @@ struct SecondClock {
         }
         defer { (startNanoseconds, processors) = (now, used) }
         return BenchReport.Sample(
-            seconds: Double(now &- clock.startNanoseconds) / 1e9,
+            seconds: offsetSeconds + Double(now &- clock.startNanoseconds) / 1e9,
             requestsPerSecond: Double(counts.completedCount) * 1e9 / length,
             errorsPerSecond: Double(counts.errorCount) * 1e9 / length,
             latencies: BenchReport.Latencies(counts.allLatencies),

@@ -26,10 +26,9 @@ package struct RequestSequence: Sendable {
     private let order: Order
     private var nextRow: UInt64
     private let first: UInt64
-    /// A number that has no divisor in common with that of the rows, so that its multiples come by all of them.
-    private let stride: UInt64
+    private var ranks: ZipfianRanks = ZipfianRanks(count: 1)
     /// Rows that came after `rows`, as far as they are known here, and how far apart they are.
-    private var newRowCount: UInt64 = 0
+    private(set) var newRowCount: UInt64 = 0
     /// How many of those are known to be there, and which later ones are too.
     private var settledCount: UInt64 = 0
     private var settledEarly: Set<UInt64> = []
@@ -47,6 +46,7 @@ package struct RequestSequence: Sendable {
         let first = UInt64(max(0, turn.index))
         self.init(rows: rows, shares: shares, order: .random(distribution), first: first, seed: seed)
         self.newRowStep = UInt64(max(1, turn.count))
+        self.ranks = ZipfianRanks(count: distribution == .scrambled ? ZipfianRanks.scrambledCount : self.rows)
     }
 
     /// Rows as a distribution draws them.
@@ -72,13 +72,6 @@ package struct RequestSequence: Sendable {
             sum += share
             return UInt32(clamping: Int64(min(1, sum / whole) * 0x1p32))
         }
-        var stride: UInt64 = 0x9E37_79B9_7F4A_7C15 % self.rows
-        while RequestSequence.commonDivisor(stride, self.rows) != 1 { stride += 1 }
-        self.stride = stride
-    }
-
-    private static func commonDivisor(_ left: UInt64, _ right: UInt64) -> UInt64 {
-        right == 0 ? left : commonDivisor(right, left % right)
     }
 
     package mutating func next() -> Choice {
@@ -89,9 +82,9 @@ package struct RequestSequence: Sendable {
             let row: UInt64 =
                 switch distribution {
                 case .uniform: bits.multipliedFullWidth(by: rows).high
-                case .zipfian: zipfian(bits, rows)
-                case .scrambled: scrambled(zipfian(bits, rows))
-                case .latest: latest(zipfian(bits, rows &+ settledCount &* newRowStep))
+                case .zipfian: ranks.rank(bits)
+                case .scrambled: scrambled(bits)
+                case .latest: latest(bits)
                 case .hotspot: hotspot(bits)
                 }
             return Choice(row: row, operation: operation(noise), noise: noise)
@@ -114,25 +107,20 @@ package struct RequestSequence: Sendable {
         return index
     }
 
-    /// Rows in the order of their popularity, the k-th with a chance in proportion to 1/k.
-    ///
-    /// All rows whose numbers have as many bits are together about as popular. So the number of bits is drawn first, then
-    /// the row among them, which is given up as often as it takes to make the first of them the most popular.
-    private mutating func zipfian(_ first: UInt64, _ rows: UInt64) -> UInt64 {
-        let bitCount = UInt64(UInt64.bitWidth - rows.leadingZeroBitCount)
+    /// YCSB hashes the rank onto one row more than there are, and draws again if it hits that row.
+    private mutating func scrambled(_ first: UInt64) -> UInt64 {
         var bits: UInt64 = first
         while true {
-            let least: UInt64 = 1 << bits.multipliedFullWidth(by: bitCount).high
-            let rank: UInt64 = least + generator.next() % least
-            bits = generator.next()
-            if rank <= rows, bits.multipliedFullWidth(by: rank).high < least { return rank - 1 }
+            let row: UInt64 = UserName.number(of: ranks.rank(bits)) % (rows + 1)
+            if row < rows { return row }
             bits = generator.next()
         }
     }
 
-    /// Another row for each rank, far from those of its neighbours.
-    private func scrambled(_ rank: UInt64) -> UInt64 {
-        rows.dividingFullWidth(rank.multipliedFullWidth(by: stride)).remainder
+    /// Continues after the rows that earlier phases added, so that an insert never overwrites one of them.
+    mutating func resume(afterNewRows count: UInt64) {
+        newRowCount = count
+        settleAll()
     }
 
     /// A row that did not exist before.
@@ -160,8 +148,10 @@ package struct RequestSequence: Sendable {
     }
 
     /// The newest row for rank 0. Of rows that others add meanwhile nothing is known.
-    private func latest(_ rank: UInt64) -> UInt64 {
+    private mutating func latest(_ bits: UInt64) -> UInt64 {
         let new: UInt64 = settledCount &* newRowStep
+        if ranks.count != rows &+ new { ranks = ZipfianRanks(count: rows &+ new) }
+        let rank: UInt64 = ranks.rank(bits)
         if rank >= new { return rows - 1 - min(rows - 1, rank - new) }
         return rows &+ first &+ (settledCount - 1 - rank / newRowStep) &* newRowStep
     }

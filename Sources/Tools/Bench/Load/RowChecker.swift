@@ -124,6 +124,18 @@ enum RowsBody {
         return Int(UInt32(bigEndian: body.loadUnaligned(fromByteOffset: 12, as: UInt32.self)))
     }
 
+    /// Whether the last values of a result are these. Hot: compares eight bytes at a time.
+    static func ends(_ body: UnsafeRawBufferPointer, with values: UnsafeRawBufferPointer) -> Bool {
+        let start: Int = body.count - values.count
+        guard start >= firstValue else { return false }
+        let wholeByteCount: Int = values.count & ~7
+        for offset in stride(from: 0, to: wholeByteCount, by: 8) {
+            let found: UInt64 = body.loadUnaligned(fromByteOffset: start + offset, as: UInt64.self)
+            if found != values.loadUnaligned(fromByteOffset: offset, as: UInt64.self) { return false }
+        }
+        return body[(start + wholeByteCount)...].elementsEqual(values[wholeByteCount...])
+    }
+
     /// The next value, empty for null; nil when the body ends before.
     static func value(_ body: UnsafeRawBufferPointer, at offset: inout Int) -> UnsafeRawBufferPointer? {
         guard body.count - offset >= 4 else { return nil }

@@ -21,11 +21,13 @@ package struct OperationShare: Sendable, Equatable {
         var shares: [OperationShare] = []
         for part in inner.split(separator: ",", omittingEmptySubsequences: false) {
             let sides: [Substring] = part.split(separator: "=", omittingEmptySubsequences: false)
-            guard sides.count == 2, !sides[0].isEmpty, let weight = Double(sides[1]), weight > 0, weight.isFinite else {
+            guard sides.count == 2, !sides[0].isEmpty, let weight = Double(sides[1]), weight >= 0, weight.isFinite
+            else {
                 throw wrong
             }
-            shares.append(OperationShare(sides[0].lowercased(), weight))
+            if weight > 0 { shares.append(OperationShare(sides[0].lowercased(), weight)) }
         }
+        if shares.isEmpty { throw wrong }
         return shares
     }
 }
@@ -53,11 +55,11 @@ package struct BenchPlan: Sendable {
     package enum Distribution: String, Sendable, CaseIterable {
         /// None.
         case uniform
-        /// The second most popular row half as often as the first, the third a third as often, and so on.
+        /// Row k in proportion to 1 / (k + 1)^0.99.
         case zipfian
-        /// The same, with the popular rows anywhere instead of at the beginning.
+        /// What YCSB calls zipfian: ten billion zipfian ranks, hashed onto the rows.
         case scrambled
-        /// The same, with the newest row as the most popular one.
+        /// Zipfian, with the newest row as the most popular one.
         case latest
         /// Four of five requests are for a fifth of the rows.
         case hotspot
@@ -102,9 +104,12 @@ package struct BenchPlan: Sendable {
     /// Rows of a partition, where a table has more than one.
     package var partitionRows = 100
     package var consistency: Consistency = .localOne
+    /// Further levels to compare with `consistency`.
+    private var otherLevels: [Consistency] = []
     /// Of conditional statements; nil for the one that goes with `consistency`.
     package var serialConsistency: Consistency?
-    package var replicationFactor = 1
+    /// Nil for 1, or for up to 3 when levels are compared.
+    package var replicationFactor: Int?
     package var keyspace = "bench"
     /// Nil for the newest that the server speaks.
     package var version: ProtocolVersion?
@@ -121,7 +126,13 @@ package struct BenchPlan: Sendable {
     package var distribution: Distribution?
     package var seed: UInt64 = 1
     /// Of the workload `user`.
-    package var profile: LoadProfile?
+    package var profiles: [LoadProfile] = []
+    package var generator: RowGenerator = .martlet
+    var revisitCount: Int64 = RowGenerator.defaultRevisitCount
+    /// Whether a read of a predefined cassandra-stress table fails unless it returns the generated row.
+    package var validatesReads: Bool = true
+    /// Whether the run continues even if every request fails.
+    package var ignoresErrors: Bool = false
     /// How often each kind of request of a profile, or each statement, comes; empty for inserts only, or for all alike.
     package var operations: [OperationShare] = []
     /// Of the workload `query`.
@@ -148,6 +159,12 @@ package struct BenchPlan: Sendable {
     package init(_ workload: Workload) {
         self.workload = workload
     }
+
+    /// All consistency levels to measure.
+    var levels: [Consistency] { [consistency] + otherLevels }
+
+    /// The contact points, as `HOST:PORT`.
+    package var targetNames: [String] { ([(host, port)] + others).map { "\($0.0):\($0.1)" } }
 
     /// How many of 100 requests read.
     package var readShare: Int {
@@ -209,6 +226,17 @@ package struct BenchPlan: Sendable {
         consistency = level
     }
 
+    /// Takes one consistency level, or a comma-separated list to compare.
+    package mutating func setLevels(_ names: String) throws(BenchError) {
+        var found: [Consistency] = []
+        for name in names.filter({ !$0.isWhitespace }).split(separator: ",", omittingEmptySubsequences: false) {
+            try setConsistency(String(name))
+            if found.contains(consistency) { throw BenchError("--consistency lists \(consistency.name) twice.") }
+            found.append(consistency)
+        }
+        (consistency, otherLevels) = (found[0], Array(found.dropFirst()))
+    }
+
     package mutating func setCompression(_ name: String) throws(BenchError) {
         switch name.lowercased() {
         case "none": compression = .none
@@ -227,17 +255,23 @@ package struct BenchPlan: Sendable {
     }
 
     /// - Throws: a sentence about the first number that cannot be.
-    package func validate() throws(BenchError) {
+    package func validate(clusterCount: Int = 1) throws(BenchError) {
+        let runCount: Int = clusterCount * levels.count
+        if runCount > 1, lastRate != nil || objective != nil {
+            throw BenchError(
+                "A comparison needs a fixed --rate or none. To compare ramps or searches, give separate runs the same --report."
+            )
+        }
         try check(connections, 1...BenchPlan.largestConnectionCount, "--connections")
         try check(inFlight, 1...32_768, "--in-flight")
         try check(rowCount, 1...1_000_000_000_000, "--rows")
         try check(columnCount, 1...1_000, "--columns")
         try check(valueSize, 0...BenchPlan.largestRowByteCount / columnCount, "--value-size")
-        try check(replicationFactor, 1...1_000, "--replication-factor")
+        try check(replicationFactor ?? 1, 1...1_000, "--replication-factor")
         try check(readPercent ?? 50, 0...100, "--read-percent")
         try check(batchSize, 1...10_000, "--batch-size")
         try check(partitionRows, 1...10_000_000, "--partition-rows")
-        if isVerified { try validateVerification() }
+        if isVerified { try validateVerification(runCount) }
         for rate in [rate, lastRate].compactMap({ $0 }) where !(rate > 0 && rate <= 1e9) {
             throw BenchError("--rate must be more than 0 and at most 1e9.")
         }
@@ -251,7 +285,7 @@ package struct BenchPlan: Sendable {
         case .requests(let count): try check(count, 1...Int.max, "--count")
         case .steady: break
         }
-        if workload == .user, profile == nil {
+        if workload == .user, profiles.isEmpty {
             throw BenchError("The user workload requires a profile: --profile FILE.")
         }
         if workload == .query, statements.isEmpty {
@@ -277,7 +311,7 @@ package struct BenchPlan: Sendable {
     /// The most values whose versions are remembered: 8 bytes each.
     package static let largestVerifiedCount = 100_000_000
 
-    private func validateVerification() throws(BenchError) {
+    private func validateVerification(_ runCount: Int) throws(BenchError) {
         guard workload.isYCSB || [.read, .write, .mixed].contains(workload) else {
             throw BenchError("--verify applies only to the read, write, mixed and YCSB workloads.")
         }
@@ -285,7 +319,7 @@ package struct BenchPlan: Sendable {
             throw BenchError(
                 "--verify requires values of at least \(VerifiedValue.leastByteCount) bytes: see --value-size.")
         }
-        guard rowCount <= BenchPlan.largestVerifiedCount / columnCount else {
+        guard rowCount <= BenchPlan.largestVerifiedCount / columnCount / runCount else {
             throw BenchError(
                 "--verify tracks at most \(BenchPlan.largestVerifiedCount) values: reduce --rows or --columns.")
         }

@@ -1,6 +1,6 @@
 /// Durations as people write them.
 package enum DurationText {
-    /// A number with `us`, `ms`, `s`, `m` or `h`; without a unit, seconds. Nil for anything else.
+    /// A number with `us`, `ms`, `s`, `m`, `h` or `d`; without a unit, seconds. Nil for anything else.
     package static func parse(_ text: String) -> Duration? {
         let digits: Substring = text.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
         guard let number = Double(digits), number.isFinite else { return nil }
@@ -11,6 +11,7 @@ package enum DurationText {
         case "ms": factor = 1e-3
         case "m": factor = 60
         case "h": factor = 3_600
+        case "d": factor = 86_400
         default: return nil
         }
         let seconds: Double = number * factor

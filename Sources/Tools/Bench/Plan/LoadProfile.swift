@@ -1,4 +1,5 @@
 import CQL
+import Primitives
 import YAML
 
 /// A profile of cassandra-stress: a table, how its values are distributed, and statements about it.
@@ -25,8 +26,8 @@ package struct LoadProfile: Sendable {
         let pageSize: Int
     }
 
-    package private(set) var keyspace = ""
-    package private(set) var table = ""
+    package internal(set) var keyspace = ""
+    package internal(set) var table = ""
     private(set) var keyspaceDefinition: String?
     /// Of the table, and whatever else there has to be.
     private(set) var definitions: [String] = []
@@ -35,6 +36,23 @@ package struct LoadProfile: Sendable {
     private(set) var condition: String?
     private(set) var queries: [Query] = []
     private(set) var rangeQueries: [RangeQuery] = []
+    private var specificationName: String?
+    /// Set if the profile stands for a predefined command of cassandra-stress.
+    var standardTable: StressTable?
+
+    /// The prefix of its operations in a run with several profiles.
+    var name: String { (specificationName ?? "\(keyspace).\(table)").lowercased() }
+
+    /// The replication factors that the user asked for, by datacenter or as `replication_factor`.
+    var requestedFactors: [String: Int] {
+        guard let keyspaceDefinition, standardTable?.replication.isEmpty != true else { return [:] }
+        var factors: [String: Int] = [:]
+        for entry in keyspaceDefinition.split(whereSeparator: { "{,}".contains($0) }) {
+            let sides: [Substring] = entry.split { $0.isWhitespace || "':".contains($0) }
+            if sides.count == 2 { factors[String(sides[0])] = Int(sides[1]) }
+        }
+        return factors
+    }
 
     /// Names that a share can be given to, besides `insert`.
     package var queryNames: [String] { queries.map(\.name) + rangeQueries.map(\.name) }
@@ -55,7 +73,7 @@ package struct LoadProfile: Sendable {
     package init(_ text: [UInt8]) throws(BenchError) {
         let document: YAMLValue?
         do {
-            document = try YAMLReader.read(text)
+            document = try YAMLReader.read(try TextDecoder.decode(text))
         } catch { throw BenchError("The profile is not valid YAML: \(error).") }
         for (name, value) in try ProfilePart.entries(document ?? .mapping([]), of: "the profile") {
             switch name {
@@ -71,8 +89,7 @@ package struct LoadProfile: Sendable {
                 for (query, parts) in try ProfilePart.entries(value, of: name) { try addQuery(query, parts) }
             case "token_range_queries":
                 for (query, parts) in try ProfilePart.entries(value, of: name) { try addRangeQuery(query, parts) }
-            // Names the profile among several.
-            case "specname": continue
+            case "specname": specificationName = value.text
             default: throw BenchError("The profile has the unknown key \"\(name)\".")
             }
         }
@@ -122,7 +139,12 @@ package struct LoadProfile: Sendable {
         for (key, part) in try ProfilePart.entries(value, of: name) {
             switch key {
             case "cql": text = try ProfilePart.text(part, key)
-            case "fields": isOfAnyRow = try ProfilePart.text(part, key).lowercased() != "samerow"
+            case "fields":
+                let fields: String = try ProfilePart.text(part, key).lowercased()
+                guard fields == "samerow" || fields == "multirow" else {
+                    throw BenchError("The fields of the query \(name) must be samerow or multirow, not \"\(fields)\".")
+                }
+                isOfAnyRow = fields == "multirow"
             default: throw BenchError("The query \(name) has the unknown key \"\(key)\": use cql or fields.")
             }
         }

@@ -1,5 +1,6 @@
 import CQL
 import DataModel
+import Environment
 package import Histogram
 
 /// What a phase took.
@@ -142,6 +143,12 @@ package struct BenchReport: Sendable, Equatable {
     /// How many of 100 requests took at most so many microseconds.
     package var percentiles: [(percentile: Double, microseconds: Double)] = []
     package var surroundings: Surroundings?
+    /// What distinguishes the run in a comparison; empty otherwise.
+    package var name: String = ""
+    package var setup: BenchSetup?
+    /// Failed requests by `FailureKind`.
+    package var errorsByKind: [Failure] = []
+    package var warnings: [String] = []
 
     package init(
         workload: String, settings: [(name: String, value: String)], requestCount: Int, errorCount: Int,
@@ -170,6 +177,9 @@ package struct BenchReport: Sendable, Equatable {
         histogram.map { Double($0.valueAtPercentile(percentile)) / 1e3 } ?? 0
     }
 
+    /// The requests that fall due in the last moment are never sent, so a small backlog does not count.
+    var missedRate: Bool { backlog > max(10, (requestCount + errorCount) / 1_000) }
+
     package var seconds: Double { Double(used.elapsedNanoseconds) / 1e9 }
     package var requestsPerSecond: Double { seconds > 0 ? Double(requestCount) / seconds : 0 }
     package var serverMicroseconds: Double? { perRequest(used.serverNanoseconds) }
@@ -195,8 +205,7 @@ package struct BenchReport: Sendable, Equatable {
         if missingCount > 0 { lines.append(("missing", "\(missingCount) reads found no row")) }
         if refusedCount > 0 { lines.append(("conditions", "\(refusedCount) not applied")) }
         if let verified { lines.append(("verified", verified.text)) }
-        // What is due in the last moment is not sent any more.
-        if backlog > requestCount / 1_000 {
+        if missedRate {
             lines.append(("backlog", "\(backlog) requests were due and not sent: the rate was not reached"))
         }
         lines.append(("latency µs", latencies.text))
@@ -209,6 +218,18 @@ package struct BenchReport: Sendable, Equatable {
         if let clientMicroseconds {
             lines.append(("client CPU", "\(DecimalText.of(clientMicroseconds, places: 2)) µs/request"))
         }
+        return BenchReport.aligned(lines + contextLines)
+    }
+
+    /// The errors by kind, the setup and the warnings alone.
+    package var contextText: String { BenchReport.aligned(contextLines) }
+
+    private var contextLines: [(String, String)] {
+        let kinds: [(String, String)] = errorsByKind.map { ("error kind", "\($0.words) \($0.count)") }
+        return kinds + (setup?.lines ?? []) + warnings.map { ("warning", $0) }
+    }
+
+    private static func aligned(_ lines: [(String, String)]) -> String {
         let width: Int = max(12, 1 + (lines.map(\.0.count).max() ?? 0))
         return lines.map { name, value in
             name + String(repeating: " ", count: max(1, width - name.count)) + value + "\n"
@@ -248,6 +269,10 @@ package struct BenchReport: Sendable, Equatable {
             fields.append(
                 "\"\(name)\":{\"name\":\(JSONText.string(device.name)),\"share\":\(DecimalText.of(device.share, places: 2))}"
             )
+        }
+        if let setup {
+            fields.append("\"errors_by_kind\":" + JSONText.object(errorsByKind.map { ($0.words, "\($0.count)") }))
+            fields += ["\"setup\":\(setup.json)", "\"warnings\":\(JSONText.strings(warnings))"]
         }
         if let surroundings { fields += surroundings.fields }
         if !series.isEmpty { fields.append("\"series\":[\(series.map(\.json).joined(separator: ","))]") }
@@ -326,7 +351,8 @@ extension BenchReport {
         0, 10, 25, 50, 75, 90, 95, 97.5, 99, 99.5, 99.75, 99.9, 99.95, 99.975, 99.99, 99.995, 99.999, 100,
     ]
 
-    init(_ site: LoadSite, _ plan: BenchPlan, rate: Double?, _ counts: LoadCounts, _ used: TimeUsed, backlog: Int) {
+    private static func settings(_ site: LoadSite, _ plan: BenchPlan, rate: Double?) -> [(name: String, value: String)]
+    {
         var settings: [(name: String, value: String)] = [
             ("connections", "\(plan.connections)"), ("in_flight", "\(plan.inFlight)"),
         ]
@@ -339,16 +365,47 @@ extension BenchReport {
         if let rate { settings.append(("rate", DecimalText.of(rate, places: 1))) }
         if let last = plan.lastRate { settings.append(("last_rate", DecimalText.of(last, places: 1))) }
         if let objective = plan.objective { settings.append(("objective", objective.description)) }
-        if plan.workload == .mixed { settings.append(("read_percent", "\(plan.readShare)")) }
+        if [.mixed, .wide, .series, .counter, .index].contains(plan.workload) {
+            settings.append(("read_percent", "\(plan.readShare)"))
+        }
         if plan.rowDistribution != .uniform { settings.append(("distribution", plan.rowDistribution.rawValue)) }
         if plan.isTokenAware { settings.append(("token_aware", "yes")) }
-        let failures: [Failure] = counts.errorKinds.map { Failure(words: $0.key, count: $0.value) }
+        if plan.workload == .batch { settings.append(("batch_size", "\(plan.batchSize)")) }
+        if plan.workload == .wide { settings.append(("partition_rows", "\(plan.partitionRows)")) }
+        if plan.compression != .none { settings.append(("compression", "\(plan.compression)")) }
+        if plan.security != nil { settings.append(("tls", "yes")) }
+        if !plan.operations.isEmpty {
+            settings.append(("ops", plan.operations.map { "\($0.name)=\($0.weight)" }.joined(separator: ",")))
+        }
+        return settings
+    }
+
+    private static func setup(_ site: LoadSite, _ plan: BenchPlan, _ counts: LoadCounts) -> BenchSetup {
+        var setup: BenchSetup = site.setup
+        setup.targets = plan.targetNames
+        // A node may be listed twice.
+        var sent: [String: Int] = [:]
+        for (index, target) in site.targets.enumerated() {
+            sent[target.address.description, default: 0] +=
+                index < counts.sentCounts.count ? counts.sentCounts[index] : 0
+        }
+        setup.coordinators = sent.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+        return setup
+    }
+
+    init(_ site: LoadSite, _ plan: BenchPlan, rate: Double?, _ counts: LoadCounts, _ used: TimeUsed, backlog: Int) {
+        let failures: [Failure] = counts.errorMessages.map { Failure(words: $0.key, count: $0.value) }
             .sorted { ($1.count, $0.words) < ($0.count, $1.words) }
         let all: Histogram<UInt64> = counts.allLatencies
         self.init(
-            workload: site.workload.name, settings: settings, requestCount: counts.completedCount,
+            workload: site.workload.name, settings: Self.settings(site, plan, rate: rate),
+            requestCount: counts.completedCount,
             errorCount: counts.errorCount, missingCount: counts.missingCount, backlog: backlog, failures: failures,
             latencies: Latencies(all), used: used)
+        setup = Self.setup(site, plan, counts)
+        errorsByKind = counts.errorsByKind.map { Failure(words: $0.key.rawValue, count: $0.value) }.sorted {
+            $0.words < $1.words
+        }
         rowCount = counts.rowCount
         partitionCount = counts.partitionCount
         refusedCount = counts.refusedCount

@@ -15,6 +15,13 @@ package enum DecimalText {
 
 /// Strings as JSON has them (RFC 8259, section 7).
 enum JSONText {
+    static func strings(_ texts: [String]) -> String { "[\(texts.map(string).joined(separator: ","))]" }
+
+    /// - Parameter fields: names, and values that are JSON already.
+    static func object(_ fields: [(String, String)]) -> String {
+        "{\(fields.map { "\(string($0.0)):\($0.1)" }.joined(separator: ","))}"
+    }
+
     static func string(_ text: String) -> String {
         var quoted = "\""
         for scalar in text.unicodeScalars {

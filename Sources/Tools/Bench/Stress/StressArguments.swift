@@ -10,7 +10,7 @@ struct StressArguments {
     /// - Throws: a sentence for what is no command line.
     init(_ arguments: [String]) throws(BenchError) {
         guard let first = arguments.first else { throw BenchError("Specify a command: write, read, mixed or user.") }
-        command = first.lowercased()
+        command = StressArguments.command(named: first)
         var option = ""
         var open: String?
         words[option] = []
@@ -31,6 +31,16 @@ struct StressArguments {
             }
         }
         if let open { throw BenchError("\"\(open)\" has no closing bracket.") }
+    }
+
+    /// Resolves the aliases of a command, such as `insert` and `counteradd`.
+    static func command(named name: String) -> String {
+        switch name.lowercased().filter({ $0 != "_" }) {
+        case "insert": "write"
+        case "counterwrite", "counteradd": "counter_write"
+        case "counterread", "counterget": "counter_read"
+        default: name.lowercased()
+        }
     }
 
     /// Options whose value may contain spaces.

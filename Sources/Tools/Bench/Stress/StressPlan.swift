@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 package import Driver
+import Primitives
 
 /// What a command line of cassandra-stress asks for.
 package struct StressPlan: Sendable {
@@ -24,8 +25,8 @@ package struct StressPlan: Sendable {
     package private(set) var notes: [String] = []
 
     private static let options: [String] = [
-        "", "col", "credentials-file", "errors", "graph", "insert", "log", "mode", "node", "pop", "port", "rate",
-        "reporting", "schema", "transport",
+        "", "col", "credentials-file", "errors", "graph", "insert", "jmx", "log", "mode", "node", "pop", "port", "rate",
+        "reporting", "schema", "tokenrange", "transport",
     ]
 
     /// - Throws: a sentence for what is not understood, instead of a load that nobody has asked for.
@@ -48,6 +49,7 @@ package struct StressPlan: Sendable {
         try takeMode(&words)
         try takeNodes(&words, readFile)
         takeOutput(&words)
+        takeErrors(&words)
         try words.checkEnd(known: StressPlan.options)
     }
 
@@ -106,21 +108,28 @@ package struct StressPlan: Sendable {
             }
             plan.truncates = true
         }
-        let serial: String = words.take("serial-cl", of: "") ?? "SERIAL"
-        guard let level = Consistency(named: serial), level.isSerial else {
-            throw BenchError("serial-cl must be SERIAL or LOCAL_SERIAL, not \"\(serial)\".")
+        if let serial = words.take("serial-cl", of: "") {
+            guard let level = Consistency(named: serial), level.isSerial else {
+                throw BenchError("serial-cl must be SERIAL or LOCAL_SERIAL, not \"\(serial)\".")
+            }
+            plan.serialConsistency = level
         }
-        plan.serialConsistency = level
         for name in ["tries", "clustering", "at-once"] where words.take(name, of: "") != nil {
             notes.append("\(name) has no effect: requests are sent once, one by one.")
         }
-        _ = words.takeWord("ignore_errors", "ignore-errors", of: "")
+        plan.ignoresErrors = words.takeWord("ignore_errors", "ignore-errors", of: "")
         return count ?? 1_000_000
     }
 
     private mutating func takeProfile(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
         guard let path = words.take("profile", of: "") else { throw BenchError("user needs a profile: profile=FILE.") }
-        plan.profile = try LoadProfile(try readFile(path))
+        for part in path.split(separator: ",") {
+            let profile: LoadProfile = try LoadProfile(try readFile(String(part.trimmingPrefix("file://"))))
+            guard !plan.profiles.contains(where: { $0.name == profile.name }) else {
+                throw BenchError("Two profiles are named \(profile.name): give \(part) its own specname.")
+            }
+            plan.profiles.append(profile)
+        }
         guard let shares = words.take("ops", of: "") else {
             throw BenchError("user needs operation ratios: ops(insert=1).")
         }
@@ -132,8 +141,37 @@ package struct StressPlan: Sendable {
 
     /// The tables `standard1` and `counter1`.
     private mutating func takeStandard(_ words: inout StressArguments) throws(BenchError) {
-        let isCounter: Bool = words.command.hasPrefix("counter")
-        var table = StressTable(isCounter: isCounter)
+        let table: StressTable = try takeTable(&words)
+        let shares: [OperationShare] =
+            words.command == "mixed"
+            ? try OperationShare.list(words.take("ratio", of: "") ?? "read=1,write=1")
+            : [OperationShare(words.command, 1)]
+        for share in shares {
+            let command: String = StressArguments.command(named: share.name)
+            guard ["read", "write", "counter_read", "counter_write"].contains(command) else {
+                throw BenchError("ratio accepts read, write, counter_read and counter_write, not \(share.name).")
+            }
+            var own: StressTable = table
+            if command.hasPrefix("counter") { (own.isCounter, own.timestamp) = (true, nil) }
+            let profile: LoadProfile = LoadProfile(own)
+            if !plan.profiles.contains(where: { $0.name == profile.name }) { plan.profiles.append(profile) }
+            let prefix: String = plan.profiles[0].name == profile.name ? "" : profile.name + "."
+            let name: String = prefix + (command.hasSuffix("read") ? "read" : "insert")
+            plan.operations.append(OperationShare(name, share.weight))
+            partNames[name] = command.uppercased()
+        }
+    }
+
+    private mutating func takeTable(_ words: inout StressArguments) throws(BenchError) -> StressTable {
+        var table: StressTable = StressTable(isCounter: false)
+        if let text = words.take("add", of: "") { table.increment = try ValueDistribution(text) }
+        if let text = words.take("timestamp", of: "col") {
+            guard let timestamp = Int64(text) else {
+                throw BenchError("-col timestamp= must be a number of microseconds, not \"\(text)\".")
+            }
+            table.timestamp = timestamp
+        }
+        ignore(["super", "comparator"], of: "col", &words, because: "it applies only to Thrift")
         if let size = words.take("keysize", of: "") { table.keySize = try Self.number(size, "keysize") }
         if let count = words.take("n", of: "col") {
             // Here a distribution may say how many columns a row has: all have as many as there can be.
@@ -151,25 +189,23 @@ package struct StressPlan: Sendable {
         if let text = words.take("replication", of: "schema") { table.replication = StressTable.options(text) }
         if let text = words.take("compaction", of: "schema") { table.compaction = StressTable.options(text) }
         if let name = words.take("compression", of: "schema") { table.compression = name }
-        plan.profile = LoadProfile(table)
-        partNames =
-            isCounter ? ["insert": "COUNTER_WRITE", "read": "COUNTER_READ"] : ["insert": "WRITE", "read": "READ"]
-        switch words.command {
-        case "read", "counter_read": plan.operations = [OperationShare("read", 1)]
-        case "mixed":
-            let shares: [OperationShare] = try OperationShare.list(words.take("ratio", of: "") ?? "read=1,write=1")
-            plan.operations = try shares.map { (share) throws(BenchError) in
-                guard share.name == "read" || share.name == "write" else {
-                    throw BenchError("ratio accepts read and write, not \(share.name).")
-                }
-                return OperationShare(share.name == "write" ? "insert" : "read", share.weight)
-            }
-        default: plan.operations = [OperationShare("insert", 1)]
+        guard table.keySize <= UInt16.max else { throw BenchError("keysize must be at most \(UInt16.max).") }
+        guard table.valueSize.most <= Self.largestRowByteCount / max(1, table.columns.count) else {
+            throw BenchError("-col describes rows of more than \(Self.largestRowByteCount >> 20) MiB.")
         }
+        return table
     }
+
+    /// The largest frame of the native protocol.
+    private static let largestRowByteCount: Int = 256 << 20
 
     private mutating func takePopulation(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
         let isInsertOnly: Bool = plan.operations.allSatisfy { $0.name == "insert" }
+        let name: String = words.take("generator", of: "pop") ?? "cassandra"
+        guard let generator = RowGenerator(rawValue: name.lowercased()) else {
+            throw BenchError("-pop generator= must be cassandra, scylla or martlet, not \"\(name)\".")
+        }
+        plan.generator = generator
         if words.take("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
         if let text = words.take("read-lookback", of: "pop") {
             throw BenchError("read-lookback=\(text) is not supported: use dist= to choose which partitions are read.")
@@ -190,22 +226,32 @@ package struct StressPlan: Sendable {
     }
 
     private mutating func takeInsert(_ words: inout StressArguments) throws(BenchError) {
-        for name in ["visits", "revisit"] where words.take(name, of: "insert") != nil {
-            notes.append("\(name) has no effect: select determines which rows of a partition are written.")
+        if words.take("visits", of: "insert") != nil {
+            notes.append("visits has no effect: select determines which rows of a partition are written.")
+        }
+        if let text = words.take("revisit", of: "insert") {
+            let range: ValueDistribution = try ValueDistribution(text)
+            plan.revisitCount = range.most - range.least + 1
+            notes.append(
+                "revisit only changes the keys, which match those of cassandra-stress if its range is a power of ten.")
         }
         if words.take("row-population-ratio", of: "insert") != nil {
             notes.append("row-population-ratio has no effect: all columns have values.")
         }
-        try plan.profile?.replaceInsert(
-            type: words.take("batchtype", of: "insert"), partitions: words.take("partitions", of: "insert"),
-            rows: words.take("select-ratio", of: "insert"))
+        let type: String? = words.take("batchtype", of: "insert")
+        let partitions: String? = words.take("partitions", of: "insert")
+        let rows: String? = words.take("select-ratio", of: "insert")
+        for index in plan.profiles.indices {
+            try plan.profiles[index].replaceInsert(type: type, partitions: partitions, rows: rows)
+        }
     }
 
     // MARK: How fast, and where
 
     private mutating func takeRate(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
         for name in ["throttle", "fixed"] {
-            guard let text = words.take(name, of: "rate") else { continue }
+            // A rate of 0 means no limit.
+            guard let text = words.take(name, of: "rate"), text != "0/s", text != "0" else { continue }
             plan.rate = Double(try Self.number(String(text.prefix { $0 != "/" }), "-rate \(name)"))
         }
         if let text = words.take("threads", of: "rate") {
@@ -246,11 +292,16 @@ package struct StressPlan: Sendable {
         plan.dataCenter = words.take("datacenter", of: "node")
         var nodes: [String] = []
         if let path = words.take("file", of: "node") {
-            let text = String(decoding: try readFile(path), as: UTF8.self)
-            nodes = text.split(whereSeparator: \.isNewline).map { line in String(line.filter { !$0.isWhitespace }) }
+            let bytes: [UInt8] = try readFile(path)
+            let text: String
+            do {
+                text = String(decoding: try TextDecoder.decode(bytes), as: UTF8.self)
+            } catch { throw BenchError("\(path) cannot be read: \(error).") }
+            nodes = text.split(whereSeparator: \.isWhitespace).map { String($0) }
         }
         nodes += words.takeRest(of: "node").flatMap { $0.split(separator: ",").map { String($0) } }
-        let port: String? = words.take("native", of: "port")
+        let modePort: String? = words.take("port", of: "mode")
+        let port: String? = words.take("native", of: "port") ?? modePort
         _ = words.take("jmx", of: "port")
         if let port, UInt16(port) == nil { throw BenchError("-port native= must be a port, not \"\(port)\".") }
         if nodes.isEmpty, port != nil { nodes = ["127.0.0.1"] }
@@ -278,9 +329,26 @@ package struct StressPlan: Sendable {
         for name in ["level", "interval", "file"] where words.take(name, of: "log") != nil {
             notes.append("-log \(name)= has no effect: one line per second goes to standard output.")
         }
-        for name in ["output-frequency", "output-type"] { _ = words.take(name, of: "reporting") }
-        _ = words.takeWord("ignore", of: "errors")
-        _ = words.takeWord("skip-read-validation", of: "errors")
-        _ = words.take("retries", of: "errors")
+        ignore(
+            ["output-frequency", "header-frequency", "output-type"], of: "reporting", &words,
+            because: "there is one line per second")
+        ignore(["user", "password"], of: "jmx", &words, because: "garbage collection is not measured")
+        if !words.takeRest(of: "tokenrange").isEmpty {
+            notes.append("-tokenrange has no effect: each token range query reads one page from a random token.")
+        }
+    }
+
+    private mutating func takeErrors(_ words: inout StressArguments) {
+        if words.takeWord("ignore", of: "errors") { plan.ignoresErrors = true }
+        plan.validatesReads = !words.takeWord("skip-read-validation", of: "errors")
+        ignore(["retries"], of: "errors", &words, because: "requests are sent once")
+    }
+
+    private mutating func ignore(
+        _ names: [String], of option: String, _ words: inout StressArguments, because reason: String
+    ) {
+        for name in names where words.take(name, of: option) != nil {
+            notes.append("-\(option) \(name)= has no effect: \(reason).")
+        }
     }
 }

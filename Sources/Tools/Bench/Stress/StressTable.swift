@@ -1,7 +1,7 @@
 import DataModel
 
 /// The table that the commands `write`, `read` and `mixed` of cassandra-stress are about, or that of the counters.
-struct StressTable {
+struct StressTable: Sendable {
     var isCounter: Bool
     var keyspace = "keyspace1"
     var keySize: Int64 = 10
@@ -10,6 +10,10 @@ struct StressTable {
     var replication: [(name: String, value: String)] = []
     var compaction: [(name: String, value: String)] = []
     var compression: String?
+    /// What a write adds to each counter.
+    var increment: ValueDistribution = .fixed(1)
+    /// The timestamp of all writes; nil for the current time.
+    var timestamp: Int64?
 
     init(isCounter: Bool) {
         self.isCounter = isCounter
@@ -19,7 +23,7 @@ struct StressTable {
 
     /// `factor=3` or `strategy=NetworkTopologyStrategy,dc1=3`.
     static func options(_ text: String) -> [(name: String, value: String)] {
-        text.split(separator: ",").map { part in
+        text.filter { !$0.isWhitespace }.split(separator: ",").map { part in
             let sides: [Substring] = part.split(separator: "=", maxSplits: 1)
             return sides.count == 2 ? (String(sides[0]), String(sides[1])) : ("strategy", String(part))
         }
@@ -59,15 +63,12 @@ extension LoadProfile {
     /// The profile that the other commands of cassandra-stress stand for.
     init(_ table: StressTable) {
         var columns: [String: Column] = ["key": Column(size: .fixed(table.keySize))]
-        for name in table.columns {
-            columns[name] = Column(size: table.valueSize)
-            // Counters grow by one.
-            if table.isCounter { columns[name]?.population = .fixed(1) }
-        }
+        for name in table.columns { columns[name] = Column(size: table.valueSize) }
         let names: String = table.columns.map(CQLIdentifier.quoted).joined(separator: ", ")
         let read = Query(name: "read", text: "SELECT \(names) FROM \(table.name) WHERE key = ?", isOfAnyRow: false)
         self.init(
             keyspace: table.keyspace, table: table.name, keyspaceDefinition: table.keyspaceDefinition,
             definitions: [table.tableDefinition], columns: columns, queries: [read])
+        standardTable = table
     }
 }

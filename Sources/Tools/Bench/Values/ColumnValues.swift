@@ -38,7 +38,8 @@ struct ColumnValues: Sendable {
         write(type, which, to: &writer)
     }
 
-    private func write(_ type: CQLType, _ which: Int64, to writer: inout ByteWriter) {
+    /// Appends the [value] for one member of the population.
+    func write(_ type: CQLType, _ which: Int64, to writer: inout ByteWriter) {
         let start: Int = writer.count
         writer.write(UInt32(0))
         writeContents(type, which, to: &writer)

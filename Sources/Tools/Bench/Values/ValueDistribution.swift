@@ -10,8 +10,9 @@ package struct ValueDistribution: Sendable, Equatable {
         /// The number itself that the bits stand for, again from the start behind the last.
         case sequence
         case gaussian(mean: Double, deviation: Double)
-        /// Weibull's; with a shape of 1 the exponential one.
+        /// The Weibull distribution.
         case extreme(shape: Double, scale: Double)
+        case exponential(mean: Double)
         /// The same in parts that come equally often, with all numbers of a part alike.
         case quantizedExtreme(shape: Double, scale: Double, partCount: Double)
     }
@@ -43,6 +44,23 @@ package struct ValueDistribution: Sendable, Equatable {
         return isInverted ? least + (most - found) : found
     }
 
+    /// Returns the number that cassandra-stress draws first from a seeded generator; if uniform, also the later ones.
+    func value(drawnBy random: inout JavaRandom) -> Int64 {
+        if isFixed { return least }
+        let found: Int64
+        switch shape {
+        case .uniform:
+            let share: Double = random.nextDouble()
+            found = limited(share * Double(most + 1) + (1 - share) * Double(least))
+        // A negative seed gives a number below the range, in cassandra-stress too.
+        case .sequence: found = least + random.seed % (most - least + 1)
+        case .gaussian(let mean, let deviation): found = limited(deviation * random.firstGaussian() + mean)
+        case .exponential(let mean): found = limited(Double(least) + (mean * random.nextExponential()).rounded(.down))
+        case .extreme, .quantizedExtreme: found = straightValue(UInt64(random.nextDouble() * 0x1p53) << 11)
+        }
+        return isInverted ? least + (most - found) : found
+    }
+
     private func straightValue(_ bits: UInt64) -> Int64 {
         // Ranges are shorter than 2^63 by how they are read.
         let count = UInt64(most - least) + 1
@@ -51,6 +69,7 @@ package struct ValueDistribution: Sendable, Equatable {
         case .sequence: return least + Int64(bits % count)
         case .gaussian(let mean, let deviation):
             return limited(mean + deviation * Self.standardNormal(Self.share(bits)))
+        case .exponential(let mean): return limited(Double(least) + Self.extreme(Self.share(bits), 1, mean))
         case .extreme(let form, let scale):
             return limited(Double(least) + Self.extreme(Self.share(bits), form, scale))
         case .quantizedExtreme(let form, let scale, let partCount):
@@ -153,7 +172,7 @@ extension ValueDistribution {
             return .gaussian(mean: middle, deviation: length / 2 / (numbers.first ?? 3))
         case ("gaussian", 2), ("gauss", 2), ("normal", 2), ("norm", 2):
             return .gaussian(mean: numbers[0], deviation: numbers[1])
-        case ("exp", 0): return .extreme(shape: 1, scale: scale(1))
+        case ("exp", 0): return .exponential(mean: scale(1))
         case ("extreme", 1), ("extr", 1), ("weibull", 1): return .extreme(shape: numbers[0], scale: scale(numbers[0]))
         case ("qextreme", 2), ("qextr", 2):
             return .quantizedExtreme(

@@ -16,34 +16,56 @@ struct ProfileWorkload {
             columns.filter { $0.kind == "clustering" }.map { profile.columns[$0.name]?.cluster ?? .fixed(1) })
     }
 
-    var workload: WorkloadPlan {
-        get throws(BenchError) {
-            var insert: OperationPlan = self.insert
-            let shares: [OperationShare] = plan.operations.isEmpty ? [OperationShare("insert", 1)] : plan.operations
-            var operations: [OperationPlan] = []
-            for share in shares {
-                guard var operation = operation(share.name) else {
-                    let known: String = (["insert"] + profile.queryNames).joined(separator: ", ")
-                    throw BenchError("The profile has no operation \(share.name): use \(known).")
+    /// Combines this profile with `others`, whose operations are named `specname.operation`.
+    func workload(with others: [ProfileWorkload]) throws(BenchError) -> WorkloadPlan {
+        let all: [ProfileWorkload] = [self] + others
+        let shares: [OperationShare] = plan.operations.isEmpty ? [OperationShare("insert", 1)] : plan.operations
+        var operations: [OperationPlan] = []
+        for share in shares {
+            let owner: ProfileWorkload = all.first { share.name.hasPrefix($0.profile.name + ".") } ?? self
+            guard var operation = owner.operation(String(share.name.trimmingPrefix(owner.profile.name + "."))) else {
+                let known: [String] = all.flatMap { each in
+                    (["insert"] + each.profile.queryNames).map { others.isEmpty ? $0 : "\(each.profile.name).\($0)" }
                 }
-                operation.share = share.weight
-                operations.append(operation)
+                throw BenchError("The profile has no operation \(share.name): use \(known.joined(separator: ", ")).")
             }
-            insert.form = .single
-            return WorkloadPlan(
-                name: "user \(profile.table)", schema: [], keyspace: profile.keyspace, table: profile.table,
-                usesKeyspace: true, filling: insert, operations: operations,
-                needsRows: operations.contains { $0.answer.isRows }, population: plan.population, shape: shape)
+            (operation.name, operation.share) = (share.name, share.weight)
+            (operation.keyspace, operation.shape) = (owner.profile.keyspace, owner.shape)
+            operations.append(operation)
         }
+        var filling: OperationPlan = insert
+        filling.form = .single
+        return WorkloadPlan(
+            name: "user " + all.map(\.profile.table).joined(separator: ", "), schema: [], keyspace: profile.keyspace,
+            table: profile.table, usesKeyspace: true, filling: filling, operations: operations,
+            needsRows: operations.contains { $0.answer.isRows }, population: plan.population, shape: shape,
+            warnings: all.flatMap(\.warnings))
+    }
+
+    /// Not errors, because cassandra-stress accepts such profiles.
+    private var warnings: [String] {
+        let names: [String] = columns.map(\.name)
+        return profile.columns.keys.sorted().filter { !names.contains($0) }.map { name in
+            "The column specification of \"\(name)\" has no effect: the columns of \(profile.table) are "
+                + "\(names.joined(separator: ", "))."
+        }
+    }
+
+    /// What a read of a predefined table must return.
+    private var expected: [MarkerValue]? {
+        guard plan.validatesReads, let table = profile.standardTable else { return nil }
+        return table.isCounter
+            ? [] : table.columns.map { MarkerValue(source($0, .blob, isOfAnyRow: false), type: .blob) }
     }
 
     private func operation(_ name: String) -> OperationPlan? {
         if name == "insert" { return insert }
         if let query = profile.queries.first(where: { $0.name == name }) {
             var statement = StatementPlan(query.text, Self.usualNumbers)
-            statement.others = source(isOfAnyRow: query.isOfAnyRow)
+            statement.others = { source($0.name, $0.type, isOfAnyRow: query.isOfAnyRow) }
             return OperationPlan(
-                name: name, share: 1, statements: [statement], answer: WorkloadPlan.isRead(query.text) ? .rows : .done)
+                name: name, share: 1, statements: [statement], answer: WorkloadPlan.isRead(query.text) ? .rows : .done,
+                expected: expected)
         }
         guard let query = profile.rangeQueries.first(where: { $0.name == name }) else { return nil }
         let key: String = names("partition_key").joined(separator: ", ")
@@ -80,13 +102,14 @@ struct ProfileWorkload {
                     column.type == "counter" || ["set<", "list<"].contains(where: column.type.hasPrefix)
                 return "\(name) = " + (isAdded ? "\(name) + ?" : "?")
             }
+            let using: String = profile.standardTable?.timestamp.map { " USING TIMESTAMP \($0)" } ?? ""
             text =
-                "UPDATE \(table) SET \(changes.joined(separator: ", ")) WHERE "
+                "UPDATE \(table)\(using) SET \(changes.joined(separator: ", ")) WHERE "
                 + keys.map { "\($0) = ?" }.joined(separator: " AND ")
         }
         if let condition = profile.condition { text += " \(condition)" }
         var statement = StatementPlan(text)
-        statement.others = source(isOfAnyRow: false)
+        statement.others = { source($0.name, $0.type, isOfAnyRow: false) }
         var batch: BatchPlan = profile.insert
         if columns.contains(where: { $0.type == "counter" }) { batch.type = .counter }
         return OperationPlan(
@@ -94,18 +117,27 @@ struct ProfileWorkload {
             answer: profile.condition == nil ? .done : .applied)
     }
 
-    private func source(isOfAnyRow: Bool) -> @Sendable (ColumnSpecification) -> MarkerSource {
-        let (known, shape) = (profile.columns, self.shape)
-        let partition: [String] = columns.filter { $0.kind == "partition_key" }.map(\.name)
-        let clustering: [String] = columns.filter { $0.kind == "clustering" }.map(\.name)
-        return { marker in
-            let column: LoadProfile.Column = known[marker.name] ?? LoadProfile.Column()
-            let values = ColumnValues(
-                name: marker.name, type: marker.type, size: column.size, population: column.population)
-            if partition.contains(marker.name) { return .partition(values) }
-            guard let level = clustering.firstIndex(of: marker.name) else { return .row(values) }
-            return .clustering(values, level: level, shape, isOfAnyRow: isOfAnyRow)
+    private func source(_ name: String, _ type: CQLType, isOfAnyRow: Bool) -> MarkerSource {
+        let column: LoadProfile.Column = profile.columns[name] ?? LoadProfile.Column()
+        let isKey: Bool = columns.contains { $0.name == name && $0.kind == "partition_key" }
+        if let table = profile.standardTable, table.isCounter, !isKey { return .number(.drawn(table.increment)) }
+        if let multiplier = plan.generator.multiplier(revisitCount: plan.revisitCount) {
+            if let table = profile.standardTable {
+                let key: StressKey = StressKey(byteCount: Int(table.keySize), multiplier: multiplier)
+                return isKey
+                    ? .stressKey(key) : .stress(StressValues(name: name, type: type, column, origin: .key(key)))
+            }
+            if isKey {
+                return .stress(
+                    StressValues(name: name, type: type, column, origin: .partitionNumber(multiplier: multiplier)))
+            }
         }
+        let values: ColumnValues = ColumnValues(
+            name: name, type: type, size: column.size, population: column.population)
+        if isKey { return .partition(values) }
+        let clustering: [String] = columns.filter { $0.kind == "clustering" }.map(\.name)
+        guard let level = clustering.firstIndex(of: name) else { return .row(values) }
+        return .clustering(values, level: level, shape, isOfAnyRow: isOfAnyRow)
     }
 }
 

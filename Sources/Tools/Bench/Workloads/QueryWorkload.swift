@@ -37,12 +37,14 @@ struct QueryWorkload {
             if let first = prepared.markers.columns.first {
                 place = (first.keyspace, first.table)
                 try await sample(prepared.markers.columns, into: &statement)
+            } else if place.table.isEmpty, let first = prepared.resultColumns.first {
+                place = (first.keyspace, first.table)
             }
             if share > 0 {
                 operations.append(
                     OperationPlan(
                         name: name, share: share, statements: [statement],
-                        answer: WorkloadPlan.isRead(text) ? .rows : .done)
+                        answer: WorkloadPlan.isRead(text) ? .rows : .done, keyspace: plan.keyspace)
                 )
             }
         }

@@ -69,6 +69,9 @@ enum MarkerSource: Sendable {
     /// Of the row itself, or of any one of its partition.
     case clustering(ColumnValues, level: Int, PartitionShape, isOfAnyRow: Bool)
     case row(ColumnValues)
+    /// As cassandra-stress generates them.
+    case stressKey(StressKey)
+    case stress(StressValues)
     /// From rows that were read before.
     case sample(RowSamples, column: Int)
 
@@ -139,6 +142,10 @@ struct MarkerValue: Sendable {
             if isOfAnyRow { seed.place = shape.place(of: seed.row, scattered(seed.noise &+ UInt64(level))) }
             values.write(shape.number(level, of: seed), to: &writer)
         case .row(let values): values.write(scattered(seed.row) ^ scattered(seed.place), to: &writer)
+        case .stressKey(let key):
+            writer.write(UInt32(truncatingIfNeeded: key.byteCount))
+            key.forEachByte(of: seed.row) { writer.write($0) }
+        case .stress(let values): values.write(seed.row, to: &writer)
         case .sample(let samples, let column):
             if let value = samples.value(column, of: seed) { writer.writeValue(value) } else { writer.writeNull() }
         }

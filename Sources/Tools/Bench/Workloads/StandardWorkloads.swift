@@ -33,7 +33,7 @@ extension WorkloadPlan {
 
     private static func keyspace(_ plan: BenchPlan) -> String {
         "CREATE KEYSPACE IF NOT EXISTS \"\(plan.keyspace)\" WITH replication = "
-            + "{'class': 'SimpleStrategy', 'replication_factor': \(plan.replicationFactor)}"
+            + "{'class': 'SimpleStrategy', 'replication_factor': \(plan.replicationFactor ?? 1)}"
     }
 
     /// Two kinds of requests with the plan's share of reads.

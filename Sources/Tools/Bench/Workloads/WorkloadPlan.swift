@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 
 /// What a load consists of: tables, how they are filled, and the requests with their shares.
 struct WorkloadPlan: Sendable {
@@ -23,6 +24,13 @@ struct WorkloadPlan: Sendable {
     var shape = PartitionShape.single
     /// Columns whose values `--verify` looks at, in the order in which reads answer with them.
     var verifiedColumns = 0
+    /// What was asked for and has no effect.
+    var warnings: [String] = []
+
+    /// The USE that must precede the preparation of an operation's statements, if any.
+    func useStatement(for operation: OperationPlan) -> String? {
+        usesKeyspace ? "USE \(CQLIdentifier.quoted(operation.keyspace ?? keyspace))" : nil
+    }
 }
 
 /// Numbers of the partitions that requests are for.
@@ -72,6 +80,11 @@ struct OperationPlan: Sendable {
     var isSerial = false
     /// Rows that are asked for at once; nil for all.
     var pageSize: Int?
+    /// The keyspace and the shape of its table; nil for those of the workload.
+    var keyspace: String?
+    var shape: PartitionShape?
+    /// The values that a read must return. Empty if any row will do; nil if reads are not validated.
+    var expected: [MarkerValue]?
 }
 
 struct BatchPlan: Sendable {

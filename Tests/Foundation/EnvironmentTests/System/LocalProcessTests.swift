@@ -61,6 +61,23 @@ import Testing
         #expect(reap(process) == 0)
     }
 
+    @Test func matchesListenersByAddress() {
+        let table = """
+            0: 0100007F:0001 00000000:0000 0A 0 0 0 0 0 11
+            1: 0000000000000000FFFF00000200007F:0001 0:0000 0A 0 0 0 0 0 12
+            2: 00000000:0002 00000000:0000 0A 0 0 0 0 0 13
+            3: 0100000A:0002 0200000A:9999 01 0 0 0 0 0 14
+            """
+        func found(_ host: [UInt8], _ port: UInt16) -> [String] {
+            LocalProcess.listeners(table, at: SocketAddress(host: host, port: port))
+        }
+        #expect(found([127, 0, 0, 1], 1) == ["socket:[11]"])
+        #expect(found([127, 0, 0, 2], 1) == ["socket:[12]"], "Java listens at mapped addresses")
+        #expect(found([127, 0, 0, 3], 1).isEmpty)
+        #expect(found([127, 0, 0, 3], 2) == ["socket:[13]"] && found([10, 0, 0, 1], 2) == ["socket:[13]"])
+        #expect(found([10, 0, 0, 2], 2).isEmpty, "a wildcard does not stand for another machine")
+    }
+
     @Test func knowsItself() throws {
         #expect(LocalProcess.commandLine(of: getpid())?.first == CommandLine.arguments.first)
         #expect(LocalProcess.ownProgram?.hasPrefix("/") == true)

@@ -1,0 +1,67 @@
+import CQL
+import DataModel
+import Driver
+
+/// The operations of a workload, prepared for one consistency level.
+struct BoundWorkload: Sendable {
+    let operations: [LoadOperation]
+    /// Writes the rows that the others need; nil if the workload has no preload.
+    let filling: LoadOperation?
+    /// Reads a row to verify it; nil without `--verify`.
+    let checking: LoadOperation?
+}
+
+/// Prepares the statements of operations.
+struct StatementBinder {
+    let plan: BenchPlan
+    let control: CQLConnection
+    let workload: WorkloadPlan
+
+    func bind() async throws -> BoundWorkload {
+        let checking: OperationPlan? = plan.isVerified ? workload.checking : nil
+        return BoundWorkload(
+            operations: try await operations(workload.operations),
+            filling: try await operations(workload.filling.map { [$0] } ?? []).first,
+            checking: try await operations(checking.map { [$0] } ?? []).first)
+    }
+
+    /// The operations in their order, and behind them those that others go on with.
+    private func operations(_ plans: [OperationPlan]) async throws -> [LoadOperation] {
+        var operations: [LoadOperation] = []
+        var later: [LoadOperation] = []
+        for each in plans {
+            var following: Int?
+            for next in each.following {
+                following = plans.count + later.count
+                later.append(try await operation(next, following: nil))
+            }
+            operations.append(try await operation(each, following: following))
+        }
+        return operations + later
+    }
+
+    private func operation(_ operation: OperationPlan, following: Int?) async throws -> LoadOperation {
+        var options = QueryOptions(consistency: plan.consistency)
+        if operation.isSerial { options.consistency = plan.consistency.isDatacenterLocal ? .localSerial : .serial }
+        if case .applied = operation.answer {
+            options.serialConsistency =
+                plan.serialConsistency ?? (plan.consistency.isDatacenterLocal ? .localSerial : nil)
+        }
+        options.skipsMetadata = operation.answer.isRows
+        options.pageSize = operation.pageSize.map { Int32(clamping: $0) }
+        if let use = workload.useStatement(for: operation) { _ = try await control.query(use) }
+        var statements: [BoundStatement] = []
+        for statement in operation.statements {
+            let prepared: PreparedStatement
+            do {
+                prepared = try await control.prepare(statement.text)
+            } catch let error as CQLError {
+                throw BenchError("The server refused \"\(statement.text)\": \(error.message)")
+            }
+            statements.append(BoundStatement(statement, prepared, options: options, version: control.version))
+        }
+        return LoadOperation(
+            operation, statements, shape: operation.shape ?? workload.shape, following: following,
+            options: QueryOptions(consistency: plan.consistency), version: control.version)
+    }
+}

@@ -1,0 +1,108 @@
+import CQL
+import DataModel
+
+/// The reasons why a result may not answer the question that was asked.
+package enum BenchWarnings {
+    /// The utilization above which a CPU or a device limits the throughput.
+    private static let processorLimit: Double = 0.9
+    private static let deviceLimit: Double = 0.8
+
+    /// What is known before the first request.
+    package static func ofSetup(_ setup: BenchSetup, _ plan: BenchPlan) -> [String] {
+        guard !setup.factors.isEmpty else { return [] }
+        var found: [String] = []
+        let actual: String =
+            "the keyspace \(setup.keyspace) has replication factor \(BenchSetup.text(of: setup.factors))"
+        let requested: [String: Int] =
+            plan.replicationFactor.map { [BenchSetup.anyDataCenter: $0] } ?? plan.profiles.first?.requestedFactors
+            ?? [:]
+        let isApplied: Bool = Set(requested.keys).union(setup.factors.keys).allSatisfy { name in
+            if name == BenchSetup.anyDataCenter, setup.factors[name] == nil { return true }
+            return setup.factors[name, default: 0] == requested[name] ?? requested[BenchSetup.anyDataCenter, default: 0]
+        }
+        if !requested.isEmpty, !isApplied {
+            found.append(
+                "Replication factor \(BenchSetup.text(of: requested)) was not applied: \(actual). "
+                    + "Drop the keyspace or use another.")
+        }
+        if setup.nodeCount > 0, setup.replicaCount > setup.nodeCount {
+            found.append("There are fewer nodes (\(setup.nodeCount)) than replicas: \(actual).")
+        }
+        let quorums: [Consistency] = plan.levels.filter { [.quorum, .localQuorum, .eachQuorum, .all].contains($0) }
+        let single: [String] = quorums.filter { setup.requiredReplicas($0) == 1 }.map(\.name)
+        if !single.isEmpty {
+            found.append(
+                "At \(single.joined(separator: " and ")) a request waits for one replica, as at ONE: \(actual). "
+                    + "Use a keyspace with replication factor 3.")
+        } else if setup.replicaCount == 2, quorums.count > 1 {
+            found.append("\(quorums.map(\.name).joined(separator: " and ")) wait for the same two replicas: \(actual).")
+        }
+        return found
+    }
+
+    /// What makes a comparison of clusters unequal.
+    package static func differences(_ setups: [BenchSetup]) -> [String] {
+        let facts: [(name: String, values: [String])] = [
+            ("node count", setups.map { "\($0.nodeCount)" }),
+            ("replication factor", setups.map { "\($0.replicaCount)" }),
+            ("durability", setups.map(\.durability)),
+        ]
+        return facts.filter { Set($0.values).count > 1 }.map { name, values in
+            "The clusters differ in \(name): \(values.joined(separator: " against "))."
+        }
+    }
+
+    /// What the measurement has shown.
+    package static func ofResult(_ report: BenchReport, _ plan: BenchPlan) -> [String] {
+        var found: [String] = []
+        if report.wasStopped {
+            found.append("The run ended early: it was interrupted, or no request succeeded for too long.")
+        }
+        if report.missingCount > 0 {
+            let advice: String =
+                plan.showsStressLines
+                ? "Use the -pop range of the write. If an earlier martlet stress or ScyllaDB's cassandra-stress wrote "
+                    + "the table, add -pop generator=martlet or generator=scylla."
+                : "Such reads are cheaper than real ones. Check that the table holds the rows."
+            found.append("\(report.missingCount) reads found no row. \(advice)")
+        }
+        if report.missedRate {
+            found.append("The rate was not reached: \(report.backlog) requests were due and never sent.")
+        }
+        guard let setup = report.setup else { return found }
+        let idle: [String] = setup.coordinators.filter { $0.requestCount == 0 }.map(\.address)
+        if !idle.isEmpty, plan.connections < setup.coordinators.count {
+            found.append("No request went to \(idle.joined(separator: ", ")): there are fewer connections than nodes.")
+        }
+        if let verified = report.verified, verified.oldCount + verified.lostCount > 0,
+            setup.requiredReplicas(plan.consistency) <= setup.eligibleReplicas(plan.consistency) / 2
+        {
+            found.append(
+                "Stale reads are expected at \(plan.consistency.name): reads and writes need not share a replica.")
+        }
+        return found
+    }
+
+    /// The saturated resources of the load generator's machine.
+    package static func bottlenecks(_ used: TimeUsed, threadCount: Int, processorCount: Int) -> [String] {
+        func percent(_ share: Double) -> String { DecimalText.of(min(1, share) * 100, places: 0) + "%" }
+        let elapsed: Double = Double(max(1, used.elapsedNanoseconds))
+        let client: Double = Double(used.clientNanoseconds ?? 0) / elapsed
+        let machine: Double = (client + Double(used.serverNanoseconds ?? 0) / elapsed) / Double(processorCount)
+        var found: [String] = []
+        if client > processorLimit * Double(threadCount) {
+            found.append(
+                "The client was saturated: its threads were \(percent(client / Double(threadCount))) busy. "
+                    + "The server may be faster: use martlet bench with more --threads.")
+        }
+        if machine > processorLimit {
+            found.append(
+                "The CPUs were saturated: server and client together used \(percent(machine)) of this machine.")
+        }
+        for case (let kind, let device?) in [("disk", used.disk), ("network", used.network)]
+        where device.share > deviceLimit {
+            found.append("The \(kind) may have been the bottleneck: \(device.name) was \(percent(device.share)) busy.")
+        }
+        return found
+    }
+}

@@ -1,0 +1,51 @@
+/// The output of a benchmark: one run as it is, or several followed by a table that compares them.
+package enum ComparisonText {
+    package static func json(_ reports: [BenchReport]) -> String {
+        reports.count == 1 ? reports[0].json : "{\"runs\":[\(reports.map(\.json).joined(separator: ","))]}"
+    }
+
+    package static func text(_ reports: [BenchReport]) -> String {
+        guard reports.count > 1 else { return reports.map(\.text).joined() }
+        var (details, warnings): (String, [String]) = ("", [])
+        for var report in reports {
+            for warning in report.warnings {
+                let isCommon: Bool = reports.allSatisfy { $0.warnings.contains(warning) }
+                let line: String = "warning: \(isCommon ? "" : report.name + ": ")\(warning)\n"
+                if !warnings.contains(line) { warnings.append(line) }
+            }
+            report.warnings = []
+            details += "== \(report.name)\n\(report.text)\n"
+        }
+        return details + table(reports) + warnings.joined()
+    }
+
+    private static func table(_ reports: [BenchReport]) -> String {
+        func row(_ name: String, places: Int = 0, _ value: (BenchReport) -> Double?) -> [String] {
+            [name] + reports.map { report in value(report).map { DecimalText.of($0, places: places) } ?? "-" }
+        }
+        func latency(_ name: String, _ value: (BenchReport.Latencies) -> Double) -> [String] {
+            row("\(name) latency ms", places: 3) { $0.requestCount > 0 ? value($0.latencies) / 1e3 : nil }
+        }
+        func finding(_ name: String, _ value: (Findings) -> Int) -> [String] {
+            row(name) { report in report.verified.map { Double(value($0)) } }
+        }
+        let first: Double = reports[0].requestsPerSecond
+        var rows: [[String]] = [
+            [""] + reports.map(\.name), row("requests/s") { $0.requestsPerSecond },
+            row("  relative", places: 2) { first > 0 ? $0.requestsPerSecond / first : nil },
+            latency("p50", \.percentile50), latency("p99", \.percentile99), latency("p99.9", \.percentile999),
+            row("server CPU µs/request", places: 1) { $0.serverMicroseconds }, row("errors") { Double($0.errorCount) },
+            finding("stale values", \.oldCount), finding("lost rows", \.lostCount),
+            finding("wrong values", \.wrongCount),
+        ]
+        rows.removeAll { $0.dropFirst().allSatisfy { $0 == "-" } }
+        let widths: [Int] = rows[0].indices.map { column in rows.map { $0[column].count }.max() ?? 0 }
+        return rows.map { cells in
+            let padded: [String] = cells.indices.map { column in
+                let padding: String = String(repeating: " ", count: widths[column] - cells[column].count)
+                return column == 0 ? cells[column] + padding : padding + cells[column]
+            }
+            return padded.joined(separator: "   ") + "\n"
+        }.joined()
+    }
+}
