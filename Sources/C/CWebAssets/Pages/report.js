@@ -1,14 +1,41 @@
 // Draws the runs that the page has in it. Texts of runs become texts of the page, never its markup.
 "use strict";
-const runs = JSON.parse(document.getElementById("runs").textContent);
+const runs = JSON.parse(document.getElementById("runs").textContent).map((run) => ({ series: [], ...run }));
 const colours = [0, 1, 2, 3, 4, 5].map((n) => `var(--c${n})`);
 const colour = (index) => colours[index % colours.length];
 const known = new Set(["workload", "started_ms", "target", "machine", "processors", "threads", "requests", "seconds",
   "requests_per_second", "errors", "missing", "backlog", "failures", "latency_us", "server_cpu_us", "client_cpu_us",
-  "series", "percentiles", "operations", "verified", "conditions_refused", "row_count", "disk", "network"]);
+  "series", "percentiles", "operations", "verified", "conditions_refused", "row_count", "disk", "network",
+  "setup", "warnings", "errors_by_kind"]);
 let chosen = runs.length - 1;
 
-const name = (run, index) => `${index + 1} · ${run.workload}`;
+const targets = (run) => run.setup?.targets.join(", ") ?? run.target ?? "";
+const statements = (run) => Object.values(run.setup?.statements ?? {}).flat();
+const hasErrors = (run) => run.series.some((sample) => sample[2] > 0);
+
+// What was chosen or found before a run, as [title, value of a run]. Runs of earlier releases have no setup.
+const settings = [["workload", (run) => run.workload], ["target", targets],
+  ...[...new Set(runs.flatMap(Object.keys))].filter((key) => !known.has(key))
+    .map((key) => [key.replaceAll("_", " "), (run) => run[key]]),
+  ["client threads", (run) => run.threads], ["replication factor", (run) => run.setup?.replication],
+  ...["server", "nodes", "durability", "keyspace"].map((key) => [key, (run) => run.setup?.[key]])];
+
+// Names each run by the first settings that tell it from the others, and by its number if none do.
+function nameRuns() {
+  const selfExplanatory = ["workload", "target", "consistency", "server", "durability", "statement"];
+  let labels = runs.map(() => []);
+  const distinct = (lists) => new Set(lists.map((parts) => parts.join("\n"))).size;
+  for (const [title, value] of [...settings, ["statement", (run) => run.setup && statements(run).join("; ")]]) {
+    const longer = runs.map((run, index) => {
+      const text = selfExplanatory.includes(title) ? value(run) : `${title} ${value(run) ?? "unset"}`;
+      return text ? [...labels[index], text] : labels[index];
+    });
+    if (distinct(longer) > distinct(labels)) labels = longer;
+  }
+  const texts = labels.map((parts, index) => parts.join(" · ") || runs[index].workload);
+  return texts.map((text, index) => texts.indexOf(text) === texts.lastIndexOf(text) ? text : `${text} #${index + 1}`);
+}
+const runNames = nameRuns();
 
 // Steps of an axis: round numbers.
 function linearSteps(most, round = Math.floor) {
@@ -16,17 +43,30 @@ function linearSteps(most, round = Math.floor) {
   return Array.from({ length: round(most / step + 1e-9) + 1 }, (_, n) => n * step);
 }
 
-// Lines over a common axis. A line is { label, colour, points: [[x, y]] }. Without a note the lines are named.
-function chart(title, note, lines, { isLog = false, x, y, steps }) {
-  const names = () => note ? [note] : lines.map((line) => legend(line.colour, line.label));
+// A shaded band for each interval with errors, and a bar below the axis.
+function errorMarks(errors, placeX, top, bottom) {
+  if (errors.length === 0) return [];
+  const boxes = (from, to) => errors.map((error) =>
+    `M${Math.min(placeX(error.from), placeX(error.to) - 3)} ${from}H${placeX(error.to)}V${to}` +
+    `H${Math.min(placeX(error.from), placeX(error.to) - 3)}Z`).join("");
+  return [make("path", { class: "error-band", d: boxes(top, bottom) }),
+    make("path", { class: "error-bar", d: boxes(bottom + 2, bottom + 6) })];
+}
+
+// Lines over a common axis. A line is { label, colour, points: [[x, y]] }. `errors` are marked on the time axis,
+// each as { label, from, to, rate }.
+function chart(title, lines, { isLog = false, x, y, steps, errors = [] }) {
+  const failed = runs.length > 1 ? ` (${[...new Set(errors.map((error) => error.label))].join(", ")})` : "";
+  const names = () => [...lines.filter((line) => line.points.length > 0).map((line) => legend(line.colour, line.label)),
+    ...(errors.length > 0 ? [make("span", { class: "name" }, make("span", { class: "bar" }), "errors" + failed)] : [])];
   const caption = make("p", {}, ...names());
   const box = make("section", { class: "chart" }, make("h2", {}, title), caption);
   const drawn = lines.filter((line) => line.points.length > 0);
   if (drawn.length === 0) { caption.textContent = "Nothing was measured."; return box; }
   const all = drawn.flatMap((line) => line.points);
-  const lastX = Math.max(...all.map((point) => point[0]), 1e-9), firstX = Math.min(...all.map((point) => point[0]));
+  const lastX = Math.max(...all.map((point) => point[0]), ...errors.map((error) => error.to), 1e-9);
   const values = all.map((point) => point[1]).filter((value) => !isLog || value > 0);
-  const marks = isLog ? powers(Math.min(...values), Math.max(...values)) : linearSteps(Math.max(...values, 1e-9), Math.ceil);
+  const marks = isLog ? powers(Math.min(...values), Math.max(...values)) : linearSteps(Math.max(...values) || 1, Math.ceil);
   const top = marks[marks.length - 1], bottom = marks[0];
   const picture = make("svg", { role: "img", "aria-label": `${title}: ` + drawn.map((line) =>
     `${line.label}, last ${y(line.points[line.points.length - 1][1])}`).join("; ") });
@@ -35,15 +75,16 @@ function chart(title, note, lines, { isLog = false, x, y, steps }) {
   function draw() {
     const width = picture.clientWidth || 480, height = picture.clientHeight || 240;
     const left = 58, right = 12, up = 10, down = 24;
-    const placeX = (value) => left + (value - firstX) / (lastX - firstX || 1) * (width - left - right);
+    const placeX = (value) => left + value / lastX * (width - left - right);
     const scale = (value) => isLog
       ? Math.log(Math.max(value, bottom) / bottom) / Math.log(top / bottom || 10) : (value - bottom) / (top - bottom || 1);
     const placeY = (value) => up + (1 - scale(value)) * (height - up - down);
     picture.replaceChildren();
     picture.setAttribute("viewBox", `0 0 ${width} ${height}`);
+    picture.append(...errorMarks(errors, placeX, up, height - down));
     for (const mark of marks) picture.append(...gridLine(left, width - right, placeY(mark), 8, y(mark)));
     let free = 0;
-    for (const mark of steps ?? linearSteps(lastX).filter((value) => value >= firstX)) {
+    for (const mark of steps ?? linearSteps(lastX)) {
       const half = 3.5 * x(mark).length, middle = Math.min(placeX(mark), width - half);
       if (mark > lastX + 1e-9 || middle - half < free) continue;
       free = middle + half + 10;
@@ -51,22 +92,25 @@ function chart(title, note, lines, { isLog = false, x, y, steps }) {
     }
     for (const line of drawn) {
       const path = line.points.map(([px, py], index) => `${index ? "L" : "M"}${placeX(px).toFixed(1)} ${placeY(py).toFixed(1)}`);
-      picture.append(series(path.join(" "), line.colour));
+      picture.append(series(path.join(" ") + " h0", line.colour));
     }
     const cursor = make("line", { class: "cursor", y1: up, y2: height - down });
     picture.append(cursor);
     picture.onpointermove = (event) => {
       const place = (event.clientX - picture.getBoundingClientRect().left - left) / (width - left - right);
-      const wanted = firstX + place * (lastX - firstX);
+      const wanted = place * lastX;
       const nearest = (points) => points.reduce((best, point) =>
         Math.abs(point[0] - wanted) < Math.abs(best[0] - wanted) ? point : best);
-      const at = nearest(drawn[0].points)[0];
+      const at = nearest(all)[0];
       cursor.setAttribute("x1", placeX(at)); cursor.setAttribute("x2", placeX(at));
       cursor.style.visibility = "visible";
-      caption.textContent = `${x(at)}: ` + drawn.map((line) => `${line.label} ${y(nearest(line.points)[1])}`).join(", ");
+      caption.textContent = `${x(at)}: ` + drawn.map((line) => `${line.label} ${y(nearest(line.points)[1])}`).join(", ") +
+        errors.filter((error) => error.from < wanted && wanted <= error.to)
+          .map((error) => `; ${error.label}: ${count(error.rate)} errors/s`).join("");
     };
     picture.onpointerleave = () => { cursor.style.visibility = "hidden"; caption.replaceChildren(...names()); };
   }
+  draw();
   new ResizeObserver(draw).observe(picture);
   return box;
 }
@@ -77,108 +121,117 @@ const seconds = (value) => `${+value.toFixed(1)} s`;
 // 99.9 % stands at 3: each further nine takes as much room as the one before.
 const nines = (percentile) => -Math.log10(1 - Math.min(percentile, 99.99999) / 100);
 
-const use = (device) => device ? `${Math.round(device.share * 100)} % (${device.name})` : "unknown";
+const use = (device) => device && `${Math.round(device.share * 100)} % (${device.name})`;
+const axisNumber = (value) => value < 100 ? String(+value.toPrecision(3)) : count(value);
+const errorsOf = (index) => runs[index].series.map((sample, place, all) =>
+  ({ label: runNames[index], from: all[place - 1]?.[0] ?? 0, to: sample[0], rate: sample[2] })).filter((error) => error.rate > 0);
+const latency = (part, key) => part.requests > 0 ? time(part.latency_us[key]) : "–";
+const percentileKeys = ["p50", "p90", "p99", "p99.9", "max"];
 
+// Each as [severity, text].
 function notes(run) {
   const found = [];
-  if (run.errors > 0) found.push(`${count(run.errors)} requests failed: ` +
-    Object.entries(run.failures).map(([words, times]) => `${count(times)} × ${words}`).join("; "));
+  if (run.errors > 0) found.push(["error", `${count(run.errors)} requests failed: ` +
+    Object.entries(run.failures).map(([words, times]) => `${count(times)} × ${words}`).join("; ")]);
   const { verified } = run;
   if (verified) {
     const faults = [["values that were never written", verified.wrong], ["stale values", verified.old],
       ["acknowledged rows not found", verified.lost], ["rows that could not be read at the end", verified.unread]]
       .filter((fault) => fault[1] > 0).map(([words, times]) => `${count(times)} ${words}`);
-    found.push(`${count(verified.rows)} rows were verified: ${faults.join(", ") || "all correct"}.`);
+    found.push([faults.length > 0 ? "error" : "good",
+      `${count(verified.rows)} rows were verified: ${faults.join(", ") || "all correct"}.`]);
   }
   if (run.conditions_refused > 0) found.push(
-    `${count(run.conditions_refused)} conditional updates were not applied because of contention.`);
-  if (run.missing > 0) found.push(`${count(run.missing)} reads found no row.`);
-  if (run.backlog > run.requests / 1000) found.push(
-    `The rate was not reached: ${count(run.backlog)} requests were due and never sent.`);
-  const mean = (field) => {
-    const values = over(run, field).map((point) => point[1]);
-    return values.reduce((sum, value) => sum + value, 0) / (values.length || 1);
-  };
-  const threads = run.threads ?? 1;
-  if (mean(8) > 0.9 * threads) found.push(`The client was the bottleneck: it used ${mean(8).toFixed(1)} of its ` +
-    `${threads} ${threads > 1 ? "threads" : "thread"}. Try more --threads.`);
-  if (run.processors && mean(7) + mean(8) > 0.9 * run.processors) found.push(
-    `The CPUs were saturated: server and client together used ${(mean(7) + mean(8)).toFixed(1)} of ` +
-    `${run.processors} CPUs.`);
-  if (run.disk?.share > 0.8) found.push(`The disk may have been the bottleneck: utilization was ${use(run.disk)}.`);
-  if (run.network?.share > 0.8) found.push(`The network was the bottleneck: utilization was ${use(run.network)}.`);
-  return found;
+    ["plain", `${count(run.conditions_refused)} conditional updates were not applied because of contention.`]);
+  return [...found, ...(run.warnings ?? []).map((text) => ["warning", text])];
 }
 
-function table() {
-  const settings = [...new Set(runs.flatMap((run) => Object.keys(run)))].filter((key) => !known.has(key));
-  const rows = [["started", (run) => new Date(run.started_ms).toLocaleString()], ["target", (run) => run.target ?? ""],
-    ...settings.map((key) => [key.replaceAll("_", " "), (run) => String(run[key] ?? "")]),
-    ["requests", (run) => run.requests.toLocaleString()], ["requests/s", (run) => count(run.requests_per_second)],
-    ...["p50", "p90", "p99", "p99.9", "max"].map((key) => [key, (run) => time(run.latency_us[key])]),
-    ["errors", (run) => run.errors.toLocaleString()],
-    ["server CPU time per request", (run) => run.server_cpu_us === null ? "" : time(run.server_cpu_us)],
-    ["client CPU time per request", (run) => run.client_cpu_us === null ? "" : time(run.client_cpu_us)],
+// A row is [title, ...cells]. With `marksDifferences`, rows whose cells differ stand out.
+function table(caption, head, rows, marksDifferences = false) {
+  if (rows.length === 0) return "";
+  const body = rows.map(([title, ...cells]) => make("tr", marksDifferences && new Set(cells).size > 1 ? { class: "differs" } : {},
+    make("th", { scope: "row" }, title), ...cells.map((cell) => make("td", {}, cell?.toLocaleString() ?? "–"))));
+  return make("div", { class: "scroll", tabindex: "0" }, make("table", {}, make("caption", {}, caption),
+    make("thead", {}, make("tr", {}, ...["", ...head].map((title) => make("th", { scope: "col" }, title)))),
+    make("tbody", {}, ...body)));
+}
+
+// A column for each run, without the rows that no run has a value for.
+const byRun = (rows) => rows.map(([title, value]) => [title, ...runs.map(value)])
+  .filter((row) => row.slice(1).some((cell) => cell !== undefined && cell !== null));
+
+function results() {
+  const kinds = [...new Set(runs.flatMap((run) => Object.keys(run.errors_by_kind ?? {})))];
+  return table("Results", runNames, byRun([
+    ["throughput", (run) => `${count(run.requests_per_second)}/s`], ["requests", (run) => run.requests],
+    ...percentileKeys.map((key) => [`${key} latency`, (run) => latency(run, key)]), ["errors", (run) => run.errors],
+    ...kinds.map((kind) => [`errors: ${kind.replaceAll("_", " ")}`, (run) => run.errors_by_kind?.[kind]]),
+    ["stale values", (run) => run.verified?.old], ["lost rows", (run) => run.verified?.lost],
+    ["wrong values", (run) => run.verified?.wrong], ["reads without a row", (run) => run.missing || null],
+    ["requests due and not sent", (run) => run.backlog || null],
+    ["server CPU per request", (run) => run.server_cpu_us && time(run.server_cpu_us)],
+    ["client CPU per request", (run) => run.client_cpu_us && time(run.client_cpu_us)],
     ["disk utilization", (run) => use(run.disk)], ["network utilization", (run) => use(run.network)],
-    ["machine", (run) => run.machine ?? ""]];
-  const head = make("tr", {}, make("th", { scope: "col" }), ...runs.map((run, index) =>
-    make("th", { scope: "col" }, name(run, index))));
-  const body = rows.map(([title, value], index) => {
-    const texts = runs.map(value);
-    const isSetting = index > 1 && index < 2 + settings.length;
-    return make("tr", isSetting && new Set(texts).size > 1 ? { class: "differs" } : {},
-      make("th", { scope: "row" }, title), ...texts.map((text) => make("td", {}, text)));
-  });
-  return make("div", { class: "scroll", tabindex: "0" }, make("table", {}, make("caption", {}, "All results"),
-    make("thead", {}, head), make("tbody", {}, ...body)));
+    ["started", (run) => new Date(run.started_ms)]]));
 }
 
-// What each kind of request of a run took.
-function operations(run) {
-  const kinds = Object.entries(run.operations ?? {});
-  if (kinds.length === 0) return [];
-  const head = ["", "requests", "p50", "p90", "p99", "p99.9", "max"].map((title) => make("th", { scope: "col" }, title));
-  return [make("div", { class: "scroll", tabindex: "0" }, make("table", {}, make("caption", {}, "By operation"),
-    make("thead", {}, make("tr", {}, ...head)),
-    make("tbody", {}, ...kinds.map(([kind, part]) => make("tr", {}, make("th", { scope: "row" }, kind),
-      make("td", {}, part.requests.toLocaleString()),
-      ...["p50", "p90", "p99", "p99.9", "max"].map((key) => make("td", {}, time(part.latency_us[key]))))))))];
+// The operations, coordinators and statements of one run.
+function details(run, suffix) {
+  const coordinators = Object.entries(run.setup?.coordinators ?? {});
+  const sent = coordinators.reduce((sum, [, requests]) => sum + requests, 0);
+  return [
+    table("By operation" + suffix, ["requests", ...percentileKeys], Object.entries(run.operations ?? {})
+      .map(([kind, part]) => [kind, part.requests, ...percentileKeys.map((key) => latency(part, key))])),
+    table("By coordinator" + suffix, ["requests sent", "share"],
+      coordinators.map(([address, requests]) => [address, requests, `${Math.round(100 * requests / (sent || 1))} %`])),
+    run.setup ? make("section", { class: "statements" }, make("h2", {}, "Statements" + suffix),
+      ...statements(run).map((text) => make("pre", {}, text))) : ""];
+}
+
+function charts(run, suffix) {
+  const lines = (points) => runs.map((each, index) => ({ label: runNames[index], colour: colour(index), points: points(each) }));
+  // A second without a successful request has no latency.
+  const latencies = (each, field) => over(each, field).filter((point) => point[1] > 0);
+  const shade = (other) => `color-mix(in srgb, ${colour(chosen)} 50%, var(${other}))`;
+  const levels = [["p50", 3, shade("--card")], ["p99", 4, colour(chosen)], ["p99.9", 5, shade("--ink")]];
+  const errors = runs.flatMap((_, index) => errorsOf(index));
+  const isComparison = runs.length > 1;
+  const processors = isComparison ? lines((each) => over(each, 7)) : [
+    { label: "server", colour: colour(0), points: over(run, 7) }, { label: "client", colour: "var(--soft)", points: over(run, 8) }];
+  return make("div", { class: "charts" },
+    chart("Throughput (requests/s)", lines((each) => over(each, 1)), { x: seconds, y: axisNumber, errors }),
+    isComparison ? chart("p99 latency", lines((each) => latencies(each, 4)), { isLog: true, x: seconds, y: time, errors }) : "",
+    chart("Latency" + suffix, levels.map(([label, field, ink]) => ({ label, colour: ink, points: latencies(run, field) })),
+      { isLog: true, x: seconds, y: time, errors: errorsOf(chosen) }),
+    chart("Latency by percentile",
+      lines((each) => (each.percentiles ?? []).filter(([percentile, value]) => percentile < 100 && value > 0)
+        .map(([percentile, value]) => [nines(percentile), value])),
+      { isLog: true, x: (value) => `p${+(100 - 100 / 10 ** value).toPrecision(6)}`, y: time, steps: [0, 1, 2, 3, 4, 5] }),
+    chart(isComparison ? "Server CPU (cores)" : "CPU (cores)", processors, { x: seconds, y: axisNumber, errors }),
+    runs.some(hasErrors) ? chart("Errors per second", lines((each) => over(each, 2)), { x: seconds, y: axisNumber }) : "");
 }
 
 function show() {
-  const run = runs[chosen];
-  const figures = [["requests/s", count(run.requests_per_second)], ["p50 latency", time(run.latency_us.p50)],
-    ["p99 latency", time(run.latency_us.p99)], ["p99.9 latency", time(run.latency_us["p99.9"])],
-    ["max latency", time(run.latency_us.max)], ["errors", count(run.errors)]];
-  const choice = make("fieldset", { class: "runs", "aria-label": "Runs" }, ...runs.map((each, index) => {
+  const run = runs[chosen], { setup } = run;
+  const suffix = runs.length > 1 ? `: ${runNames[chosen]}` : "";
+  const figures = [["throughput", `${count(run.requests_per_second)}/s`],
+    ...["p50", "p99", "p99.9", "max"].map((key) => [`${key} latency`, latency(run, key)]), ["errors", count(run.errors)]];
+  const choice = make("fieldset", { class: "runs", "aria-label": "Runs" }, ...runNames.map((label, index) => {
     const input = make("input", { type: "radio", name: "run", ...(index === chosen ? { checked: "" } : {}) });
     input.onchange = () => { chosen = index; show(); document.querySelectorAll(".runs input")[index].focus(); };
-    return make("label", {}, input, dot(colour(index)), name(each, index));
+    return make("label", {}, input, dot(colour(index)), label);
   }));
-  const lines = (field) => runs.map((each, index) =>
-    ({ label: name(each, index), colour: colour(index), points: over(each, field) }));
-  const levels = [["p50", 3, "var(--low)"], ["p99", 4, "var(--mid)"], ["p99.9", 5, "var(--high)"]];
-  const processors = runs.length > 1 ? lines(7) : [
-    { label: "server", colour: "var(--c0)", points: over(run, 7) },
-    { label: "client", colour: "var(--c1)", points: over(run, 8) }];
   document.querySelector("main").replaceChildren(
-    make("h1", {}, `${run.workload} on ${run.target ?? "a node"}`),
-    make("p", {}, `${new Date(run.started_ms).toLocaleString()}, ${seconds(run.seconds)}, ${count(run.requests)} requests`),
-    ...(runs.length > 1 ? [choice] : []),
+    make("h1", {}, `${run.workload} on ${targets(run) || "a node"}`),
+    setup ? make("p", {}, [setup.server, `${setup.nodes ?? "unknown"} ${setup.nodes === 1 ? "node" : "nodes"}`,
+      `replication factor ${setup.replication}`, run.consistency, setup.durability].join(" · ")) : "",
+    make("p", {}, `${new Date(run.started_ms).toLocaleString()} · ${seconds(run.seconds)} · ${count(run.requests)} requests`),
+    runs.length > 1 ? choice : "",
     make("dl", { class: "figures" }, ...figures.map(figure)),
-    make("ul", { class: "notes" }, ...notes(run).map((text) => make("li", {}, text))),
-    make("div", { class: "charts" },
-      chart("Throughput", runs.length > 1 ? "All runs" : "Requests per second", lines(1), { x: seconds, y: count }),
-      chart("Latency", "",
-        levels.map(([label, field, ink]) => ({ label, colour: ink, points: over(run, field) })),
-        { isLog: true, x: seconds, y: time }),
-      chart("Latency by percentile", "Logarithmic percentile axis",
-        runs.map((each, index) => ({ label: name(each, index), colour: colour(index),
-          points: each.percentiles.map(([percentile, value]) => [nines(percentile), value]) })),
-        { isLog: true, x: (value) => `${+(100 - 100 / 10 ** value).toPrecision(6)} %`, y: time, steps: [0, 1, 2, 3, 4, 5] }),
-      chart("CPU cores in use", runs.length > 1 ? "Server" : "",
-        processors, { x: seconds, y: (value) => value.toFixed(value < 10 ? 1 : 0) })),
-    ...operations(run), table(),
+    make("ul", { class: "notes" }, ...notes(run).map(([severity, text]) => make("li", { class: severity }, text))),
+    charts(run, suffix), results(), ...details(run, suffix),
+    table("Setup", runNames, byRun([...settings, ["server processes measured", (each) => each.setup?.server_pids.length],
+      ["client machine", (each) => each.machine]]), true),
     make("footer", {}, "Measured with martlet bench. " +
       "In fixed-rate runs, latency is measured from each request's scheduled time."));
 }
