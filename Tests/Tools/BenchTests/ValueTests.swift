@@ -101,7 +101,7 @@ import Testing
         ("table: orders", "tabel: orders", "tabel"), ("name: at", "nam: at", "\"nam\""),
         ("fixed(20)", "twenty", "\"twenty\" is not a distribution"), ("fixed(1)/20", "fixed(1)", "is not a ratio"),
         ("UNLOGGED", "SOMETIMES", "SOMETIMES"), ("queries:", "queries: [", "not valid YAML"),
-        ("samerow", "same", "samerow or multirow"),
+        ("same", "own", "samerow or multirow"),
         ("cql: ", "sql: ", "\"sql\""),
     ])
     func whatIsWrongIsSaid(_ right: String, _ wrong: String, _ words: String) throws {
