@@ -177,6 +177,11 @@ def test_bench_puts_load_on_a_port_with_tls(encrypted):
     assert json.loads(next(line for line in report.splitlines() if line.startswith("{")))
 
 
+def test_bench_trusts_the_file_in_ssl_certfile(encrypted, monkeypatch):
+    monkeypatch.setenv("SSL_CERTFILE", str(AUTHORITY))
+    martlet("bench", "write", f"127.0.0.1:{encrypted.port}", "--ssl", "--count", 10, "--warmup", "0s", "--connections", 1)
+
+
 # The admin port
 
 

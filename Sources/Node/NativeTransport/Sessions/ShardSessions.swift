@@ -2,6 +2,7 @@ package import CQL
 package import Environment
 package import Logging
 package import NodeCore
+import Primitives
 package import Query
 import Synchronization
 
@@ -90,6 +91,7 @@ package final class ShardSessions: ClientSessions, @unchecked Sendable {
     /// What clients are told that the server knows.
     var supportedOptions: [String: [String]] {
         var options: [String: [String]] = SupportedOptions.standard(languageVersion: ServerVersions.cql)
+        options["MARTLET_RELEASE"] = [Release.name]
         let methods: [AccessOptions.Method] = authenticator?.options.methods ?? []
         if methods.count > 1 { options["AUTHENTICATORS"] = methods.map(\.rawValue) }
         // Drivers that know shards by ScyllaDB's options send each request over a connection of the shard that has the row:
