@@ -235,6 +235,7 @@ private final class KeeperGather: Awaited<KeeperGatherEnd>, ReplyReceiver, @unch
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         switch failure {
+        case .refused(_, ReplicaFailure.timedOut.rawValue, _): timeIsUp()
         case .refused(_, let code, _): fail(node, ReplicaFailure(rawValue: code) ?? .unknown)
         // It may have been kept before the connection broke.
         case .unreachable: finish(.lost(node))

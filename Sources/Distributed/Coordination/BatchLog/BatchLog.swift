@@ -120,6 +120,10 @@ package final class BatchLog: Sendable {
 
     /// Keeps a batch; it is durable when this returns.
     func store(_ batch: StoredBatch) async throws {
+        // A replay would take a table that this node has not heard of for a dropped one, and write only part of the batch.
+        if let epoch = batch.schemaEpoch, epoch > node.shards[0].admission.schemaEpoch {
+            try await node.run(on: 0) { try await $0.waitForSchema(epoch) }
+        }
         let now: Int64 = clock.next()
         // A table that is created again after `now` is recognized at the replay, by its time.
         for mutation in batch.mutations {

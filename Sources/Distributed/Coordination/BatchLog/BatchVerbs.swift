@@ -51,7 +51,7 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
                 link.output.write(stamp)
                 link.end()
             } catch {
-                messages.fail(reply, code: ReplicaFailure.unknown.rawValue, reason: "\(error)")
+                messages.fail(reply, code: ReplicaError.reason(error).rawValue, reason: "\(error)")
             }
         }
     }

@@ -217,7 +217,7 @@ public final class ReplicaShard: @unchecked Sendable {
         }
     }
 
-    private func waitForSchema(_ epoch: UInt64) async throws(ReplicaError) {
+    func waitForSchema(_ epoch: UInt64) async throws(ReplicaError) {
         guard epoch > admission.schemaEpoch else { return }
         let limit: Duration = .nanoseconds(ReplicaShard.patienceNanoseconds)
         guard await schema.wait(for: epoch, within: limit, on: store.loop) else { throw .schemaBehind(epoch) }

@@ -1,10 +1,11 @@
 import Cluster
-import Coordination
 import DataModel
 import Environment
 import Primitives
 import SimulatedHost
 import Testing
+
+@testable import Coordination
 
 /// Logged batches over several partitions, with coordinators and replicas that die on the way.
 @Suite struct BatchTests {
@@ -123,6 +124,21 @@ import Testing
                 try await node.writeBatch(BatchTests.values(2, "y"), at: test.time, .quorum)
             }
             #expect(try await node.own("k0") == (victims.count == 1 ? "y" : "x"))
+        }
+    }
+
+    @Test func aKeeperNeedsTheSchemaOfTheBatch() throws {
+        let test = CoordinatedWorld(seed: 6)
+        try test.run { test in
+            let node = try #require(test.nodes[0])
+            let batch = StoredBatch(
+                id: .timeBased(timestamp: 1, low: 1), mutations: [ReplicaWorld.mutation("a", "x", at: 1)],
+                schemaEpoch: 99)
+            await #expect(throws: ReplicaError.schemaBehind(99)) { try await node.batchLog.store(batch) }
+            #expect(node.batchLog.batchCount == 0)
+            for shard in node.replica.shards { shard.reachSchema(epoch: 99) }
+            try await node.batchLog.store(batch)
+            #expect(node.batchLog.batchCount == 1)
         }
     }
 
