@@ -3,7 +3,7 @@ import Primitives
 /// A day of one node's samples and events, in bounded space. A pure value.
 ///
 /// Every sample is added to each tier. An interval in which the node did not run has no sample, which tells an outage
-/// from idleness. Tiers are bounded by count and not by age, so a clock that jumps ahead deletes nothing.
+/// from idleness. Tiers are bounded by count and not by age, so a clock that jumps deletes nothing.
 struct MetricHistory: Sendable, Equatable {
     struct Tier: Sendable {
         let stepSeconds: UInt64
@@ -23,7 +23,7 @@ struct MetricHistory: Sendable, Equatable {
     static let eventLimit: Int = 100
     private static let version: UInt8 = 1
 
-    /// By tier, oldest first.
+    /// By tier, in the order of recording.
     private var series: [[MetricSample]] = MetricHistory.tiers.map { _ in [] }
     private(set) var events: [HistoryEvent] = []
 
@@ -55,13 +55,11 @@ struct MetricHistory: Sendable, Equatable {
         for (index, tier) in Self.tiers.enumerated() {
             var aligned: MetricSample = sample
             aligned.seconds -= sample.seconds % tier.stepSeconds
-            // The clock was set back: these samples are now in the future.
-            while let last: MetricSample = series[index].last, last.seconds > aligned.seconds {
-                series[index].removeLast()
-            }
             if series[index].last?.seconds == aligned.seconds {
                 series[index][series[index].count - 1].add(aligned)
             } else {
+                // A clock that was set back passes through the same intervals again.
+                series[index].removeAll { $0.seconds == aligned.seconds }
                 if series[index].count == tier.capacity { series[index].removeFirst() }
                 series[index].append(aligned)
             }
@@ -80,6 +78,9 @@ struct MetricHistory: Sendable, Equatable {
     /// The samples of the tier with this step, from the one that contains `since`; none if there is no such tier.
     func samples(stepSeconds: UInt64, since: UInt64) -> [MetricSample] {
         guard let index: Int = Self.tiers.firstIndex(where: { $0.stepSeconds == stepSeconds }) else { return [] }
-        return series[index].filter { $0.seconds >= since - since % stepSeconds }
+        // After the clock was set back, earlier samples lie in the future. They reappear if it is corrected.
+        let end: UInt64 = series[index].last?.seconds ?? 0
+        return series[index].filter { $0.seconds >= since - since % stepSeconds && $0.seconds <= end }
+            .sorted { $0.seconds < $1.seconds }
     }
 }

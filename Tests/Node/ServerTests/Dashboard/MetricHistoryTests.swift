@@ -35,6 +35,17 @@ import Testing
         #expect(history.samples(stepSeconds: 5, since: 0).map(\.seconds) == [100, 110])
     }
 
+    @Test func survivesAClockThatIsBrieflyBehind() throws {
+        var history = MetricHistory()
+        for each in [sample(90_000), sample(90_300), sample(90_600), sample(0)] { history.add(each) }
+        history = try MetricHistory(bytes: history.bytes)
+        history.add(sample(90_600))
+        for tier in MetricHistory.tiers {
+            let samples: [MetricSample] = history.samples(stepSeconds: tier.stepSeconds, since: 0)
+            #expect(samples.map(\.seconds) == [0, 90_000, 90_300, 90_600])
+        }
+    }
+
     @Test func schemaChangesDoNotDisplaceFailures() {
         var history = MetricHistory()
         history.add(event(0, .down))
