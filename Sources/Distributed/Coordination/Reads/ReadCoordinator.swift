@@ -129,7 +129,8 @@ package final class ReadCoordinator: @unchecked Sendable {
             let left: UInt32 = timeoutMilliseconds > passed ? timeoutMilliseconds - passed : 1
             let isLast: Bool = count >= ReadCoordinator.truncationPatience
             let round = Round(
-                request: request, plan: plan, level: level, timeoutMilliseconds: left, trace: trace, isLast: isLast)
+                request: request, plan: plan, level: level, timeoutMilliseconds: left, trace: trace, isLast: isLast,
+                repairDeadlineSeconds: host.time.wallSeconds + Int64(left / 1_000) + Round.repairSlackSeconds)
             do {
                 if let page = try await self.page(round, policy, without: refusing) { return page }
             } catch let refusal as RepairRefusal {
@@ -203,6 +204,10 @@ package final class ReadCoordinator: @unchecked Sendable {
         let trace: RequestTrace?
         /// Whether this is not asked again, however much the table is truncated meanwhile.
         let isLast: Bool
+        /// No rows are sent after this: they may have been deleted and purged while this node was paused.
+        let repairDeadlineSeconds: Int64
+
+        static let repairSlackSeconds: Int64 = 30
     }
 
     /// The replicas to read from, best first: as many as the level needs, of those that count for it.
@@ -445,6 +450,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         _ repair: ReadRepair, to target: NodeID, at position: Int, _ round: Round, _ gather: RepairGather
     ) {
         gather.begin()
+        guard host.time.wallSeconds <= round.repairDeadlineSeconds else { return gather.end(isDone: false) }
         guard target != view.local else {
             let node: NodeReplica = self.node
             let trace: RequestTrace? = round.trace
@@ -463,36 +469,5 @@ package final class ReadCoordinator: @unchecked Sendable {
         guard outcome == .ready else { return gather.refuse(position) }
         repair.write(to: &link.output)
         link.end()
-    }
-}
-
-/// Waits for all mutations of a read repair. Confined to its loop; `Sendable` is unchecked for that reason.
-private final class RepairGather: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
-    /// One more than there are mutations, until all have been sent.
-    private var openCount = 1
-    /// Positions of the replicas that have failed, other than by silence.
-    private(set) var refusing: UInt64 = 0
-
-    func begin() { openCount += 1 }
-
-    func end(isDone: Bool) {
-        openCount -= 1
-        if openCount == 0 || !isDone { finish(isDone) }
-    }
-
-    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) { end(isDone: true) }
-    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
-        if case .timedOut = failure { end(isDone: false) } else { refuse(Int(truncatingIfNeeded: tag)) }
-    }
-
-    func refuse(_ position: Int) {
-        refusing |= 1 << UInt64(position & 63)
-        end(isDone: false)
-    }
-
-    /// Whether all were applied.
-    func allEnded() async -> Bool {
-        end(isDone: true)
-        return await wait()
     }
 }

@@ -39,6 +39,22 @@ import Testing
         }
     }
 
+    /// The rows may have been deleted and purged while the coordinator was paused.
+    @Test(arguments: [false, true]) func onlyATimelyReadRepairs(isLate: Bool) throws {
+        try ReplicaWorld(seed: 1).run { test in
+            let coordinator = try #require(test.nodes[0])
+            test.machines[1].disk.faults.latency = SimulatedLatency(
+                minimum: .milliseconds(100), maximum: .milliseconds(100))
+            try await test.nodes[1]?.applyUnsynced("a", "old", at: test.time)
+            _ = test.machines[0].host.loops[0].schedule(after: .milliseconds(50)) {
+                if isLate { test.machines[0].time.jump(byMicroseconds: 120_000_000) }
+            }
+            let expected: String? = isLate ? nil : "old"
+            #expect((try? await coordinator.read("a", .all)) == expected)
+            for index in [0, 2] { #expect(try await test.nodes[index]?.own("a") == expected) }
+        }
+    }
+
     @Test func whatTheLogHasRefusedIsNotShown() throws {
         let test = ReplicaWorld(seed: 2)
         try test.run { test in
