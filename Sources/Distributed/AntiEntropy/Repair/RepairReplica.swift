@@ -132,10 +132,12 @@ package final class RepairReplica: Sendable {
         if present.contains(coordinator) { return }
         let now: Int64 = host.time.wallSeconds
         // A node that has become the only replica purges without repairs.
-        let watermark: Int64 = present.count == 1 ? now : watermarks.watermark(table: table, tokens: tokens)
-        guard watermark > TokenSeconds.never, watermark <= now else { return }
-        let start: Int64 = open.latestStartSeconds(at: token, in: table, of: coordinator) ?? .min
-        guard start < min(watermark, purgedBefore(table)) else { return }
+        let watermark: Int64 =
+            present.count == 1 ? now : watermarks.highestWatermark(table: table, token: token, nowSeconds: now)
+        // A repair that is not open began before a restart, and nothing tells what was purged since.
+        let start: Int64? = open.latestStartSeconds(at: token, in: table, of: coordinator)
+        if let start, start >= watermark { return }
+        guard start ?? .min < purgedBefore(table) else { return }
         throw Refusal(
             code: RepairReplica.refusesFailure,
             reason: "It may have purged tombstones since this repair began; run the repair again")

@@ -15,6 +15,8 @@ package final class RepairWatermarks: Sendable {
     package let holds: PurgeHolds
     private let known: TokenSecondsRecord
     private let provisional: Mutex<[UUID: TokenRanges]> = Mutex([:])
+    /// What repairs have noted since this process started. Unlike `known`, it is never voided.
+    private let noted: Mutex<[UUID: TokenSeconds]> = Mutex([:])
 
     private static let magic: UInt32 = 0x4D4C_5257
 
@@ -32,7 +34,16 @@ package final class RepairWatermarks: Sendable {
 
     /// Takes note of that all replicas were equal. Called on any loop.
     package func note(_ table: UUID, _ tokens: ClosedRange<Token>, repairedAtSeconds seconds: Int64) {
+        noted.withLock { $0[table, default: TokenSeconds()].raise(tokens, to: seconds) }
         known.change(table) { $0.raise(tokens, to: seconds) }
+    }
+
+    /// The latest watermark by which this process may have purged at a token, even if it was voided since.
+    /// Watermarks from the future purge nothing.
+    func highestWatermark(table: UUID, token: Token, nowSeconds: Int64) -> Int64 {
+        let former: Int64 = noted.withLock { $0[table]?.seconds(of: token) } ?? TokenSeconds.never
+        let present: Int64 = watermark(table: table, tokens: token...token)
+        return [former, present].filter { $0 <= nowSeconds }.max() ?? TokenSeconds.never
     }
 
     /// Takes over what a node knew before everything was fetched from it that it had of some ranges: whatever was on all
@@ -102,6 +113,7 @@ package final class RepairWatermarks: Sendable {
     /// Forgets the tables that are not among these.
     package func keep(only tables: Set<UUID>) {
         known.keep(only: tables)
+        noted.withLock { noted in noted = noted.filter { tables.contains($0.key) } }
         holds.keep(only: tables)
     }
 

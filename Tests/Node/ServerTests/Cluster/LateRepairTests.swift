@@ -54,13 +54,24 @@ import Testing
         }
     }
 
-    @Test func aReplicaThatMayHavePurgedLaterTombstonesRefusesTheRows() throws {
+    @Test func aReplicaThatHasRestartedRefusesTheRows() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1, 'b': 1") { nodes in
+            let request = try await prepare(nodes).request
+            try await nodes.kill(0)
+            try await nodes.restart(0)
+            let refusal = await #expect(throws: MessageFailure.self) { try await ask(nodes, .repairApply, request) }
+            #expect(String(describing: refusal).contains("purged tombstones"))
+        }
+    }
+
+    @Test(arguments: [false, true]) func aReplicaThatMayHavePurgedLaterTombstonesRefusesTheRows(isVoided: Bool) throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1, 'b': 1") { nodes in
             let (table, request) = try await prepare(nodes)
             try await nodes.wait(10)
             let repairedAt = nodes.cluster.clients.host.time.wallSeconds - 3
             try await nodes[0].carryOut {
                 $0.parts.repair.watermarks.note(table, .minimum ... .maximum, repairedAtSeconds: repairedAt)
+                if isVoided { $0.parts.repair.watermarks.forget(table) }
             }
             _ = try await ask(nodes, .repairApply, request)
             try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
