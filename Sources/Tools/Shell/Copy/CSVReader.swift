@@ -65,9 +65,15 @@ package struct CSVReader {
     private var quoteLine: Int = 1
     /// The line of a quote that is not closed. Neither its row nor any later one is returned.
     package private(set) var unclosedQuoteLine: Int?
-    private(set) var hasEscapes: Bool = false
+    private var firstEscapeLine: Int?
+    /// Whether a quoted field contains a quote that is not escaped, which COPY TO never writes.
+    private var hasUnescapedQuotes: Bool = false
     /// The first line on which the escape character precedes a character that needs none, as in `C:\temp`.
-    private(set) var strayEscapeLine: Int?
+    private var needlessEscapeLine: Int?
+
+    var hasEscapes: Bool { firstEscapeLine != nil }
+    /// The first line with an escape character that was probably meant as text.
+    var strayEscapeLine: Int? { needlessEscapeLine ?? (hasUnescapedQuotes ? firstEscapeLine : nil) }
 
     package init(_ dialect: CSVDialect) {
         self.dialect = dialect
@@ -133,6 +139,7 @@ package struct CSVReader {
                 field.append(byte)
             }
         case .behindQuote:
+            if byte != dialect.delimiter, byte > UInt8(ascii: " ") { hasUnescapedQuotes = true }
             // A doubled quote is one of the text; anything else has ended the quotes.
             if byte == dialect.quote {
                 field.append(byte)
@@ -145,9 +152,9 @@ package struct CSVReader {
                 return stepInPlain(byte)
             }
         case .plainEscape, .quotedEscape:
-            hasEscapes = true
-            if strayEscapeLine == nil, byte != dialect.escape, byte != dialect.quote, byte != dialect.delimiter {
-                strayEscapeLine = byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") ? line - 1 : line
+            firstEscapeLine = firstEscapeLine ?? line
+            if needlessEscapeLine == nil, byte != dialect.escape, byte != dialect.quote, byte != dialect.delimiter {
+                needlessEscapeLine = byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r") ? line - 1 : line
             }
             field.append(byte)
             place = place == .plainEscape ? .plain : .quoted

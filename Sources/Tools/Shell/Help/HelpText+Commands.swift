@@ -78,6 +78,7 @@ extension HelpText {
 
             At ---MORE---, Space or Enter shows the next screen and b the previous one.
             The arrow keys scroll by lines and sideways, and q stops.
+            If $PAGER is set, that program shows long results instead.
             """),
         HelpTopic(
             "SERIAL", aliases: ["SERIAL CONSISTENCY"],

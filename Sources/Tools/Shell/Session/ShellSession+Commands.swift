@@ -23,7 +23,8 @@ extension ShellSession {
             say("Current serial consistency level is \(settings.serialConsistency.name).")
         case .tracing(let choice):
             settings.isTracing = switched(settings.isTracing, choice, "TRACING", "Tracing")
-        case .expand(.off) where isInteractive && !settings.isExpanded && settings.isExpandedWhenWide:
+        case .expand(.off)
+        where (isInteractive || screenWidth != nil) && !settings.isExpanded && settings.isExpandedWhenWide:
             settings.isExpandedWhenWide = false
             say("Disabled Expanded output, also of wide rows.")
         case .expand(let choice):

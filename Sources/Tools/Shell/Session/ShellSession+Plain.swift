@@ -12,11 +12,15 @@ extension ShellSession {
         if options.form == .csv { show(PlainRows.header(first.rows)) }
         var losses: CopyLosses = CopyLosses(CopyOptions())
         defer { for line in losses.warnings { terminal.writeError(line) } }
+        var hasBackslashes: Bool = false
+        defer { if hasBackslashes { terminal.writeError(PlainRows.backslashWarning.line) } }
         while true {
-            show(
+            let text: String =
                 options.form == .csv
-                    ? PlainRows.csv(page.rows, escapesFormulas: options.escapesFormulas, losses: &losses)
-                    : PlainRows.json(page.rows))
+                ? PlainRows.csv(page.rows, escapesFormulas: options.escapesFormulas, losses: &losses)
+                : PlainRows.json(page.rows)
+            show(text)
+            if options.form == .csv, text.utf8.contains(CSVDialect().escape) { hasBackslashes = true }
             guard let state = page.pagingState, let client else { return }
             next.pagingState = state
             page = try await client.query(statement, options: next)
@@ -27,6 +31,10 @@ extension ShellSession {
 
 /// Rows as text that programs read.
 enum PlainRows {
+    /// COPY FROM cannot tell two literal backslashes from an escaped one, so the export has to warn.
+    static let backslashWarning: CopyWarnings.Warning = CopyWarnings.Warning(
+        text: "the output contains backslashes. To keep them in COPY FROM", remedy: CopyWarnings.literalBackslashes)
+
     /// Quotes are doubled, as RFC 4180 has it and every spreadsheet reads it.
     private static let dialect: CSVDialect = {
         var dialect = CSVDialect()

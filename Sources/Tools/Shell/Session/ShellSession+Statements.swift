@@ -44,6 +44,8 @@ extension ShellSession {
         var tracingIDs: [UUID]
         /// The time spent drawing and waiting for keys, which is not part of the elapsed time.
         var displayNanoseconds: UInt64 = 0
+        /// Whether a page was fitted, so that later pages cannot continue under its header.
+        var hasFittedPage: Bool = false
 
         init(_ result: QueryResult) {
             self.warnings = result.warnings
@@ -93,7 +95,10 @@ extension ShellSession {
                 guard wantsMore else { return show("(stopped after fetching \(count) rows)\n") }
             }
             guard let state = page.pagingState, let client else { break }
-            if isInteractive, capturePath == nil, !asksForMore(&shown) { break }
+            if isInteractive, capturePath == nil, await !asksForMore(&shown) {
+                if pager == nil { break }
+                return show("(stopped after fetching \(count) rows)\n")
+            }
             next.pagingState = state
             page = try await client.query(statement, options: next, isTraced: isTraced)
             shown.add(page)
@@ -102,13 +107,16 @@ extension ShellSession {
     }
 
     /// Waits for the person to want the next page; false when they have seen enough.
-    private func asksForMore(_ shown: inout Shown) -> Bool {
-        if let height = pager?.height {
+    private func asksForMore(_ shown: inout Shown) async -> Bool {
+        if heldOutput?.isFull == false { return true }
+        if heldOutput == nil, let height = pager?.height {
             if settings.pageSize < height { pager?.pause() }
             return true
         }
         let started: UInt64 = host.time.monotonicNanoseconds
         defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
+        await showHeldOutput()
+        if Task.isCancelled { return false }
         terminal.write("---MORE---")
         guard terminal.enterRawMode() else {
             let line: [UInt8] = terminal.read()
@@ -124,54 +132,39 @@ extension ShellSession {
     func table(of rows: ResultRows) async -> ResultTable {
         let painter: ValuePainter = self.painter
         let kinds: [String: String] = painter.isColored ? await columnKinds(rows.columns) : [:]
-        let names: [StyledText] = rows.columns.map { column in
-            switch kinds[column.name] {
-            case "partition_key": painter.name(column.name, color: .red)
-            case "clustering": painter.name(column.name, color: .cyan)
-            case "static": painter.name(column.name, color: .white)
-            default: painter.name(column.name)
-            }
-        }
-        var drawn: [[StyledText]] = []
-        for row in rows {
-            var values: [StyledText] = []
-            for (index, column) in rows.columns.enumerated() {
-                if let bytes = row.bytes(at: index) {
-                    values.append(painter.text(of: bytes.span.bytes, type: column.type))
-                } else {
-                    values.append(painter.null)
-                }
-            }
-            drawn.append(values)
-        }
-        return ResultTable(names: names, rows: drawn)
+        return ResultTable(rows, kinds: kinds, painter: painter)
     }
 
     /// Shows one page of a result; false if the user quit the pager.
     private func show(_ rows: ResultRows, hasHeader: Bool, firstNumber: Int, _ shown: inout Shown) async -> Bool {
         let started: UInt64 = host.time.monotonicNanoseconds
         defer { shown.displayNanoseconds += host.time.monotonicNanoseconds &- started }
-        let text: String = draw(await table(of: rows), hasHeader: hasHeader, firstNumber: firstNumber)
+        let text: String = draw(await table(of: rows), hasHeader: hasHeader, firstNumber: firstNumber, &shown)
         return show(table: text, isFitted: settings.isExpanded || settings.isExpandedWhenWide)
     }
 
     /// Shows a table, which scrolls sideways unless it is fitted; false if the user quit the pager.
     func show(table text: String, isFitted: Bool) -> Bool {
-        if capturePath == nil, let wantsMore = pager?.write(text, scrollsSideways: !isFitted) { return wantsMore }
+        if !isFitted, let width = screenWidth { heldOutput?.note(table: text, screenWidth: width) }
+        if capturePath == nil, heldOutput == nil, let wantsMore = pager?.write(text, scrollsSideways: !isFitted) {
+            return wantsMore
+        }
         showBeside(text)
         return true
     }
 
-    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int) -> String {
+    private func draw(_ table: ResultTable, hasHeader: Bool, firstNumber: Int, _ shown: inout Shown) -> String {
         if settings.isExpanded, !table.rows.isEmpty {
             return table.drawnExpanded(firstNumber: firstNumber, screenWidth: screenWidth ?? .max)
         }
         if settings.isExpandedWhenWide, let width = screenWidth, table.width > width {
             if let plan = PlanTree(table) { return plan.drawn(fitting: width) }
-            // Scripts parse the rows of -e and -f even on a terminal, for example through `docker exec -t`.
-            if isInteractive { return table.drawn(fitting: width, firstNumber: firstNumber) }
+            if isInteractive || terminal.isInputTerminal {
+                shown.hasFittedPage = true
+                return table.drawn(fitting: width, firstNumber: firstNumber)
+            }
         }
-        return table.drawn(hasHeader: hasHeader, hasLastBlank: isInteractive)
+        return table.drawn(hasHeader: hasHeader || shown.hasFittedPage, hasLastBlank: isInteractive)
     }
 
     /// The part that columns have in the key of their table, for the colours of their names.

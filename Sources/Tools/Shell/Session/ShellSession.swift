@@ -61,6 +61,8 @@ package actor ShellSession {
     var sourceDepth = 0
     /// Takes the output while a typed statement runs.
     var pager: Pager?
+    /// Takes it instead when `$PAGER` is set.
+    var heldOutput: HeldOutput?
 
     package init(
         options: ShellOptions, isInteractive: Bool, terminal: any ShellTerminal, files: any ShellFiles, host: Host
@@ -190,11 +192,7 @@ package actor ShellSession {
     package func run(_ entry: ScriptReader.Entry, source: String?) async -> Outcome {
         errorPlace = source.map { "\($0):\(entry.line):" }
         let before: Int = complaintCount
-        pager = isInteractive && source == nil && settings.isPaging && options.form == .table ? Pager(terminal) : nil
-        defer {
-            pager?.finish()
-            pager = nil
-        }
+        startPager(isWanted: isInteractive && source == nil && settings.isPaging && options.form == .table)
         if let prefix = LevelPrefix(entry.text) {
             await run(prefix)
         } else if let command = ClientCommand.parse(entry.text) {
@@ -203,6 +201,7 @@ package actor ShellSession {
         } else {
             await run(statementOrCopy: entry.text)
         }
+        await finishPager()
         return complaintCount == before ? .succeeded : .failed
     }
 
@@ -222,7 +221,7 @@ package actor ShellSession {
     private func run(statementOrCopy text: String) async {
         switch CopyCommand.parse(text, defaults: options.configuration, keyspace: client?.keyspace) {
         case .success(let command):
-            pager = nil
+            await finishPager()
             await copy(command)
         case .failure(let fault): complain(fault.message)
         case nil: await run(statement: text)
@@ -260,6 +259,7 @@ package actor ShellSession {
     }
 
     private func display(_ text: String) {
+        if heldOutput?.append(text) != nil { return }
         if pager?.write(text, scrollsSideways: false) == nil { terminal.write(text) }
     }
 
@@ -288,6 +288,7 @@ package actor ShellSession {
 
     /// Tells that something failed.
     func complain(_ text: String) {
+        releaseHeldOutput()
         complaintCount += 1
         let words: String = (errorPlace ?? "") + text
         terminal.writeError((isColored ? TextColor.red.around(words) : words) + "\n")

@@ -81,6 +81,7 @@ extension CopyStatementTests {
     }
 
     @Test(arguments: [
+        (CQLType.int, #"1,"a\""b""#, "To keep them, use ESCAPE = '\"'."),
         (CQLType.int, "1,C:\\temp", "first in line 1 of '/a'. To keep them, use ESCAPE = '\"'."),
         (.int, "1, a", "use SKIPINITIALSPACE = true."), (.text, "k,v", "use HEADER = true."),
         (.timestamp, "20240304,a", "use DATETIMEFORMAT = '%Y%m%d'."),

@@ -79,6 +79,41 @@ import Testing
         #expect(run.output.contains("(100 rows)"))
     }
 
+    @Test(arguments: [(1, Int32(0), true), (30, 0, false), (30, 127, true)])
+    func longResultsGoToTheUsersPagerIfItWorks(count: Int, status: Int32, isShownByShell: Bool) throws {
+        let terminal = FakeTerminal(["SELECT a;\r"], isTerminal: true, rowCount: 10, pager: "less") { text in
+            #expect(text.contains("<29>") && text.contains("(30 rows)") && !text.contains("\u{1B}"))
+            return (status, text)
+        }
+        let run = try ShellRun(
+            terminal, options: { $0.isColored = true },
+            answer: { _ in Self.texts(["n"], (0..<count).map { ["<\($0)>"] }) })
+        #expect(run.output.contains("<0>") == isShownByShell && run.errors.contains("$PAGER") == (status != 0))
+    }
+
+    @Test func theUsersPagerGetsAnEndlessResultInParts() throws {
+        let run = try ShellRun(
+            FakeTerminal(["SELECT a;\r", "q"], isTerminal: true, rowCount: 10, pager: "less"),
+            answer: { _ in Self.texts(["n"], Array(repeating: ["x"], count: 5_000), next: [1]) })
+        #expect(run.output.contains("(stopped after fetching 10000 rows)"))
+    }
+
+    @Test(arguments: [(true, "", true), (true, "EXPAND OFF;", false), (false, "", false)])
+    func scriptsFitTablesOnATerminal(isTerminal: Bool, start: String, isFitted: Bool) throws {
+        let long = String(repeating: "x", count: 90)
+        let run = try ShellRun(
+            FakeTerminal(isTerminal: isTerminal), options: { $0.statements = start + "SELECT a" },
+            answer: { _ in Self.texts(["a", "b"], [["1", long]]) })
+        #expect(run.status == 0 && run.output.contains(long) != isFitted)
+    }
+
+    @Test(arguments: [#"\\host"#, "host"])
+    func csvOutputWarnsOfBackslashes(value: String) throws {
+        let run = try ShellRun(
+            FakeTerminal(["SELECT a;"]), options: { $0.form = .csv }, answer: { _ in Self.texts(["a"], [[value]]) })
+        #expect(run.output == "a\n\(value)\n" && run.errors.contains("ESCAPE") == (value != "host"))
+    }
+
     @Test func thePagerScrollsBack() throws {
         #expect(try page(["SELECT a;\r", " ", "b", "q"]).output.ranges(of: "<5>\n---MORE---").count == 2)
     }

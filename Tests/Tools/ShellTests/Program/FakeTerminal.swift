@@ -18,6 +18,7 @@ final class FakeTerminal: ShellTerminal {
     let isOutputTerminal: Bool
     let columnCount: Int? = 80
     let rowCount: Int?
+    private let pager: String?
     /// Turns the text into the exit status of an editor and what it saves.
     private let editor: @Sendable (String) -> (Int32, String)
     private let interruptsAtEnd: Bool
@@ -26,9 +27,10 @@ final class FakeTerminal: ShellTerminal {
     /// - Parameter interruptsAtEnd: whether the person presses Ctrl-C when the program waits for more than there is.
     init(
         _ input: [String] = [], isTerminal: Bool = false, interruptsAtEnd: Bool = false, rowCount: Int? = nil,
-        editor: @escaping @Sendable (String) -> (Int32, String) = { (0, $0) }
+        pager: String? = nil, editor: @escaping @Sendable (String) -> (Int32, String) = { (0, $0) }
     ) {
         self.rowCount = rowCount
+        self.pager = pager
         self.editor = editor
         self.interruptsAtEnd = interruptsAtEnd
         self.isInputTerminal = isTerminal
@@ -40,7 +42,7 @@ final class FakeTerminal: ShellTerminal {
     var errors: String { state.withLock { $0.errors } }
     var isRaw: Bool { state.withLock { $0.isRaw } }
 
-    func environmentVariable(_ name: String) -> String? { name == "HOME" ? "/home" : nil }
+    func environmentVariable(_ name: String) -> String? { name == "HOME" ? "/home" : name == "PAGER" ? pager : nil }
 
     /// The answer is what is typed next.
     func ask(_ question: String, isSecret: Bool) -> String? {

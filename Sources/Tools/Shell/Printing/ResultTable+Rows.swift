@@ -1,0 +1,29 @@
+import CQL
+import Driver
+
+extension ResultTable {
+    /// Formats a page of a result. `kinds` has the role of each column in its table, which colours its name.
+    init(_ rows: ResultRows, kinds: [String: String], painter: ValuePainter) {
+        let names: [StyledText] = rows.columns.map { column in
+            switch kinds[column.name] {
+            case "partition_key": painter.name(column.name, color: .red)
+            case "clustering": painter.name(column.name, color: .cyan)
+            case "static": painter.name(column.name, color: .white)
+            default: painter.name(column.name)
+            }
+        }
+        var drawn: [[StyledText]] = []
+        for row in rows {
+            var values: [StyledText] = []
+            for (index, column) in rows.columns.enumerated() {
+                if let bytes = row.bytes(at: index) {
+                    values.append(painter.text(of: bytes.span.bytes, type: column.type))
+                } else {
+                    values.append(painter.null)
+                }
+            }
+            drawn.append(values)
+        }
+        self.init(names: names, rows: drawn)
+    }
+}
