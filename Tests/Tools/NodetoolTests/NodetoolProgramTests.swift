@@ -295,6 +295,11 @@ private struct Run: Equatable, Sendable {
         #expect(result.status == 1 && result.asked == [])
     }
 
+    @Test func aCheckThatMaySkipRangesIsRefused() throws {
+        let result: Run = try run("repair", "--preview", "--force", "--fail-on-differences", answer: Self.repairing)
+        #expect(result.status == 1 && result.asked == [])
+    }
+
     @Test func progressIsNotRepeated() throws {
         let answer = Self.operation(["k.t", "k.t", "k.u", "k.u"], result: .object([]))
         #expect(try run("import", "--progress", "/restore", answer: answer).errors.split(separator: "\n").count == 3)

@@ -37,8 +37,11 @@ final class ClusterRepairSlot: Sendable {
             guard let bytes = try await withFile(parts, { try await $0.load() }), !bytes.isEmpty else { return nil }
             return try RepairCheckpoint(decoding: bytes.span.bytes)
         } catch {
+            var cause: String = "\(error)"
+            // That error's own advice, to replace the node, is for files that the node cannot do without.
+            if case MetadataError.damaged(let path, let reason) = error { cause = "\(path) is corrupt (\(reason))" }
             throw .unavailable(
-                "The progress of the last cluster repair cannot be read: \(error). Start again with "
+                "The progress of the last cluster repair cannot be read: \(cause). Start again with "
                     + "'nodetool repair --cluster'.")
         }
     }

@@ -80,6 +80,11 @@ enum RepairCommands {
         if call.has("--fail-on-differences"), !showsPreview {
             throw .invalid("--fail-on-differences requires --preview or --validate, in the foreground.")
         }
+        if call.has("--fail-on-differences"), call.has("-force") {
+            throw .invalid(
+                "--fail-on-differences cannot be combined with --force, which may leave ranges uncompared. "
+                    + "Select the replicas with --in-hosts instead.")
+        }
         if call.has("--details"), !showsPreview, !call.has("--status") {
             throw .invalid("--details requires --status, or --preview or --validate in the foreground.")
         }

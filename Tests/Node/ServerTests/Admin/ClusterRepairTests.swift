@@ -95,6 +95,19 @@ import Testing
         }
     }
 
+    @Test func aCorruptCheckpointOnlyNeedsANewRepair() throws {
+        try drifted().run { cluster in
+            _ = try await cluster.operate("/repair/cluster", ["keyspace": "k"])
+            for name in ["cluster-repair", "cluster-repair.copy"] {
+                cluster.nodes[0].machine.disk.flipBit(0, ofByte: 0, in: "/data/metadata/\(name)")
+            }
+            let error: String = try await cluster.look("/repair/status")["cluster_repair"]["error"].plainText
+            #expect(error.contains("is corrupt") && !error.contains("replace"))
+            #expect(try await cluster.operate("/repair/cluster", ["keyspace": "k"]).state == .done)
+            #expect(try await cluster.look("/repair/status")["cluster_repair"] == .null)
+        }
+    }
+
     @Test func aRepairIsResumedAfterItsCoordinatorLostPower() throws {
         try drifted().run { cluster in
             try await cluster.beginSlowRepair()
