@@ -10,10 +10,13 @@ extension RingOperations {
     /// - Parameters:
     ///   - keyspaces: all when nil.
     ///   - tell: is told what the rebuild waits for.
+    ///   - omitted: is told before each fetch which needed replicas are down.
     package func rebuild(
-        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void = { _ in }
+        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void = { _ in },
+        omitted: @Sendable ([NodeID]) -> Void = { _ in }
     ) async throws {
-        let recovered: [RebuildPlan.Recovery] = try await fetchOwnedRanges(from: datacenter, keyspaces: keyspaces, tell)
+        let recovered: [RebuildPlan.Recovery] = try await fetchOwnedRanges(
+            from: datacenter, keyspaces: keyspaces, tell, omitted)
         if recovered.isEmpty { return }
         // An owner has them now, so `cleanup` may delete them. Other owners may not, so nothing does by itself.
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
@@ -31,7 +34,8 @@ extension RingOperations {
     /// - Returns: what former owners need no longer retain. That is nothing if the ring changed during the last fetch: this
     ///   node may have passed a range on before its rows arrived.
     private func fetchOwnedRanges(
-        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void
+        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void,
+        _ omitted: @Sendable ([NodeID]) -> Void
     ) async throws -> [RebuildPlan.Recovery] {
         var fetched: (plan: RebuildPlan, epoch: UInt64)?
         while true {
@@ -41,6 +45,7 @@ extension RingOperations {
             let plan = try RebuildPlan(
                 of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
             if let fetched, Set(fetched.plan.parts).isSuperset(of: plan.parts) { return [] }
+            omitted(plan.missing.sorted())
             let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
             var pull: RangePull = RangePull(id: id, title: "Rebuild", parts: plan.parts)
             pull.heldKeyspaces = plan.retainedKeyspaces.sorted()
@@ -115,6 +120,8 @@ struct RebuildPlan: Sendable {
     private(set) var recovered: [Recovery] = []
     /// The keyspaces of which it fetches anything from such former owners.
     private(set) var retainedKeyspaces: Set<String> = []
+    /// The replicas that are down, and without which the sources do not intersect every quorum.
+    private(set) var missing: Set<NodeID> = []
 
     init(
         of local: NodeID, from datacenter: String?, keyspaces: [String]?, in metadata: ClusterMetadata,
@@ -147,9 +154,10 @@ struct RebuildPlan: Sendable {
                         }
                         open = open.subtracting(common)
                     }
-                    let sources: [NodeID] = RebuildPlan.sources(
+                    let (sources, down): ([NodeID], [NodeID]) = RebuildPlan.sources(
                         placed.replicas, local, datacenter, topology, isAlive,
                         needsAll: RebuildPlan.mayBeRecovered(placed, of: name, in: metadata))
+                    if !ClusterMetadata.ownKeyspaces.contains(name) { missing.formUnion(down) }
                     if !sources.isEmpty { bySources[sources, default: []] += placed.range.unwrapped }
                     let isExcused: Bool = open.isEmpty || ClusterMetadata.ownKeyspaces.contains(name)
                     if !sources.isEmpty || isExcused { continue }
@@ -183,22 +191,27 @@ struct RebuildPlan: Sendable {
     private static func sources(
         _ set: ReplicaSet, _ local: NodeID, _ datacenter: String?, _ topology: Topology, _ isAlive: (NodeID) -> Bool,
         needsAll: Bool
-    ) -> [NodeID] {
+    ) -> (sources: [NodeID], missing: [NodeID]) {
         var replicas: [NodeID] = set.natural
         if let datacenter {
             replicas = replicas.filter { topology.member($0)?.datacenter == datacenter }
         }
         // A dead node that is left out was part of larger quorums than these replicas form.
-        if needsAll || set.omitsDead { return replicas.filter { $0 != local && isAlive($0) }.sorted() }
+        if needsAll || set.omitsDead {
+            let others: [NodeID] = replicas.filter { $0 != local }.sorted()
+            return (others.filter(isAlive), others.filter { !isAlive($0) })
+        }
         let remote: [NodeID] = replicas.filter { topology.member($0)?.datacenter != topology.localDatacenter }
         var sources: [NodeID] = []
+        var missing: [NodeID] = []
         for group in [remote, replicas] {
             let cover: QuorumCover = QuorumCover(
                 replicas: group, for: local, lost: [local], preferred: sources, strategy: set.strategy, in: topology,
                 isAlive: isAlive)
             sources = Set(sources + cover.sources).sorted()
+            missing += cover.missing
         }
-        return sources
+        return (sources, missing)
     }
 }
 

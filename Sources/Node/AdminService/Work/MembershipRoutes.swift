@@ -7,6 +7,7 @@ import Environment
 import NodeCore
 import Primitives
 import Query
+import Synchronization
 
 /// Nodes that come, go and move, as operators see them and have it done.
 struct MembershipRoutes: Sendable {
@@ -126,6 +127,15 @@ struct MembershipRoutes: Sendable {
         ]
     }
 
+    private static func rebuildResult(without down: [NodeID], _ metadata: ClusterMetadata) -> JSONValue {
+        if down.isEmpty { return .object([]) }
+        let names: String = withAddresses(down.map(\.description).joined(separator: ", "), metadata)
+        let warning: String =
+            "Warning: this node may still lack rows, because these replicas were down: \(names). "
+            + "Run 'nodetool rebuild' again when they are back."
+        return .record(["warning": .string(warning)])
+    }
+
     private var dataRoutes: [AdminRoute] {
         [
             .work("/ring/rebuild") { (request) throws(AdminFailure) in
@@ -142,10 +152,13 @@ struct MembershipRoutes: Sendable {
                     try await parts.waitForNewRanges(
                         of: names.isEmpty ? metadata.schema.keyspaces.keys.sorted() : names, operation)
                     MembershipRoutes.measure(operation, parts.streams)
+                    let down: Mutex<[NodeID]> = Mutex([])
                     try await parts.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names) {
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
+                    } omitted: { nodes in
+                        down.withLock { $0 = nodes }
                     }
-                    return .object([])
+                    return MembershipRoutes.rebuildResult(without: down.withLock { $0 }, metadata)
                 }
             },
             .work("/cleanup") { (request) throws(AdminFailure) in

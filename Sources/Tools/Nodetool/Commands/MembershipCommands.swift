@@ -132,8 +132,10 @@ enum MembershipCommands {
                 + NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
             let query: [HTTPRequest.Parameter] = .given(["datacenter": call.operands.first])
-            return NodetoolOutput(
-                try await call.operate("/ring/rebuild", query + .many("keyspace", call.values("-ks"))), "")
+            let operation: JSONValue = try await call.operate(
+                "/ring/rebuild", query + .many("keyspace", call.values("-ks")))
+            if case .string(let warning) = operation["result"]["warning"] { call.tell(warning + "\n") }
+            return NodetoolOutput(operation, "")
         },
         NodetoolCommand(
             "cleanup", "Remove data that this node no longer owns, without waiting for automatic cleanup",

@@ -5,6 +5,7 @@ import Environment
 import Primitives
 import Simulation
 import Storage
+import Synchronization
 import Testing
 
 @testable import AntiEntropy
@@ -20,6 +21,19 @@ import Testing
             try await nodes.ring(at: 2) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             try await nodes.kill(0, 1)
             #expect(try await nodes.count(at: 2, .localOne) == OperatedCluster.rowCount)
+        }
+    }
+
+    @Test(arguments: [false, true]) func aRebuildWarnsOfNeededReplicasThatAreDown(isCovered: Bool) throws {
+        try OperatedCluster.run(["east", "east", "east", "west"], replication: "'east': 3, 'west': 1") { nodes in
+            try await nodes.kill(0)
+            if !isCovered { try await nodes.kill(1) }
+            let count = try await nodes.ring(at: 3) { ring in
+                let down = Mutex<[NodeID]>([])
+                try await ring.rebuild(from: "east", keyspaces: ["k"], omitted: { ids in down.withLock { $0 = ids } })
+                return down.withLock { $0.count }
+            }
+            #expect(count == (isCovered ? 0 : 2))
         }
     }
 
