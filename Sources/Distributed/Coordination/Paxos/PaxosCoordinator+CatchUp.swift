@@ -84,6 +84,9 @@ extension PaxosCoordinator {
             guard let pieces = try? MutationSplitter.split(mutation, byteLimit: replica.shard.admission.byteLimit)
             else { return false }
             for piece in pieces {
+                // The rows may have been deleted and purged while this node was paused.
+                let slack: UInt64 = UInt64(ReadCoordinator.Round.repairSlackSeconds) * 1_000_000_000
+                guard host.time.monotonicNanoseconds < run.deadlineNanoseconds &+ slack else { return false }
                 let gather = PaxosGather(CopyRound(silent: targets), on: loop)
                 for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount)
                 where targets & 1 << UInt64(position) != 0 {
