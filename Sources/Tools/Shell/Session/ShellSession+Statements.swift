@@ -159,7 +159,8 @@ extension ShellSession {
         }
         if settings.isExpandedWhenWide, let width = screenWidth, table.width > width {
             if let plan = PlanTree(table) { return plan.drawn(fitting: width) }
-            if isInteractive || terminal.isInputTerminal {
+            // Scripts parse the rows of -e and -f even on a terminal, for example through `docker exec -t`.
+            if isInteractive {
                 shown.hasFittedPage = true
                 return table.drawn(fitting: width, firstNumber: firstNumber)
             }

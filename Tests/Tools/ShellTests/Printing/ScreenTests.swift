@@ -98,13 +98,13 @@ import Testing
         #expect(run.output.contains("(stopped after fetching 10000 rows)"))
     }
 
-    @Test(arguments: [(true, "", true), (true, "EXPAND OFF;", false), (false, "", false)])
-    func scriptsFitTablesOnATerminal(isTerminal: Bool, start: String, isFitted: Bool) throws {
+    @Test(arguments: [true, false])
+    func scriptsKeepOneLinePerRow(isTerminal: Bool) throws {
         let long = String(repeating: "x", count: 90)
         let run = try ShellRun(
-            FakeTerminal(isTerminal: isTerminal), options: { $0.statements = start + "SELECT a" },
+            FakeTerminal(isTerminal: isTerminal), options: { $0.statements = "SELECT a" },
             answer: { _ in Self.texts(["a", "b"], [["1", long]]) })
-        #expect(run.status == 0 && run.output.contains(long) != isFitted)
+        #expect(run.status == 0 && run.output.contains(long))
     }
 
     @Test(arguments: [#"\\host"#, "host"])
