@@ -1,8 +1,51 @@
 import CQL
 public import Driver
 
-/// Explicitly prepared statements at a consistency level of their own, with the session's other defaults.
+/// Requests at a consistency level of their own. All else comes from `options`, or from the session's defaults.
 extension CQLSession {
+    /// The rows of a result, read at `consistency`.
+    public func rows(
+        _ statement: CQLStatement, consistency: Consistency, options: QueryOptions? = nil, pageSize: Int32 = 5_000
+    ) -> AsyncRows {
+        rows(statement, options: resolved(options, consistency), pageSize: pageSize)
+    }
+
+    /// The pages of a result, each read at `consistency`.
+    public func pages(
+        _ statement: CQLStatement, consistency: Consistency, options: QueryOptions? = nil, pageSize: Int32 = 5_000
+    ) -> ResultPages {
+        pages(statement, options: resolved(options, consistency), pageSize: pageSize)
+    }
+
+    /// Executes a statement at `consistency`.
+    @discardableResult
+    public func execute(
+        _ statement: CQLStatement, consistency: Consistency, options: QueryOptions? = nil,
+        isIdempotent: Bool = false, isTraced: Bool = false
+    ) async throws -> QueryResult {
+        try await execute(
+            statement, options: resolved(options, consistency), isIdempotent: isIdempotent, isTraced: isTraced)
+    }
+
+    /// The same as `execute`.
+    @discardableResult
+    public func query(
+        _ statement: CQLStatement, consistency: Consistency, options: QueryOptions? = nil,
+        isIdempotent: Bool = false, isTraced: Bool = false
+    ) async throws -> QueryResult {
+        try await query(
+            statement, options: resolved(options, consistency), isIdempotent: isIdempotent, isTraced: isTraced)
+    }
+
+    /// Executes a batch at `consistency`.
+    @discardableResult
+    public func batch(
+        _ statements: [CQLStatement], type: BatchType = .logged, consistency: Consistency,
+        options: QueryOptions? = nil, isIdempotent: Bool = false
+    ) async throws -> QueryResult {
+        try await batch(statements, type: type, options: resolved(options, consistency), isIdempotent: isIdempotent)
+    }
+
     /// Executes a prepared statement at `consistency`.
     @discardableResult
     public func execute(
@@ -20,10 +63,10 @@ extension CQLSession {
         pages(statement, values: values, options: resolved(nil, consistency), pageSize: pageSize)
     }
 
-    /// The options of a request, or else the session's, with the request's consistency level if it has one.
-    func resolved(_ options: QueryOptions?, _ consistency: Consistency?) -> QueryOptions {
+    /// The options of a request, or else the session's, with the request's consistency level.
+    private func resolved(_ options: QueryOptions?, _ consistency: Consistency) -> QueryOptions {
         var resolved: QueryOptions = options ?? requestDefaults
-        if let consistency { resolved.consistency = consistency }
+        resolved.consistency = consistency
         return resolved
     }
 }

@@ -5,26 +5,21 @@ public import Driver
 ///
 /// One with values is prepared when it is needed for the first time, so that they take the types that the table has, and
 /// goes to a node that holds its row. `options` that are nil are the session's: `ClusterOptions.requestDefaults`.
-/// `consistency` replaces only their consistency level.
 extension CQLSession {
     /// The rows of a result. A page is fetched when its first row is asked for, so a slow reader slows the server down.
     ///
     ///     for try await row in session.rows("SELECT name FROM characters WHERE block = \(block)") { … }
     ///
     /// - Parameter pageSize: how many rows are fetched at once.
-    public func rows(
-        _ statement: CQLStatement, consistency: Consistency? = nil, options: QueryOptions? = nil,
-        pageSize: Int32 = 5_000
-    ) -> AsyncRows {
-        pages(statement, consistency: consistency, options: options, pageSize: pageSize).rows
+    public func rows(_ statement: CQLStatement, options: QueryOptions? = nil, pageSize: Int32 = 5_000) -> AsyncRows {
+        pages(statement, options: options, pageSize: pageSize).rows
     }
 
     /// The pages of a result, each with its warnings, fetched when it is asked for.
     public func pages(
-        _ statement: CQLStatement, consistency: Consistency? = nil, options: QueryOptions? = nil,
-        pageSize: Int32 = 5_000
+        _ statement: CQLStatement, options: QueryOptions? = nil, pageSize: Int32 = 5_000
     ) -> ResultPages {
-        pages(options: resolved(options, consistency), pageSize: pageSize) { session in
+        pages(options: options ?? requestDefaults, pageSize: pageSize) { session in
             try await session.content(of: statement)
         }
     }
@@ -37,10 +32,9 @@ extension CQLSession {
     /// - Throws: the server's `CQLError`, a `ClientError`, or `NoNodeAvailable`.
     @discardableResult
     public func execute(
-        _ statement: CQLStatement, consistency: Consistency? = nil, options: QueryOptions? = nil,
-        isIdempotent: Bool = false, isTraced: Bool = false
+        _ statement: CQLStatement, options: QueryOptions? = nil, isIdempotent: Bool = false, isTraced: Bool = false
     ) async throws -> QueryResult {
-        var request = SessionRequest(try await content(of: statement), options: resolved(options, consistency))
+        var request = SessionRequest(try await content(of: statement), options: options ?? requestDefaults)
         (request.isIdempotent, request.isTraced) = (isIdempotent, isTraced)
         return try await send(request)
     }
@@ -48,11 +42,9 @@ extension CQLSession {
     /// The same as `execute`. It is here so that values are not text either when they are interpolated in a `query`.
     @discardableResult
     public func query(
-        _ statement: CQLStatement, consistency: Consistency? = nil, options: QueryOptions? = nil,
-        isIdempotent: Bool = false, isTraced: Bool = false
+        _ statement: CQLStatement, options: QueryOptions? = nil, isIdempotent: Bool = false, isTraced: Bool = false
     ) async throws -> QueryResult {
-        try await execute(
-            statement, consistency: consistency, options: options, isIdempotent: isIdempotent, isTraced: isTraced)
+        try await execute(statement, options: options, isIdempotent: isIdempotent, isTraced: isTraced)
     }
 
     /// Carries several writes out as one.
@@ -61,8 +53,7 @@ extension CQLSession {
     @_disfavoredOverload
     @discardableResult
     public func batch(
-        _ statements: [CQLStatement], type: BatchType = .logged, consistency: Consistency? = nil,
-        options: QueryOptions? = nil,
+        _ statements: [CQLStatement], type: BatchType = .logged, options: QueryOptions? = nil,
         isIdempotent: Bool = false
     ) async throws -> QueryResult {
         var entries: [Driver.BatchStatement] = []
@@ -72,7 +63,7 @@ extension CQLSession {
             default: entries.append(Driver.BatchStatement(statement.text))
             }
         }
-        var request = SessionRequest(.batch(entries, type), options: resolved(options, consistency))
+        var request = SessionRequest(.batch(entries, type), options: options ?? requestDefaults)
         request.isIdempotent = isIdempotent
         return try await send(request)
     }
