@@ -133,6 +133,11 @@ def test_the_report_of_a_load_is_a_page(node, tmp_path):
         capture_output=True, timeout=60, check=True)
     shown = browse(report.as_uri(), tmp_path / "profile")
     assert "<h1>mixed on 127.0.0.1" in shown and shown.count("<svg") == 4 and "By operation" in shown
+    # Runs of earlier releases store no warnings.
+    stored = report.read_text().replace('"warnings":', '"unused":').replace('"missing":0', '"missing":7')
+    report.write_text(stored.replace('"started_ms":', '"disk":{"name":"sdx","share":0.95},"started_ms":'))
+    shown = browse(report.as_uri(), tmp_path / "profile")
+    assert "7 reads found no row." in shown and "utilization was 95 % (sdx)" in shown
 
 
 def test_statements_are_answered_as_those_of_clients(node, session, new_table):

@@ -17,7 +17,7 @@ const hasErrors = (run) => run.series.some((sample) => sample[2] > 0);
 const settings = [["workload", (run) => run.workload], ["target", targets],
   ...[...new Set(runs.flatMap(Object.keys))].filter((key) => !known.has(key))
     .map((key) => [key.replaceAll("_", " "), (run) => run[key]]),
-  ["client threads", (run) => run.threads], ["replication factor", (run) => run.setup?.replication],
+  ["client threads", (run) => run.threads], ["replication factor", (run) => run.setup?.replication ?? "unknown"],
   ...["server", "nodes", "durability", "keyspace"].map((key) => [key, (run) => run.setup?.[key]])];
 
 // Names each run by the first settings that tell it from the others, and by its number if none do.
@@ -128,6 +128,21 @@ const errorsOf = (index) => runs[index].series.map((sample, place, all) =>
 const latency = (part, key) => part.requests > 0 ? time(part.latency_us[key]) : "–";
 const percentileKeys = ["p50", "p90", "p99", "p99.9", "max"];
 
+// Runs of earlier releases store only the figures.
+function derivedWarnings(run) {
+  const mean = (field) => over(run, field).reduce((sum, point, _, all) => sum + point[1] / all.length, 0);
+  const client = mean(8), both = client + mean(7), threads = run.threads ?? 1;
+  return [
+    run.missing > 0 && `${count(run.missing)} reads found no row.`,
+    run.backlog > run.requests / 1000 && `The rate was not reached: ${count(run.backlog)} requests were due and never sent.`,
+    client > 0.9 * threads && `The client was saturated: it used ${client.toFixed(1)} CPUs with --threads ${threads}.`,
+    both > 0.9 * run.processors &&
+      `The CPUs were saturated: server and client together used ${both.toFixed(1)} of ${run.processors} CPUs.`,
+    ...["disk", "network"].map((kind) =>
+      run[kind]?.share > 0.8 && `The ${kind} may have been the bottleneck: utilization was ${use(run[kind])}.`),
+  ].filter(Boolean);
+}
+
 // Each as [severity, text].
 function notes(run) {
   const found = [];
@@ -143,7 +158,7 @@ function notes(run) {
   }
   if (run.conditions_refused > 0) found.push(
     ["plain", `${count(run.conditions_refused)} conditional updates were not applied because of contention.`]);
-  return [...found, ...(run.warnings ?? []).map((text) => ["warning", text])];
+  return [...found, ...(run.warnings ?? derivedWarnings(run)).map((text) => ["warning", text])];
 }
 
 // A row is [title, ...cells]. With `marksDifferences`, rows whose cells differ stand out.
@@ -161,13 +176,14 @@ const byRun = (rows) => rows.map(([title, value]) => [title, ...runs.map(value)]
   .filter((row) => row.slice(1).some((cell) => cell !== undefined && cell !== null));
 
 function results() {
+  const finding = (key) => (run) => run.verified?.rows > 0 ? run.verified[key] : null;
   const kinds = [...new Set(runs.flatMap((run) => Object.keys(run.errors_by_kind ?? {})))];
   return table("Results", runNames, byRun([
     ["throughput", (run) => `${count(run.requests_per_second)}/s`], ["requests", (run) => run.requests],
     ...percentileKeys.map((key) => [`${key} latency`, (run) => latency(run, key)]), ["errors", (run) => run.errors],
     ...kinds.map((kind) => [`errors: ${kind.replaceAll("_", " ")}`, (run) => run.errors_by_kind?.[kind]]),
-    ["stale values", (run) => run.verified?.old], ["lost rows", (run) => run.verified?.lost],
-    ["wrong values", (run) => run.verified?.wrong], ["reads without a row", (run) => run.missing || null],
+    ["stale values", finding("old")], ["lost rows", finding("lost")],
+    ["wrong values", finding("wrong")], ["reads without a row", (run) => run.missing || null],
     ["requests due and not sent", (run) => run.backlog || null],
     ["server CPU per request", (run) => run.server_cpu_us && time(run.server_cpu_us)],
     ["client CPU per request", (run) => run.client_cpu_us && time(run.client_cpu_us)],
