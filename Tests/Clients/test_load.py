@@ -191,6 +191,20 @@ def test_a_table_of_the_earlier_generator_needs_its_option(node):
     stress(node, "read n=20 -pop generator=martlet -schema keyspace=earlier")
 
 
+def test_lookback_reads_only_rows_that_were_written(node, session):
+    population = "-pop seq=11..110 no-wrap read-lookback=uniform(1..30) -schema keyspace=recent"
+    assert re.search(r"READ: [1-9][\d,]* op/s", stress(node, f"mixed n=5000 {population}"))
+    assert session.execute("SELECT count(*) FROM recent.standard1").one()[0] == 100
+    stress(node, "read n=100 -pop seq=11..110 -schema keyspace=recent")
+
+
+def test_the_rows_of_a_full_page_are_counted(node, tmp_path):
+    profile = tmp_path / "paged.yaml"
+    profile.write_text(PROFILE.replace("shop", "paged").replace("page_size: 100", "page_size: 10"))
+    done = bench(node, "user", *QUICK, "--profile", profile, "--ops", "all=1")
+    assert 5 < done.get("row_count", 0) / done["requests"] <= 10
+
+
 def test_counters_can_be_mixed_with_rows(node, session):
     stress(node, "mixed ratio(write=1,counter_write=1) add=fixed(2) n=100 -pop seq=1..100 -schema keyspace=both")
     counters = [row[0] for row in session.execute('SELECT "C0" FROM both.counter1')]

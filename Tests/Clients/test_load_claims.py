@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import socket
 import socketserver
 import struct
@@ -121,6 +122,28 @@ def test_inserts_of_later_turns_are_new_rows(node, session):
     runs = bench(node, "ycsb-d --count 400 --consistency ONE,ALL --keyspace grows --verify", nodes=[1])["runs"]
     inserted = sum(run["operations"]["insert"]["requests"] for run in runs)
     assert session.execute("SELECT count(*) FROM grows.usertable").one()[0] == 200 + inserted
+
+
+def test_the_connections_of_several_threads_reach_every_node(cluster):
+    done = bench(cluster, "write --count 30 --threads 2 --connections 3 --replication-factor 3")
+    assert min(done["setup"]["coordinators"].values()) > 0
+
+
+def test_wrong_values_in_the_warmup_are_reported(node):
+    bench(node, "read --count 1 --rows 20 --keyspace early", nodes=[1])
+    line = "mixed --count 1 --rows 20 --keyspace early --verify --skip-preload --warmup 500ms"
+    assert bench(node, line, nodes=[1], status=1)["verified"]["wrong"] > 0
+
+
+def test_a_node_that_dies_in_the_warmup_gives_no_clean_result(make_node):
+    node = make_node().start()
+    line = f"bench read 127.0.0.1:{node.port} --rows 20 --rate 50 --warmup 1m --verify --format json"
+    with subprocess.Popen([binary(), *line.split()], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as load:
+        assert "warming up\n" in load.stderr
+        node.kill()
+        load.send_signal(signal.SIGINT)
+        done = json.loads(load.communicate(timeout=100)[0])
+    assert (load.returncode, done["verified"]["unread"], list(done["errors_by_kind"])) == (1, 20, ["connection"])
 
 
 class BusyProxy(socketserver.StreamRequestHandler):

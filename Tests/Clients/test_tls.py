@@ -177,6 +177,17 @@ def test_bench_puts_load_on_a_port_with_tls(encrypted):
     assert json.loads(next(line for line in report.splitlines() if line.startswith("{")))
 
 
+def test_stress_takes_pem_files_as_its_stores(make_node, tmp_path):
+    node = make_node(**ENCRYPTED, **{
+        PREFIX + "require_client_auth": "true", PREFIX + "trusted_certificates": AUTHORITY}).start()
+    keystore = tmp_path / "client.pem"
+    keystore.write_text("".join((CERTIFICATES / name).read_text() for name in ("client.pem", "client.key")))
+    load = ("stress", "write", "n=10", "no-warmup", "-rate", "threads=1", "-node", f"127.0.0.1:{node.port}", "-transport")
+    martlet(*load, f"truststore={AUTHORITY} truststore-password=x keystore={keystore}")
+    martlet(*load, f"truststore={AUTHORITY}", status=2)
+    assert "not trusted" in martlet(*load, f"truststore={keystore}", f"keystore={keystore}", status=2)
+
+
 def test_bench_trusts_the_file_in_ssl_certfile(encrypted, monkeypatch):
     monkeypatch.setenv("SSL_CERTFILE", str(AUTHORITY))
     martlet("bench", "write", f"127.0.0.1:{encrypted.port}", "--ssl", "--count", 10, "--warmup", "0s", "--connections", 1)

@@ -53,6 +53,8 @@ struct BenchProgram {
             reports[index].surroundings = BenchReport.Surroundings(
                 startedMilliseconds: started, target: report.setup?.targets.first ?? "", machine: ReportFile.machine,
                 processorCount: processorCount, threadCount: threads)
+            // The kernel counts CPU time in ticks of 10 ms.
+            guard report.seconds >= 0.1 else { continue }
             reports[index].warnings += BenchWarnings.bottlenecks(
                 report.used, threadCount: min(threads, plan.connections), processorCount: processorCount)
         }

@@ -29,6 +29,11 @@ import Testing
         #expect(try plan("read n=100").plan.population == .drawn(try ValueDistribution("gaussian(1..100)")))
     }
 
+    @Test(arguments: ["once", "always"]) func laterThreadCountsTruncateOnlyIfAsked(_ when: String) throws {
+        let stress = try plan("mixed truncate=\(when)")
+        #expect([4, 8].map { stress.plan(threads: $0).truncates } == [true, when == "always"])
+    }
+
     @Test func aProfileGetsItsShares() throws {
         let stress = try plan(
             "user profile=orders.yaml ops(insert=1, latest=9) duration=5m -rate fixed=500/s threads=8")
@@ -64,7 +69,10 @@ import Testing
         ("user profile=orders.yaml", "ops(insert=1)"),
         ("user profile=other.yaml ops(insert=1)", "There is no other.yaml"),
         ("user profile=orders.yaml ops(insert=1", "no closing bracket"), ("write n=1 cl=MOST", "MOST"),
-        ("write n=1 -pop seq=5", "\"5\""), ("write n=1 -transport truststore=a.jks", "Java"),
+        ("write n=1 -pop seq=5", "\"5\""), ("write n=1 -transport truststore=orders.yaml", "keytool"),
+        ("write -transport ssl-protocol=TLS", "truststore="), ("read -pop read-lookback=fixed(1)", "writes"),
+        ("mixed -pop dist=fixed(1) read-lookback=fixed(1)", "seq="),
+        ("mixed -pop read-lookback=fixed(1B)", "from 0 to"),
         ("mixed ratio(scan=1)", "not scan"),
         ("read -pop generator=x", "cassandra, scylla or martlet"), ("write -col timestamp=now", "microseconds"),
         ("write keysize=65536", "65535"), ("write -col size=1B", "MiB"),

@@ -51,9 +51,12 @@ package struct BenchRun: Sendable {
         }
         var reports: [BenchReport] = try await measure(variants)
         for (index, variant) in variants.enumerated() {
-            reports[index].warnings = variant.warnings + BenchWarnings.ofResult(reports[index], variant.phase.plan)
-            guard let found = reports[index].verified else { continue }
-            reports[index].verified = try await variant.phase.readBack(variant.checkers, after: found)
+            if let found = reports[index].verified {
+                reports[index].verified = try await variant.phase.readBack(variant.checkers, after: found)
+            }
+            let report: BenchReport = reports[index]
+            reports[index].warnings =
+                variant.warnings + report.warnings + BenchWarnings.ofResult(report, variant.phase.plan)
         }
         for (plan, site) in zip(plans, sites) { try await explainingErrors(plan) { try await close(site, plan) } }
         return reports
@@ -101,14 +104,18 @@ package struct BenchRun: Sendable {
     private func measure(_ variants: [Variant]) async throws -> [BenchReport] {
         let plan: BenchPlan = plans[0]
         if plan.warmup > .zero { tell("warming up") }
-        for variant in variants where plan.warmup > .zero {
-            _ = try await variant.phase.run(.duration(plan.warmup), rate: plan.rate, variant.checkers)
+        var measured: [LoadMeasurement] = variants.map { _ in LoadMeasurement() }
+        for (index, variant) in variants.enumerated() where plan.warmup > .zero {
+            let warmup: BenchReport = try await variant.phase.run(
+                .duration(plan.warmup), rate: plan.rate, variant.checkers)
+            // A later write can hide a bad row for good.
+            if let found = warmup.verified, !found.isClean { measured[index].counts.findings = found }
         }
         if let objective = plan.objective {
-            let search: RateSearch = RateSearch(phase: variants[0].phase, objective: objective, tell: tell)
+            var search: RateSearch = RateSearch(
+                phase: variants[0].phase, objective: objective, tell: tell, findings: measured[0].counts.findings)
             return [try await search.run(plan.extent, variants[0].checkers)]
         }
-        var measured: [LoadMeasurement] = variants.map { _ in LoadMeasurement() }
         for (index, extent) in ComparisonSchedule.turns(of: plan.extent, runCount: variants.count) {
             try await variants[index].phase.measure(
                 extent, rate: plan.rate, variants[index].checkers, isShown: true, into: &measured[index])

@@ -28,8 +28,8 @@ struct LoadGroup: Sendable {
         for index in loops.indices.flatMap({ stride(from: $0, to: plan.connections, by: loops.count) }) {
             let place: Int = index % loops.count
             let made = MadeLane()
-            // Each loop gets connections to all nodes.
-            let target: Int = (index / loops.count + place) % targets.count
+            // Each loop continues where the previous one stopped, so that the nodes get equal shares.
+            let target: Int = lanes.count % targets.count
             _ = try await PipelinedConnection.connect(
                 to: targets[target].address, on: loops[place], network: host.network,
                 options: targets[target].options(options)
@@ -124,7 +124,9 @@ struct LoadGroup: Sendable {
         let progress = LoadProgress(workerCount: workers.count)
         for (index, worker) in workers.enumerated() {
             let load: WorkerLoad = make(index)
-            worker.loop.execute { worker.start(load) { progress.workerEnded(backlog: $0) } }
+            worker.loop.execute {
+                worker.start(load) { progress.workerEnded(backlog: $0, at: worker.time.monotonicNanoseconds) }
+            }
         }
         return progress
     }
@@ -159,6 +161,7 @@ final class LoadProgress: Sendable {
     private struct State {
         var workingCount: Int
         var backlog = 0
+        var endNanoseconds: UInt64 = 0
     }
 
     private let state: Mutex<State>
@@ -167,14 +170,18 @@ final class LoadProgress: Sendable {
         self.state = Mutex(State(workingCount: workerCount))
     }
 
-    func workerEnded(backlog: Int) {
+    func workerEnded(backlog: Int, at nanoseconds: UInt64) {
         state.withLock { state in
             state.workingCount -= 1
             state.backlog += backlog
+            state.endNanoseconds = max(state.endNanoseconds, nanoseconds)
         }
     }
 
     var isDone: Bool { state.withLock { $0.workingCount <= 0 } }
+    /// When the last worker ended.
+    var endNanoseconds: UInt64 { state.withLock { $0.endNanoseconds } }
+
     /// Requests that were due at the end and had not been sent.
     var backlog: Int { state.withLock { $0.backlog } }
 }

@@ -5,6 +5,8 @@ struct LoadMeasurement {
     var series: [BenchReport.Sample] = []
     var histogramLines: [String] = []
     var backlog: Int = 0
+    /// The targets that could not be reconnected before a turn.
+    var lostTargets: Set<Int> = []
     private(set) var used: TimeUsed = TimeUsed(elapsedNanoseconds: 0)
 
     var seconds: Double { Double(used.elapsedNanoseconds) / 1e9 }
@@ -13,7 +15,15 @@ struct LoadMeasurement {
         used.elapsedNanoseconds += turn.elapsedNanoseconds
         if let more = turn.serverNanoseconds { used.serverNanoseconds = (used.serverNanoseconds ?? 0) + more }
         if let more = turn.clientNanoseconds { used.clientNanoseconds = (used.clientNanoseconds ?? 0) + more }
-        used.disk = [used.disk, turn.disk].compactMap { $0 }.max { $0.share < $1.share }
-        used.network = [used.network, turn.network].compactMap { $0 }.max { $0.share < $1.share }
+        let weight: Double = Double(turn.elapsedNanoseconds) / Double(max(1, used.elapsedNanoseconds))
+        used.disk = Self.mean(used.disk, turn.disk, weight: weight)
+        used.network = Self.mean(used.network, turn.network, weight: weight)
+    }
+
+    /// - Parameter weight: the turn's share of the time so far.
+    private static func mean(_ earlier: DeviceUse?, _ turn: DeviceUse?, weight: Double) -> DeviceUse? {
+        guard let earlier, let turn else { return earlier ?? turn }
+        let (old, new): (Double, Double) = (earlier.share * (1 - weight), turn.share * weight)
+        return DeviceUse(name: new > old ? turn.name : earlier.name, share: old + new)
     }
 }

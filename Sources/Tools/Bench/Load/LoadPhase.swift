@@ -82,7 +82,8 @@ struct LoadPhase: Sendable {
     func readBack(_ checkers: [RowChecker], after earlier: Findings) async throws -> Findings {
         guard let read = bound.checking else { return earlier }
         tell("reading all rows back")
-        var findings: Findings = earlier
+        var findings: Findings = Findings()
+        let rowCount: Int = checkers.reduce(0) { $0 + $1.rowCount }
         await site.mend()
         let progress = site.group.start { index in
             let load = WorkerLoad(
@@ -101,10 +102,13 @@ struct LoadPhase: Sendable {
             findings.add(counts.findings)
             let now: UInt64 = host.time.monotonicNanoseconds
             if counts.completedCount > 0 { answered = now }
-            if now &- answered >= LoadPhase.silenceLimit { site.group.abandon() }
+            let isHopeless: Bool = await site.group.hasStrandedWorker() && stop.isWanted
+            if isHopeless || now &- answered >= LoadPhase.silenceLimit { site.group.abandon() }
             await site.mend()
         }
         findings.add(await site.group.takeCounts().findings)
+        findings.unreadCount = rowCount - findings.checkedCount
+        findings.add(earlier)
         return findings
     }
 
@@ -125,6 +129,9 @@ struct LoadPhase: Sendable {
         var report: BenchReport = BenchReport(
             site, plan, rate: rate, measured.counts, measured.used, backlog: measured.backlog)
         report.name = name
+        report.warnings = measured.lostTargets.sorted().map {
+            "\(site.targets[$0].address) was unreachable for all or part of the run."
+        }
         report.series = measured.series
         report.histogramLog = measured.histogramLines
         report.wasStopped = stop.isWanted
@@ -138,7 +145,8 @@ struct LoadPhase: Sendable {
         into measured: inout LoadMeasurement
     ) async throws {
         await site.mend()
-        let clock = PhaseClock(host.time, clocks)
+        measured.lostTargets.formUnion(await site.group.brokenTargets().keys)
+        var clock: PhaseClock = PhaseClock(host.time, clocks)
         let progress = site.group.start { index in
             load(index, extent, rate: rate, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
         }
@@ -174,6 +182,8 @@ struct LoadPhase: Sendable {
             if isShown { show(counts, measured.counts, measured.series, plan.extent) }
             try checkHope(measured.counts)
         }
+        // The poll notices the end late, which would lower the throughput of a short run.
+        if progress.endNanoseconds > seconds.startNanoseconds { clock.endNanoseconds = progress.endNanoseconds }
         measured.add(clock.end())
         measured.backlog += progress.backlog
         let rest: LoadCounts = await site.group.takeCounts()
@@ -241,9 +251,16 @@ struct LoadPhase: Sendable {
         let count: Int = workerCount
         var remaining = Int.max
         if case .requests(let all) = extent { remaining = all / count + (index < all % count ? 1 : 0) }
+        let requestCount: Int = remaining
         let load = WorkerLoad(
             operations: bound.operations, sequence: sequence(index, start, &remaining), inFlight: plan.inFlight,
             remainingCount: remaining)
+        if let distances = plan.lookback, let insert = plan.insertIndex, remaining > 0 {
+            // Reads do not use up the rows of a sequence that does not wrap.
+            load.lookback = ReadLookback(distances, insert: insert)
+            load.lookback?.remainingWriteCount = remaining
+            load.remainingCount = requestCount
+        }
         if let rate {
             var last: (requestsPerSecond: Double, after: Duration)?
             if let end = plan.lastRate, case .duration(let length) = extent { last = (end / Double(count), length) }

@@ -14,7 +14,7 @@ import Primitives
 /// `Sendable` is unchecked because it is touched on its loop only.
 final class LoadWorker: @unchecked Sendable {
     let loop: any Loop
-    private let time: any TimeSource
+    let time: any TimeSource
     private(set) var lanes: [LoadLane] = []
     private var counts = LoadCounts(operationCount: 1)
     private var load: WorkerLoad?
@@ -54,6 +54,7 @@ final class LoadWorker: @unchecked Sendable {
         isStopping = false
         isWakePlanned = false
         backlog = 0
+        if isStranded { counts.noteError(.connection, "no connection is open") }
         proceed()
     }
 
@@ -79,6 +80,8 @@ final class LoadWorker: @unchecked Sendable {
         guard load != nil else { return }
         if inFlightCount > 0 { counts.noteError(.noResponse, "no response", count: inFlightCount) }
         end()
+        // The next load would wait for these requests, and count them again.
+        for lane in lanes where lane.inFlightCount > 0 { lane.pipeline.close() }
     }
 
     /// Hands over what was counted since the last time.
@@ -116,6 +119,7 @@ final class LoadWorker: @unchecked Sendable {
             if operation.answer.isRows, let found = RowsBody.rowCount(envelope.body) {
                 rows = found
             }
+            load.lookback?.succeeded(slot.operation, row: slot.seed.row)
             counts.record(latency, operation: slot.begunBy, rows: rows, partitions: slot.partitions)
         }
         advance(now, lane)
@@ -124,7 +128,6 @@ final class LoadWorker: @unchecked Sendable {
 
     /// Cold: counts a response that is not a result.
     private func failed(_ slot: LoadLane.Slot, _ envelope: Envelope, on lane: LoadLane, _ load: WorkerLoad) {
-        if load.isSweep { counts.findings.unreadCount += 1 }
         guard case .error(let error)? = try? Response.decode(envelope.header, envelope.body.bytes).response else {
             return counts.noteError(.other, "unexpected response: \(envelope.header.opcode.name)")
         }
@@ -203,7 +206,6 @@ final class LoadWorker: @unchecked Sendable {
         guard load != nil else { return }
         counts.noteError(.connection, error.description, count: max(1, requestCount))
         load?.sequence.settleAll()
-        if load?.isSweep == true { counts.findings.unreadCount += requestCount }
         endIfDone()
     }
 

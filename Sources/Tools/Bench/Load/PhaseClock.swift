@@ -20,6 +20,8 @@ package struct ProcessorClocks: Sendable {
 /// The clocks at the start of a phase.
 struct PhaseClock {
     let startNanoseconds: UInt64
+    /// Nil while the phase runs.
+    var endNanoseconds: UInt64?
     private let time: any TimeSource
     private let clocks: ProcessorClocks
     private let server: UInt64?
@@ -37,12 +39,12 @@ struct PhaseClock {
 
     /// What both sides have used so far.
     var processors: (server: UInt64?, client: UInt64?) { (clocks.server?(), clocks.client?()) }
-    var now: UInt64 { time.monotonicNanoseconds }
+    var now: UInt64 { endNanoseconds ?? time.monotonicNanoseconds }
 
     var elapsed: Duration { .nanoseconds(Int64(clamping: time.monotonicNanoseconds &- startNanoseconds)) }
 
     func end() -> TimeUsed {
-        let elapsed: UInt64 = time.monotonicNanoseconds &- startNanoseconds
+        let elapsed: UInt64 = now &- startNanoseconds
         var used = TimeUsed(
             elapsedNanoseconds: elapsed, serverNanoseconds: PhaseClock.difference(server, clocks.server?()),
             clientNanoseconds: PhaseClock.difference(client, clocks.client?()))

@@ -10,10 +10,12 @@ struct RateSearch {
     let phase: LoadPhase
     let objective: LatencyObjective
     let tell: @Sendable (String) -> Void
+    /// What verification found wrong in runs that are not reported.
+    var findings: Findings
 
-    func run(_ extent: BenchPlan.Extent, _ checkers: [RowChecker]) async throws -> BenchReport {
+    mutating func run(_ extent: BenchPlan.Extent, _ checkers: [RowChecker]) async throws -> BenchReport {
         tell("searching for the highest rate with \(objective)")
-        let peak: Double = try await phase.run(.duration(Self.trial), rate: nil, checkers).requestsPerSecond
+        let peak: Double = try await attempt(nil, checkers).requestsPerSecond
         guard peak > 0 else { throw BenchError("No request received a response.") }
         var (held, failed): (Double, Double) = (0, peak)
         while failed - held > peak * Self.precision, !phase.stop.isWanted {
@@ -25,8 +27,12 @@ struct RateSearch {
         }
         // What has held for a moment must hold for as long as it is measured.
         while held > peak * Self.precision, !phase.stop.isWanted {
-            let report: BenchReport = try await phase.run(extent, rate: held, checkers, isShown: true)
-            if phase.stop.isWanted || isGood(report) { return report }
+            var report: BenchReport = try await phase.run(extent, rate: held, checkers, isShown: true)
+            if phase.stop.isWanted || isGood(report) {
+                report.verified?.add(findings)
+                return report
+            }
+            keepFindings(of: report)
             tell("not sustainable: trying a lower rate")
             held *= 0.95
         }
@@ -34,8 +40,18 @@ struct RateSearch {
             "\(objective) is not met even at \(DecimalText.of(peak * Self.precision, places: 0)) requests/s.")
     }
 
-    private func holds(_ rate: Double, _ checkers: [RowChecker]) async throws -> Bool {
+    private mutating func attempt(_ rate: Double?, _ checkers: [RowChecker]) async throws -> BenchReport {
         let report: BenchReport = try await phase.run(.duration(Self.trial), rate: rate, checkers)
+        keepFindings(of: report)
+        return report
+    }
+
+    private mutating func keepFindings(of report: BenchReport) {
+        if let found = report.verified, !found.isClean { findings.add(found) }
+    }
+
+    private mutating func holds(_ rate: Double, _ checkers: [RowChecker]) async throws -> Bool {
+        let report: BenchReport = try await attempt(rate, checkers)
         let isGood: Bool = isGood(report)
         let latency: String = DecimalText.of(report.latencies.percentile99 / 1_000, places: 2)
         tell("\(DecimalText.of(rate, places: 0)) requests/s  p99 \(latency) ms  \(isGood ? "met" : "missed")")
@@ -44,7 +60,7 @@ struct RateSearch {
 
     /// Requests that fail, or that are never sent, are not fast.
     private func isGood(_ report: BenchReport) -> Bool {
-        report.isClean && Double(report.backlog) < 0.01 * Double(max(1, report.requestCount))
+        report.errorCount == 0 && Double(report.backlog) < 0.01 * Double(max(1, report.requestCount))
             && objective.holds { report.latency(at: $0) }
     }
 }

@@ -100,6 +100,9 @@ package struct RequestSequence: Sendable {
         }
     }
 
+    /// Makes a sequential order return an unused row again.
+    mutating func rewind(to row: UInt64) { nextRow = row }
+
     private func operation(_ noise: UInt64) -> Int {
         let place = UInt32(truncatingIfNeeded: noise >> 32)
         var index = 0

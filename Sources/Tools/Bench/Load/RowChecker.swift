@@ -16,7 +16,7 @@ package struct Findings: Sendable, Equatable {
 
     package init() {}
 
-    package var isClean: Bool { wrongCount + oldCount + lostCount == 0 }
+    package var isClean: Bool { wrongCount + oldCount + lostCount + unreadCount == 0 }
 
     mutating func add(_ other: Findings) {
         checkedCount += other.checkedCount
@@ -120,8 +120,11 @@ enum RowsBody {
     static func rowCount(_ body: UnsafeRawBufferPointer) -> Int? {
         guard body.count >= firstValue else { return nil }
         let flags = UInt32(bigEndian: body.loadUnaligned(fromByteOffset: 4, as: UInt32.self))
-        guard flags & 0x0E == 0x04 else { return nil }
-        return Int(UInt32(bigEndian: body.loadUnaligned(fromByteOffset: 12, as: UInt32.self)))
+        guard flags & 0x0C == 0x04 else { return nil }
+        var offset: Int = 12
+        // A page that is not the last has its paging state before the count.
+        guard flags & 0x02 == 0 || value(body, at: &offset) != nil, body.count - offset >= 4 else { return nil }
+        return Int(UInt32(bigEndian: body.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
     }
 
     /// Whether the last values of a result are these. Hot: compares eight bytes at a time.

@@ -22,6 +22,8 @@ final class WorkerLoad: @unchecked Sendable {
     var routes: RouteTable?
     /// Whether every row of every partition is written, one after the other.
     var isFilling = false
+    /// Nil if reads take their rows from `sequence`, as writes do.
+    var lookback: ReadLookback?
     /// Requests that no connection could take, or that are to be retried.
     private var unsent: [(operation: Int, seed: RequestSeed)] = []
     /// By the random bits of a request, which identify it.
@@ -49,7 +51,7 @@ final class WorkerLoad: @unchecked Sendable {
             return (0, place.seed)
         }
         remainingCount &-= 1
-        let choice: RequestSequence.Choice = sequence.next()
+        let choice: RequestSequence.Choice = choose()
         let operation: LoadOperation = operations[choice.operation]
         var seed = RequestSeed(row: choice.row, noise: choice.noise)
         if operation.insertsRows {
@@ -63,6 +65,18 @@ final class WorkerLoad: @unchecked Sendable {
             seed.place = operation.shape.place(of: seed.row, scattered(seed.noise))
         }
         return (choice.operation, seed)
+    }
+
+    private func choose() -> RequestSequence.Choice {
+        let choice: RequestSequence.Choice = sequence.next()
+        guard let lookback else { return choice }
+        if choice.operation != lookback.insert, let row = lookback.row(scattered(~choice.noise)) {
+            sequence.rewind(to: choice.row)
+            return RequestSequence.Choice(row: row, operation: choice.operation, noise: choice.noise)
+        }
+        lookback.remainingWriteCount -= 1
+        if lookback.remainingWriteCount == 0 { remainingCount = 0 }
+        return RequestSequence.Choice(row: choice.row, operation: lookback.insert, noise: choice.noise)
     }
 
     func putBack(_ operation: Int, _ seed: RequestSeed) { unsent.append((operation, seed)) }

@@ -139,6 +139,8 @@ package struct BenchPlan: Sendable {
     package var statements: [String] = []
     /// Which partitions of a profile are asked for; nil for as many as there are `rows`.
     package var population: Population?
+    /// How many writes back a read finds its partition; nil to take it from `population`.
+    var lookback: ValueDistribution?
     /// Whether rows say what they are and how old, and what is read is held against what was written.
     package var isVerified = false
     /// Whether the table of a profile is emptied before.
@@ -162,6 +164,9 @@ package struct BenchPlan: Sendable {
 
     /// All consistency levels to measure.
     var levels: [Consistency] { [consistency] + otherLevels }
+
+    /// Which of `operations` is the insert of a profile.
+    var insertIndex: Int? { operations.firstIndex { $0.name == "insert" || $0.name.hasSuffix(".insert") } }
 
     /// The contact points, as `HOST:PORT`.
     package var targetNames: [String] { ([(host, port)] + others).map { "\($0.0):\($0.1)" } }

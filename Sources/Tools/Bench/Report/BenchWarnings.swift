@@ -69,6 +69,9 @@ package enum BenchWarnings {
         if report.missedRate {
             found.append("The rate was not reached: \(report.backlog) requests were due and never sent.")
         }
+        if let unread = report.verified?.unreadCount, unread > 0 {
+            found.append("Verification is incomplete: \(unread) rows could not be read at the end.")
+        }
         guard let setup = report.setup else { return found }
         let idle: [String] = setup.coordinators.filter { $0.requestCount == 0 }.map(\.address)
         if !idle.isEmpty, plan.connections < setup.coordinators.count {

@@ -27,7 +27,7 @@ package enum ComparisonText {
             row("\(name) latency ms", places: 3) { $0.requestCount > 0 ? value($0.latencies) / 1e3 : nil }
         }
         func finding(_ name: String, _ value: (Findings) -> Int) -> [String] {
-            row(name) { report in report.verified.map { Double(value($0)) } }
+            row(name) { report in report.verified.flatMap { $0.checkedCount > 0 ? Double(value($0)) : nil } }
         }
         let first: Double = reports[0].requestsPerSecond
         var rows: [[String]] = [

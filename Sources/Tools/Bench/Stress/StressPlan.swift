@@ -1,6 +1,7 @@
 import CQL
 import DataModel
 package import Driver
+import Environment
 import Primitives
 
 /// What a command line of cassandra-stress asks for.
@@ -23,6 +24,8 @@ package struct StressPlan: Sendable {
     package private(set) var partNames: [String: String] = [:]
     /// What the command line says and does not mean anything here.
     package private(set) var notes: [String] = []
+    /// Whether only the run with the first thread count empties the table.
+    private var truncatesOnce: Bool = false
 
     private static let options: [String] = [
         "", "col", "credentials-file", "errors", "graph", "insert", "jmx", "log", "mode", "node", "pop", "port", "rate",
@@ -48,6 +51,7 @@ package struct StressPlan: Sendable {
         try takeRate(&words, size)
         try takeMode(&words)
         try takeNodes(&words, readFile)
+        try takeTransport(&words, readFile)
         takeOutput(&words)
         takeErrors(&words)
         try words.checkEnd(known: StressPlan.options)
@@ -61,6 +65,7 @@ package struct StressPlan: Sendable {
         var plan: BenchPlan = self.plan
         plan.connections = (1...min(threads, Self.mostConnections)).last { threads % $0 == 0 } ?? 1
         plan.inFlight = threads / plan.connections
+        if truncatesOnce, self.threads == nil, threads > threadRange.lowerBound { plan.truncates = false }
         return plan
     }
 
@@ -107,6 +112,7 @@ package struct StressPlan: Sendable {
                 throw BenchError("truncate must be never, once or always, not \"\(when)\".")
             }
             plan.truncates = true
+            truncatesOnce = when == "once"
         }
         if let serial = words.take("serial-cl", of: "") {
             guard let level = Consistency(named: serial), level.isSerial else {
@@ -207,9 +213,7 @@ package struct StressPlan: Sendable {
         }
         plan.generator = generator
         if words.take("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
-        if let text = words.take("read-lookback", of: "pop") {
-            throw BenchError("read-lookback=\(text) is not supported: use dist= to choose which partitions are read.")
-        }
+        try takeLookback(&words)
         let isOnce: Bool = words.takeWord("no-wrap", of: "pop")
         if let text = words.take("seq", of: "pop") {
             guard let range = ValueDistribution.range(text), range.lowerBound >= 0 else {
@@ -217,12 +221,25 @@ package struct StressPlan: Sendable {
             }
             plan.population = .inTurn(range, wraps: !isOnce)
         } else if let text = words.take("dist", of: "pop") {
+            if plan.lookback != nil { throw BenchError("-pop read-lookback= requires seq=, not dist=.") }
             plan.population = .drawn(try ValueDistribution(text))
-        } else if isInsertOnly {
+        } else if isInsertOnly || plan.lookback != nil {
             plan.population = .inTurn(1...size, wraps: !isOnce)
         } else {
             plan.population = .drawn(try ValueDistribution("gaussian(1..\(size))"))
         }
+    }
+
+    private mutating func takeLookback(_ words: inout StressArguments) throws(BenchError) {
+        guard let text = words.take("read-lookback", of: "pop") else { return }
+        guard plan.profiles.count == 1, plan.insertIndex != nil else {
+            throw BenchError("-pop read-lookback= requires a run that writes and uses one table, such as mixed.")
+        }
+        let distances: ValueDistribution = try ValueDistribution(text)
+        guard distances.least >= 0, distances.most <= ReadLookback.distanceLimit else {
+            throw BenchError("-pop read-lookback= must be from 0 to \(ReadLookback.distanceLimit).")
+        }
+        plan.lookback = distances
     }
 
     private mutating func takeInsert(_ words: inout StressArguments) throws(BenchError) {
@@ -308,10 +325,6 @@ package struct StressPlan: Sendable {
         if !nodes.isEmpty {
             target = nodes.map { $0.contains(":") || port == nil ? $0 : "\($0):\(port ?? "")" }.joined(separator: ",")
         }
-        if words.has("transport") {
-            throw BenchError(
-                "-transport is not supported, because it takes Java keystores: use martlet bench user --ssl.")
-        }
         if words.has("credentials-file") {
             throw BenchError(
                 "-credentials-file is not supported: use -mode user=… password=…, or set MARTLET_USERNAME and MARTLET_PASSWORD."
@@ -319,9 +332,37 @@ package struct StressPlan: Sendable {
         }
     }
 
+    private mutating func takeTransport(_ words: inout StressArguments, _ readFile: ReadFile) throws(BenchError) {
+        guard words.has("transport") else { return }
+        func read(_ path: String, conversion: String) throws(BenchError) -> [UInt8] {
+            let bytes: [UInt8] = try readFile(path)
+            if String(decoding: bytes, as: UTF8.self).contains("-----BEGIN ") { return bytes }
+            throw BenchError("\(path) is not a PEM file. To convert a Java keystore, run: \(conversion)")
+        }
+        guard let truststore = words.take("truststore", of: "transport") else {
+            throw BenchError("-transport requires truststore=FILE, with the CA certificates in PEM.")
+        }
+        var security: ClientSecurity = ClientSecurity()
+        security.trusted = try read(truststore, conversion: "keytool -list -rfc -keystore FILE > ca.pem")
+        if let path = words.take("keystore", of: "transport") {
+            let bytes: [UInt8] = try read(
+                path,
+                conversion: "keytool -importkeystore -srckeystore FILE -destkeystore new.p12 "
+                    + "-deststoretype PKCS12 && openssl pkcs12 -in new.p12 -nodes -out client.pem")
+            security.identity = TransportIdentity(certificateChain: bytes, privateKey: bytes)
+        }
+        plan.security = security
+        ignore(
+            ["truststore-password", "keystore-password", "store-type"], of: "transport", &words,
+            because: "the files are unencrypted PEM")
+        ignore(
+            ["ssl-protocol", "ssl-alg", "ssl-ciphers", "factory"], of: "transport", &words,
+            because: "the TLS version and cipher are negotiated")
+    }
+
     private mutating func takeOutput(_ words: inout StressArguments) {
         page = words.take("file", of: "graph")
-        for name in ["title", "revision", "op"] { _ = words.take(name, of: "graph") }
+        ignore(["title", "revision", "op"], of: "graph", &words, because: "runs are named by their settings")
         histogramLog = words.take("hdrfile", of: "log")
         plan.keepsHistograms = histogramLog != nil
         printsSummary = !words.takeWord("no-summary", of: "log")
