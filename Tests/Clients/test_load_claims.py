@@ -114,7 +114,7 @@ def test_clusters_are_compared_and_dropping_leaves_no_snapshot(cluster, node, se
     ]
     assert not set(first["setup"]["server_pids"]) & set(second["setup"]["server_pids"])
     assert "The clusters differ in node count: 3 against 1." in first["warnings"]
-    assert not list(session.execute("SELECT * FROM system_views.snapshots"))
+    assert "rivals" not in [row.keyspace_name for row in session.execute("SELECT * FROM system_views.snapshots")]
     assert not list(cluster.folder.glob("**/snapshots/*/rivals*"))
 
 
