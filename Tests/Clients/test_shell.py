@@ -87,3 +87,15 @@ def test_an_undecodable_cqlshrc_is_reported(node: MartletNode, tmp_path: pathlib
     (tmp_path / ".cassandra").mkdir()
     (tmp_path / ".cassandra/cqlshrc").write_text("[ui]\n; café\n", encoding="latin-1")
     assert re.search(r"cqlshrc is not used: .* line 2", script(node, tmp_path, "-e", EPOCH).stderr)
+
+
+def test_copy_refuses_a_pipe_as_a_file(
+    node: MartletNode, new_table: Callable[[str], str], tmp_path: pathlib.Path
+) -> None:
+    table = new_table("k int PRIMARY KEY")
+    copy = command(node, "-e", f"COPY tests.{table} FROM '/dev/stdin'")
+    piped = subprocess.run(copy, input="1\n", capture_output=True, text=True, check=False)
+    assert piped.returncode == 2
+    assert "use FROM STDIN" in piped.stderr
+    (tmp_path / "empty.csv").touch()
+    assert script(node, tmp_path, "-e", f"COPY tests.{table} FROM '~/empty.csv'").returncode == 0

@@ -30,14 +30,15 @@ package struct CopyCommand: Equatable, Sendable {
     ) -> Result<CopyCommand, Fault>? {
         let words: [CopyWord] = CopyWord.split(text)
         guard case .name(let first)? = words.first, first.lowercased() == "copy" else { return nil }
-        var parser = CopyParser(words: words)
+        var parser = CopyParser(words: CopyWord.split(TextSpans(text).withoutComments))
         return Result { () throws(Fault) in try parser.command(defaults, sessionKeyspace: keyspace) }
     }
 
-    /// Whether a text is a COPY that takes its rows from standard input.
+    /// Whether a text is a COPY that takes its rows from standard input, even with improper options.
     static func readsInput(_ text: String) -> Bool {
-        guard case .success(let command)? = parse(text) else { return false }
-        return command.direction == .from && command.path == nil
+        guard text.drop(while: \.isWhitespace).prefix(4).lowercased() == "copy" else { return false }
+        let words: [CopyWord] = CopyWord.split(TextSpans(text).withoutComments.lowercased())
+        return zip(words, words.dropFirst()).contains { $0 == .name("from") && $1 == .name("stdin") }
     }
 }
 

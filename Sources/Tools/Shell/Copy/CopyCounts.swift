@@ -44,8 +44,11 @@ struct CopyCounts {
 
     /// Takes the rows that are not in the table.
     mutating func takeFailedRows() -> [UInt8] {
+        // The rows are UTF-8. A byte order mark overrides the statement's ENCODING.
+        let mark: [UInt8] = options.encoding == nil ? [] : Array("\u{FEFF}".utf8)
         // Empty lines, so that SKIPLINES skips no row of this file.
-        [UInt8](repeating: UInt8(ascii: "\n"), count: options.dialect.skippedLineCount) + failedRows.take()
+        return mark + [UInt8](repeating: UInt8(ascii: "\n"), count: options.dialect.skippedLineCount)
+            + failedRows.take()
     }
 
     var sentences: [String] {

@@ -44,6 +44,11 @@ struct CopyFile: Sendable {
         var sample: CSVSample = CSVSample()
         var offset = 0
         do {
+            // A pipe reads as an empty file. Only a real one can be synced.
+            if file.byteCount == 0, path != "/dev/null", (try? await file.sync()) == nil {
+                throw CopyCommand.Fault(
+                    message: "it is not a regular file; use FROM STDIN to read a pipe. Nothing was imported.")
+            }
             while true {
                 try Task.checkCancellation()
                 let bytes: [UInt8] = try await file.read(256 * 1_024, at: offset)

@@ -115,7 +115,7 @@ struct CopyInput {
     /// Drops the remaining rows of standard input, which would otherwise be executed as statements.
     mutating func discardLines() {
         guard case .lines(let lines) = source, !isFinished else { return }
-        while !Task.isCancelled, let line = lines.next(), line != "\\." {}
+        lines.discardRows(waits: true)
         isFinished = true
     }
 
@@ -154,7 +154,7 @@ struct CopyInput {
             reader.append(try decoder.decode(bytes, isLast: bytes.isEmpty))
             isFinished = bytes.isEmpty
         case .lines(let lines):
-            if let line = lines.next(), line != "\\." { return reader.append(Array((line + "\n").utf8)) }
+            if let line = lines.nextRow() { return reader.append(Array((line + "\n").utf8)) }
             if let fault = lines.fault {
                 throw CopyCommand.Fault(
                     message: "Can't read the input: \(fault.words { "--encoding \($0.rawValue)" })")

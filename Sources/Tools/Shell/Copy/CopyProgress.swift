@@ -58,10 +58,10 @@ struct CopyProgress {
         return minutes == 0 ? seconds : "\(minutes) minute\(minutes == 1 ? "" : "s") and \(seconds)"
     }
 
-    /// How long to wait so that no more than `limit` rows a second are done.
-    func pause(limit: Int) -> Duration? {
+    /// How long to wait so that no more than `limit` rows a second are sent.
+    func pause(sentCount: Int, limit: Int) -> Duration? {
         guard limit > 0 else { return nil }
-        let due: UInt64 = UInt64(rowCount) &* 1_000_000_000 / UInt64(limit)
+        let due: UInt64 = UInt64(sentCount) &* 1_000_000_000 / UInt64(limit)
         let passed: UInt64 = time.monotonicNanoseconds &- startedNanoseconds
         return due > passed &+ 1_000_000 ? .nanoseconds(Int64(due &- passed)) : nil
     }

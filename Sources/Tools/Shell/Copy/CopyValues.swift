@@ -158,12 +158,9 @@ package struct CopyValues: Sendable {
     }
 
     private func scalar(_ text: String, _ type: CQLType) throws -> [UInt8] {
-        if type == .date, let format = options.dateFormat, let milliseconds = format.milliseconds(text) {
-            // %Y also matches two digits, which would be a year of the first century.
-            guard let date = TimeFormat("%F").text(milliseconds: milliseconds),
-                !date.hasPrefix("00") || text.contains(date.prefix(4))
-            else {
-                throw Fault(text, "its year does not have four digits; use %y for two")
+        if type == .date, let milliseconds = try milliseconds(text, in: options.dateFormat) {
+            guard let date = TimeFormat("%F").text(milliseconds: milliseconds) else {
+                throw Fault(text, "its year does not have four digits")
             }
             return try type.valueBytes(ofText: date)
         }
@@ -190,8 +187,15 @@ package struct CopyValues: Sendable {
         }
     }
 
+    /// The time that a text denotes; nil if it does not have the format.
+    private func milliseconds(_ text: String, in format: TimeFormat?) throws(Fault) -> Int64? {
+        guard let reading = format?.reading(text) else { return nil }
+        if reading.hasShortYear { throw Fault(text, "its year does not have four digits; use %y for two") }
+        return reading.milliseconds
+    }
+
     private func timestamp(_ text: String) throws -> [UInt8] {
-        if let format = options.timeFormat, let milliseconds = format.milliseconds(text) {
+        if let milliseconds = try milliseconds(text, in: options.timeFormat) {
             return withUnsafeBytes(of: milliseconds.bigEndian) { [UInt8]($0) }
         }
         if let number = Int(text), CopyValues.spreadsheetDays.contains(number) {
@@ -226,7 +230,10 @@ package struct CopyValues: Sendable {
     /// Whether the last THOUSANDSSEP of a number is in its whole part, before three digits. `0,25` must not become 25.
     private func hasThousandsGroup(_ text: String) -> Bool {
         let groups: [Substring] = text.split(separator: options.thousandsSeparator, omittingEmptySubsequences: false)
-        return groups.last?.prefix(while: \.isNumber).count == 3
+        // Nor is the separator in `0,125` or `1234,567` one of thousands.
+        let lead: String = String(groups[0].filter(\.isNumber))
+        return groups.last?.prefix(while: \.isNumber).count == 3 && (1...3).contains(lead.count)
+            && (lead != "0" || groups.count > 2)
             && !groups.dropLast().contains { $0.contains(options.decimalSeparator) }
     }
 

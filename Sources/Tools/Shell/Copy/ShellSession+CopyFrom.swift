@@ -52,12 +52,15 @@ private struct RowWriting: Sendable {
             if isCounter || stop.isMade { return rows.map { (fields: $0.fields, error: error) } }
         }
         var failures: [(fields: [CSVField], error: any Error)] = []
-        for row in rows {
+        for (index, row) in rows.enumerated() {
             let error: (any Error)? = await error {
                 _ = try await client.execute(
                     statement, values: row.values.map { BoundBytes(value: $0) }, options: options)
             }
-            if let error { failures.append((fields: row.fields, error: error)) }
+            guard let error else { continue }
+            // Each further row could wait for a whole request timeout.
+            if stop.isMade { return failures + rows[index...].map { (fields: $0.fields, error: error) } }
+            failures.append((fields: row.fields, error: error))
         }
         return failures
     }
@@ -104,12 +107,7 @@ extension ShellSession {
             }
             var input = CopyInput(lines: inputLines, disk: host.disk, options: options)
             if options.hasHeader, let names = try await input.next()?.map(\.text) {
-                do {
-                    table.columns = try header.columns(names, of: "STDIN")
-                } catch {
-                    if !terminal.isInputTerminal { input.discardLines() }
-                    throw error
-                }
+                table.columns = try header.columns(names, of: "STDIN")
                 input.padding = CopyHeader.Padding(names, columnCount: table.columns.count)
                 positionWarning = header.warning(names, of: "STDIN")
             }
@@ -206,7 +204,10 @@ extension ShellSession {
                 }
                 if counts.exceedsLimits { break }
                 if let text = progress.report() { note(text) }
-                if let limit = options.rateLimit, let pause = progress.pause(limit: limit) {
+                if let limit = options.rateLimit,
+                    let pause = progress.pause(
+                        sentCount: counts.read - counts.skipped - counts.parseErrors, limit: limit)
+                {
                     try await host.time.sleep(for: pause)
                 }
             }

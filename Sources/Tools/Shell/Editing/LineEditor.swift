@@ -101,7 +101,9 @@ package struct LineEditor: Sendable {
         case .endOfInput:
             if text.isEmpty { return .ended }
             removeForward()
-        case .search: search = Search()
+        case .search:
+            if historyIndex == nil { stash = text }
+            search = Search()
         case .up: showHistory(older: true)
         case .down: showHistory(older: false)
         case .left, .right, .home, .end, .wordLeft, .wordRight: move(key)
@@ -279,6 +281,7 @@ package struct LineEditor: Sendable {
             return false
         case .escape, .cancelSearch:
             search = nil
+            historyIndex = nil
             text = stash
             cursor = text.count
             return false

@@ -72,7 +72,10 @@ package struct TimeFormat: Equatable, Sendable {
     }
 
     /// Reads what `text(milliseconds:)` has written; nil when the text has another form or a field is out of range.
-    package func milliseconds(_ text: String) -> Int64? {
+    package func milliseconds(_ text: String) -> Int64? { reading(text)?.milliseconds }
+
+    /// The same, and whether `%Y` matched only one or two digits, which gives a year of the first century.
+    func reading(_ text: String) -> (milliseconds: Int64, hasShortYear: Bool)? {
         var fields = Fields()
         var rest = Substring(text)
         var form = Substring(
@@ -88,7 +91,7 @@ package struct TimeFormat: Equatable, Sendable {
             form = form.dropFirst()
             guard fields.read(letter, from: &rest) else { return nil }
         }
-        return rest.isEmpty ? fields.milliseconds : nil
+        return rest.isEmpty ? fields.milliseconds.map { ($0, fields.hasShortYear) } : nil
     }
 
     /// The parts of a point in time that have been read.
@@ -102,6 +105,7 @@ package struct TimeFormat: Equatable, Sendable {
         private var isAfternoon: Bool = false
         /// From `%s`, which overrides all other fields but the fraction.
         private var epochSeconds: Int64?
+        private(set) var hasShortYear: Bool = false
 
         var milliseconds: Int64? {
             if let epochSeconds { return Int64(exactly: Int128(epochSeconds) * 1_000 + Int128(millisecond)) }
@@ -134,9 +138,10 @@ package struct TimeFormat: Equatable, Sendable {
                 return isAfternoon || half == "AM"
             case "%": return rest.popFirst() == "%"
             default:
-                guard let number = Int64(TimeFormat.digits(&rest, atMost: letter == "Y" ? 4 : 2)) else { return false }
+                let run: Substring = TimeFormat.digits(&rest, atMost: letter == "Y" ? 4 : 2)
+                guard let number = Int64(run) else { return false }
                 switch letter {
-                case "Y": date.year = Int(number)
+                case "Y": (date.year, hasShortYear) = (Int(number), run.count <= 2)
                 case "y": date.year = Int(number) + (number < 69 ? 2_000 : 1_900)  // as in POSIX strptime
                 case "m": date.month = Int(number)
                 case "d": date.day = Int(number)

@@ -7,6 +7,7 @@ package final class InputLines: Sendable {
         var decoder: ExplainingDecoder
         var lines = LineSplitter()
         var fault: UnreadableText?
+        var isInsideRows: Bool = false
     }
 
     private let terminal: any ShellTerminal
@@ -64,6 +65,35 @@ package final class InputLines: Sendable {
             if let line = buffered() { return line }
             guard wait() else { return buffered() }
         }
+    }
+
+    /// The next line, which is left to be read.
+    func peek() -> String? {
+        func look() -> String? {
+            var copy: LineSplitter = state.withLock { $0.lines }
+            return copy.next()
+        }
+        while look() == nil, wait() {}
+        return look()
+    }
+
+    /// Whether the next lines, up to `\.`, are the rows of a COPY.
+    var isInsideRows: Bool {
+        get { state.withLock { $0.isInsideRows } }
+        set { state.withLock { $0.isInsideRows = newValue } }
+    }
+
+    /// The next line of the rows; nil at their end.
+    ///
+    /// - Parameter waits: false to end the rows with the input that has already arrived.
+    func nextRow(waits: Bool = true) -> String? {
+        if isInsideRows, let line = waits ? next() : buffered(), line != "\\." { return line }
+        isInsideRows = false
+        return nil
+    }
+
+    func discardRows(waits: Bool) {
+        while !(waits && Task.isCancelled), nextRow(waits: waits) != nil {}
     }
 }
 

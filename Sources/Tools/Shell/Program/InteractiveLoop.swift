@@ -97,11 +97,17 @@ struct InteractiveLoop {
             let readsPasted: Bool =
                 editor.hasPasted && CopyCommand.readsInput(LevelPrefix(entry.text)?.statement ?? entry.text)
             if readsPasted { session.inputLines.put(editor.takePastedText()) }
+            let before: Int = await session.stoppingComplaintCount
             let (outcome, isInterrupted) = await running.run(on: host) { await session.run(entry, source: nil) }
             if outcome == .exit { return true }
             if readsPasted { editor.giveBack(pasted: session.inputLines.takeRest()) }
-            let stopsOnError: Bool = await session.settings.stopsOnError
-            if isInterrupted || outcome == .failed && stopsOnError {
+            let isStopped: Bool = await session.stoppingComplaintCount > before
+            // With --tty the input can be a pipe, and then all the rest of it is the script.
+            if isStopped, !terminal.isInputTerminal {
+                forgetRest(isMore: true, cause: "Stopped")
+                return true
+            }
+            if isInterrupted || isStopped {
                 forgetRest(isMore: index + 1 < entries.count, cause: isInterrupted ? "Interrupted" : "Stopped")
                 break
             }

@@ -34,7 +34,7 @@ package enum ShellProgram {
         if isInteractive {
             var loop = InteractiveLoop(session: session, terminal: terminal, files: files, host: host)
             await loop.run()
-            status = succeeded
+            status = await session.stoppingComplaintCount > 0 && !terminal.isInputTerminal ? statementFailed : succeeded
         } else {
             let script = InterruptibleWork()
             // What has been sent is awaited. The second Ctrl-C is for those who do not want that.

@@ -33,8 +33,9 @@ extension ShellSession {
             StatementOrder.isFree(entry.text)
         else {
             await finishStatements()
+            let before: Int = stoppingComplaintCount
             let outcome: Outcome = await run(entry, source: source)
-            guard outcome == .failed, settings.stopsOnError, !Task.isCancelled else { return outcome != .exit }
+            guard stoppingComplaintCount > before, !Task.isCancelled else { return outcome != .exit }
             complain("Stopped at the first error: nothing after this statement was executed.")
             return false
         }

@@ -51,6 +51,8 @@ package actor ShellSession {
     var errorPlace: String?
     /// How many complaints there have been.
     package private(set) var complaintCount = 0
+    /// How many of them came while ON ERROR STOP was in effect.
+    private(set) var stoppingComplaintCount: Int = 0
     /// Statements of a script that have been sent, oldest first.
     var inFlight: [StatementInFlight] = []
     var inFlightByteCount = 0
@@ -193,7 +195,11 @@ package actor ShellSession {
         errorPlace = source.map { "\($0):\(entry.line):" }
         let before: Int = complaintCount
         startPager(isWanted: isInteractive && source == nil && settings.isPaging && options.form == .table)
-        if let prefix = LevelPrefix(entry.text) {
+        let prefix: LevelPrefix? = LevelPrefix(entry.text)
+        let readsRows: Bool = CopyCommand.readsInput(prefix?.statement ?? entry.text)
+        if readsRows { beginInputRows() }
+        defer { if readsRows { endInputRows(hasFailed: complaintCount != before) } }
+        if let prefix {
             await run(prefix)
         } else if let command = ClientCommand.parse(entry.text) {
             if command == .exit { return .exit }
@@ -290,6 +296,7 @@ package actor ShellSession {
     func complain(_ text: String) {
         releaseHeldOutput()
         complaintCount += 1
+        if settings.stopsOnError { stoppingComplaintCount += 1 }
         let words: String = (errorPlace ?? "") + text
         terminal.writeError((isColored ? TextColor.red.around(words) : words) + "\n")
     }

@@ -25,7 +25,7 @@ import Testing
         ("one two\u{1B}[1;5D\u{1B}[1;5D", "|one two"), ("one two\u{01}\u{1B}f", "one| two"),
         ("ab\u{14}", "ba|"), ("日本\u{1B}[D\u{7F}", "|本"), ("e\u{301}x\u{7F}", "e\u{301}|"),
         ("a\u{1B}[99zb", "ab|"),
-        ("a\u{1B}OHb", "b|a"),
+        ("a\u{1B}OHb", "b|a"), ("abc\u{12}x\u{07}", "abc|"),
     ]) func keysEdit(keys: String, expected: String) {
         #expect(line(keys) == expected)
     }

@@ -45,6 +45,29 @@ import Testing
         #expect(run.errors.contains("f:2:Stopped at the first error"))
     }
 
+    @Test func anErrorThatASourcedFileToleratesStopsNothing() throws {
+        let files = FakeFiles(["f": "ON ERROR CONTINUE\nUSE bad;\nON ERROR STOP\n"])
+        let run = try ShellRun(FakeTerminal(["SOURCE 'f'\nUSE k;"]), files: files, options: { $0.stopsOnError = true })
+        #expect(run.statements == ["USE bad", "USE k"])
+    }
+
+    @Test func aPipeWithPromptsStopsAtAnErrorToo() throws {
+        let run = try ShellRun(
+            FakeTerminal(["ON ERROR STOP\nUSE bad;\nUSE k;\n"]), options: { $0.isTerminalForced = true })
+        #expect(run.status == 2 && run.statements == ["USE bad"])
+    }
+
+    @Test(
+        arguments: [
+            "COPY ks.missing FROM STDIN", "COPY ks.t FROM STDIN WITH HEDER = true", "CONSISTENCY AL COPY t FROM STDIN",
+        ], [false, true])
+    func theRowsOfAFailedCopyAreNotExecuted(copy: String, isPasted: Bool) throws {
+        let script: String = "\(copy);\n1,a; TRUNCATE t;\n\\.\nUSE k;\n"
+        let run = try ShellRun(
+            FakeTerminal([isPasted ? "\u{1B}[200~\(script)\u{1B}[201~" : script], isTerminal: isPasted))
+        #expect(run.statements == ["USE k"])
+    }
+
     @Test func aScriptChoosesWhereErrorsStopIt() throws {
         let script = "ON ERROR CONTINUE\nUSE bad;\nON ERROR STOP\nUSE a; USE bad; USE b;"
         let run = try ShellRun(FakeTerminal([script]), options: { $0.stopsOnError = true })
