@@ -64,6 +64,11 @@ package struct ScriptReader {
         return entries
     }
 
+    /// Counts lines that are not CQL.
+    mutating func skip(lineCount count: Int) {
+        lineCount += count
+    }
+
     /// Takes what has no semicolon at the end of the input; nil when there is nothing.
     package mutating func takeRemainder() -> Entry? {
         if var open = batch {

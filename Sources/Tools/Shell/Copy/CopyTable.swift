@@ -46,6 +46,12 @@ struct CopyTable: Sendable {
     var shownColumns: String { columns.map(\.name).joined(separator: ", ") }
     private var quotedTable: String { ShellSession.quotedName(keyspace) + "." + ShellSession.quotedName(name) }
 
+    func skipWarning(_ options: CopyOptions) -> String? {
+        let unmatched: String = options.skippedColumns.filter { name in !columns.contains { $0.isNamed(name) } }
+            .sorted().joined(separator: ", ")
+        return unmatched.isEmpty ? nil : "Warning: these names in SKIPCOLS match no column of the file: \(unmatched).\n"
+    }
+
     func selection(_ options: CopyOptions) -> String {
         let list: String = columns.map { ShellSession.quotedName($0.name) }.joined(separator: ", ")
         let key: String = partitionKey.map { ShellSession.quotedName($0) }.joined(separator: ", ")

@@ -111,7 +111,7 @@ extension ShellSession {
                 input.padding = CopyHeader.Padding(names, columnCount: table.columns.count)
                 positionWarning = header.warning(names, of: "STDIN")
             }
-            input.headerWarnings = [positionWarning, skipWarning(table, options)].compactMap { $0 }
+            input.headerWarnings = [positionWarning, table.skipWarning(options)].compactMap { $0 }
             return input
         }
         var files: [CopyFile] = []
@@ -131,7 +131,7 @@ extension ShellSession {
             files.append(file)
         }
         var input: CopyInput = CopyInput(files: files, disk: host.disk, options: options)
-        input.headerWarnings = [positionWarning, skipWarning(table, options)].compactMap { $0 }
+        input.headerWarnings = [positionWarning, table.skipWarning(options)].compactMap { $0 }
         return input
     }
 
@@ -140,12 +140,6 @@ extension ShellSession {
         let paths: String = list.split(separator: ",", omittingEmptySubsequences: false)
             .map { expanded(String($0.drop { $0 == " " })) }.joined(separator: ",")
         return try await PathPattern(disk: host.disk).files(paths)
-    }
-
-    private func skipWarning(_ table: CopyTable, _ options: CopyOptions) -> String? {
-        let unmatched: String = options.skippedColumns.filter { name in !table.columns.contains { $0.isNamed(name) } }
-            .sorted().joined(separator: ", ")
-        return unmatched.isEmpty ? nil : "Warning: these names in SKIPCOLS match no column of the file: \(unmatched).\n"
     }
 
     /// Prepares the statement that writes a row, which also gives the types of the columns.

@@ -59,6 +59,7 @@ package actor ShellSession {
     var timestamps = WriteTimestamps()
     /// What is read line by line, by scripts and by COPY FROM STDIN.
     let inputLines: InputLines
+    private var inputRows: InputRows { InputRows(inputLines: inputLines) }
     /// How many files are being read by SOURCE, one inside the other.
     var sourceDepth = 0
     /// Takes the output while a typed statement runs.
@@ -161,7 +162,11 @@ package actor ShellSession {
         while let line = lines.next() {
             for entry in reader.append(line: line) {
                 if await stops(atLine: entry.line, of: source) { return .failed }
-                guard await submit(entry, source: source) else { return complaintCount == before ? .exit : .failed }
+                let rows: [String] = lines.takeRows(of: entry)
+                guard await inputRows.submit(entry, rows: rows, source: source, in: self) else {
+                    return complaintCount == before ? .exit : .failed
+                }
+                reader.skip(lineCount: rows.count)
             }
         }
         if let rest = reader.takeRemainder() {
@@ -197,8 +202,8 @@ package actor ShellSession {
         startPager(isWanted: isInteractive && source == nil && settings.isPaging && options.form == .table)
         let prefix: LevelPrefix? = LevelPrefix(entry.text)
         let readsRows: Bool = CopyCommand.readsInput(prefix?.statement ?? entry.text)
-        if readsRows { beginInputRows() }
-        defer { if readsRows { endInputRows(hasFailed: complaintCount != before) } }
+        if readsRows { inputRows.begin() }
+        defer { if readsRows { inputRows.end(hasFailed: complaintCount != before, in: self) } }
         if let prefix {
             await run(prefix)
         } else if let command = ClientCommand.parse(entry.text) {

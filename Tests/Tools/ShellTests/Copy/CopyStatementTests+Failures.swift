@@ -30,6 +30,12 @@ extension CopyStatementTests {
         #expect(keysAndTexts(repeated.log) == ["1 é"])
     }
 
+    @Test func aScriptFileCanContainTheRows() throws {
+        let file: String = "COPY ks.t FROM STDIN;\n1,a; b\n\\.\n\\z\nCOPY ks.t FROM STDIN;\n"
+        let run = try run(["SOURCE 'f'\n2,c\n\\.\n"], stored: FakeFiles(["f": file]))
+        #expect(keysAndTexts(run.log) == ["1 a; b", "2 c"] && run.errors.hasPrefix("f:4:Unknown command"))
+    }
+
     @Test func theRateLimitAppliesFromTheFirstRow() throws {
         let run = try run(
             ["COPY ks.t FROM '/a' WITH INGESTRATE = 1 AND MAXBATCHSIZE = 1;"], files: ["/a": "1,a\n2,b\n3,c\n"])

@@ -1,0 +1,63 @@
+/// Keeps the rows that a COPY FROM STDIN leaves unread from being executed as statements or imported by the next COPY.
+struct InputRows {
+    let inputLines: InputLines
+
+    /// Executes an entry of a script. Its rows, if it has any, stand in for standard input.
+    func submit(_ entry: ScriptReader.Entry, rows: [String], source: String, in session: isolated ShellSession) async
+        -> Bool
+    {
+        if rows.isEmpty { return await session.submit(entry, source: source) }
+        let (unread, wasInsideRows): ([UInt8], Bool) = (inputLines.takeRest(), inputLines.isInsideRows)
+        defer {
+            _ = inputLines.takeRest()
+            inputLines.put(unread)
+            inputLines.isInsideRows = wasInsideRows
+        }
+        inputLines.isInsideRows = false
+        inputLines.put(Array((rows.joined(separator: "\n") + "\n").utf8))
+        return await session.submit(entry, source: source)
+    }
+
+    func begin() {
+        inputLines.discardRows(waits: true)
+        inputLines.isInsideRows = true
+    }
+
+    /// - Parameter hasFailed: false if only MAXROWS can have ended the import early. Then `\.` may be left out.
+    func end(hasFailed: Bool, in session: isolated ShellSession) {
+        guard inputLines.isInsideRows else { return }
+        if session.terminal.isInputTerminal { return inputLines.discardRows(waits: false) }
+        if session.options.statements != nil || session.options.file != nil
+            || hasFailed && session.settings.stopsOnError
+        {
+            // The input may be endless, so it is skipped only if another COPY needs what follows.
+            inputLines.isInsideRows = hasFailed
+        } else if !hasFailed, isStatementNext() {
+            inputLines.isInsideRows = false
+        } else {
+            inputLines.discardRows(waits: true)
+        }
+    }
+
+    private func isStatementNext() -> Bool {
+        while inputLines.peek()?.allSatisfy(\.isWhitespace) == true { _ = inputLines.next() }
+        guard let line = inputLines.peek() else { return false }
+        let code: String = TextSpans(line).withoutComments
+        guard let word = code.split(whereSeparator: \.isWhitespace).first else { return true }
+        return (Completion.statementStarts + ["DESC"]).contains(word.uppercased())
+    }
+}
+
+extension LineSplitter {
+    /// Takes the lines after a COPY FROM STDIN up to and including `\.`; none if the script has no such line.
+    mutating func takeRows(of entry: ScriptReader.Entry) -> [String] {
+        guard CopyCommand.readsInput(LevelPrefix(entry.text)?.statement ?? entry.text) else { return [] }
+        var (rest, rows): (LineSplitter, [String]) = (self, [])
+        while rows.last != "\\." {
+            guard let line = rest.next() else { return [] }
+            rows.append(line)
+        }
+        self = rest
+        return rows
+    }
+}
