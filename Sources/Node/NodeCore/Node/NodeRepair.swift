@@ -159,12 +159,19 @@ package final class NodeRepair: Sendable {
 
     /// Who has some tokens of a table; nil when not all of them have the same owners, or when that is about to change.
     private func owners(of table: UUID, _ tokens: ClosedRange<Token>) -> Set<NodeID>? {
-        placement(of: table).flatMap { RepairPlan.owners(of: tokens, in: $0) }
+        guard let placement = placement(of: table) else { return nil }
+        guard tokens.lowerBound == tokens.upperBound else { return RepairPlan.owners(of: tokens, in: placement) }
+        // Asked for each repaired partition, so it must not scan the ring.
+        let set: ReplicaSet = placement.replicas(of: tokens.lowerBound)
+        return set.isSettled ? Set(set.natural) : nil
     }
 
     private func isReplica(of table: UUID, _ tokens: ClosedRange<Token>) -> Bool {
         // Storage refuses a table that is unknown.
         guard let placement = placement(of: table) else { return true }
+        if tokens.lowerBound == tokens.upperBound {
+            return placement.replicas(of: tokens.lowerBound).position(of: local) != nil
+        }
         return placement.scanRanges.allSatisfy {
             $0.range.tokens?.overlaps(tokens) != true || $0.replicas.position(of: local) != nil
         }
