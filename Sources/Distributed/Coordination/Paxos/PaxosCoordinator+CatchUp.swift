@@ -12,7 +12,7 @@ import Storage
 /// Their present state is right whatever was purged, so nothing here depends on the table's options.
 extension PaxosCoordinator {
     /// How long the commit of a decision may be under way. Until then its mutation is a write like any other.
-    private static let commitMicroseconds: Int64 = 5_000_000
+    static let commitMicroseconds: Int64 = 5_000_000
     /// How many rows are read at once.
     private static let copiedRowLimit = 1_000
 

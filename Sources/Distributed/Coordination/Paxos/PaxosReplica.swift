@@ -147,7 +147,7 @@ package final class PaxosReplica: @unchecked Sendable {
         if !decision.isEmpty {
             // One that has not accepted it was no part of the quorum that may still acknowledge it.
             let isAcceptor: Bool = !isCatchUp || stored.state.accepted?.origin == decision.origin
-            if mayUndoDeletion(decision, target, isCatchUp: isCatchUp, isAcceptor: isAcceptor) {
+            if try mayUndoDeletion(decision, target, isCatchUp: isCatchUp, isAcceptor: isAcceptor) {
                 let bytes: [UInt8] = decision.mutation
                 shard.missed?.note(bytes.span.bytes)
             } else {
@@ -176,22 +176,27 @@ package final class PaxosReplica: @unchecked Sendable {
 
     /// Whether a mutation comes so late that the tombstones of later deletions may have been purged. Its decision is then
     /// recorded without its rows.
+    ///
+    /// - Throws: when it may undo a deletion, but its request may also still be acknowledged. It then stays unfinished.
     private func mayUndoDeletion(_ decision: PaxosProposal, _ target: TableStore, isCatchUp: Bool, isAcceptor: Bool)
-        -> Bool
+        throws(ReplicaError) -> Bool
     {
         let madeAt: Int64 = decision.origin.microseconds
         let margin: Int64 = isAcceptor ? PaxosReplica.requestMicroseconds : PaxosReplica.catchUpMicroseconds
-        // The commit of a value that was proposed only once is a new write, and so is whatever can still be acknowledged.
+        let age: Int64 = shard.host.time.wallMicroseconds &- madeAt
+        // The commit of a value that was proposed only once, or just now, is a new write.
         guard isCatchUp || decision.ballot != decision.origin,
-            madeAt < shard.host.time.wallMicroseconds &- margin,
+            age > PaxosCoordinator.commitMicroseconds,
             shard.admission.mayHavePurged(target, since: madeAt),
             let token = Token(ofMutation: decision.mutation.span.bytes)
         else { return false }
         // Its coordinator has not copied the rows, as those of release 1.5 never do.
-        if isCatchUp { return true }
+        if isCatchUp { return age > margin }
         // A value that is being finished: no promiser has applied it. If another replica has, a repair has spread its rows.
         let watermark: Int64 = shard.repairWatermark?(target.id, token) ?? TokenSeconds.never
-        return madeAt / 1_000_000 < watermark && watermark <= shard.host.time.wallSeconds
+        guard madeAt / 1_000_000 < watermark, watermark <= shard.host.time.wallSeconds else { return false }
+        guard age > margin else { throw .storage(.overloaded) }
+        return true
     }
 
     // MARK: Where the partition is

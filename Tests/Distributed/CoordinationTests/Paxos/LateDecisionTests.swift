@@ -99,6 +99,22 @@ import Testing
         }
     }
 
+    @Test func aRecentUnfinishedValueWaitsIfARepairHasCoveredIt() throws {
+        try PaxosWorld(seed: 6).run { test in
+            try await Self.decide(test, acceptedBy: [0, 1], committedBy: [0])
+            try await Self.deleteAndPurge(test, after: .seconds(20))
+            for case let node? in test.replicas.nodes {
+                let seconds: Int64 = node.host.time.wallSeconds - 10
+                for shard in node.replica.shards { shard.repairWatermark = { _, _ in seconds } }
+            }
+            test.replicas.kill(0)
+            let node = try #require(test.node(1))
+            await #expect(throws: CoordinationFailure.self) { try await test.look("a", through: node) }
+            await test.replicas.pause(Self.longTime)
+            #expect(try await test.look("a", through: node) == nil)
+        }
+    }
+
     @Test(arguments: [false, true]) func aSupersededProposalDoesNotOutliveALoweredGracePeriod(isRaisedAgain: Bool)
         throws
     {
@@ -172,16 +188,16 @@ import Testing
         return writer.array()
     }
 
-    private static func deleteAndPurge(_ test: PaxosWorld) async throws {
+    private static func deleteAndPurge(_ test: PaxosWorld, after time: Duration = longTime) async throws {
         await test.replicas.pause(.seconds(1))
         for case let node? in test.replicas.nodes { try await node.replica.apply(deletion(node)) }
-        try await purge(test)
+        try await purge(test, after: time)
     }
 
-    /// Lets a long time pass and compacts without a grace period.
-    private static func purge(_ test: PaxosWorld) async throws {
+    /// Lets time pass and compacts without a grace period.
+    private static func purge(_ test: PaxosWorld, after time: Duration = longTime) async throws {
         try await alter(test) { $0.gcGraceSeconds = 0 }
-        await test.replicas.pause(longTime)
+        await test.replicas.pause(time)
         for case let node? in test.replicas.nodes {
             try await node.engine.flush()
             try await node.engine.compact(table: ReplicaWorld.table)
