@@ -295,6 +295,22 @@ private struct Run: Equatable, Sendable {
         #expect(result.status == 1 && result.asked == [])
     }
 
+    @Test(arguments: [("not_selected", 0, 2), ("not_replica", 0, 2), ("single_replica", 0, 0), ("not_selected", 1, 0)])
+    func aCheckFailsIfItsSelectionLeavesNothing(cause: String, rangeCount: Int, status: Int) throws {
+        let skipped: JSONValue = .array([.record(["cause": .string(cause), "reason": .string("the cause")])])
+        let answer = Self.operation([], result: .record(["ranges": .integer(rangeCount), "skipped": skipped]))
+        let result: Run = try run("repair", "--preview", "--fail-on-differences", answer: answer)
+        #expect(Int(result.status) == status && (result.output + result.errors).contains("the cause"))
+    }
+
+    @Test(arguments: ["--cluster", "--resume"]) func anOlderNodeIsNamedAsSuch(option: String) throws {
+        let result: Run = try run("repair", option) { request in
+            let body: String = #"{"error":"There is no endpoint \#(request.path)."}"#
+            return Array("HTTP/1.1 404 Not Found\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)".utf8)
+        }
+        #expect(result.status == 1 && result.errors.contains("earlier release"))
+    }
+
     @Test func aCheckThatMaySkipRangesIsRefused() throws {
         let result: Run = try run("repair", "--preview", "--force", "--fail-on-differences", answer: Self.repairing)
         #expect(result.status == 1 && result.asked == [])

@@ -54,7 +54,16 @@ enum RepairCommands {
             let json: JSONValue = try await call.get("/repair/status", .tables(call.operands))
             return NodetoolOutput(json, RepairStatusText.text(json, isDetailed: call.has("--details")))
         }
-        return try await RepairCommands.run(call)
+        do throws(AdminClientError) {
+            return try await RepairCommands.run(call)
+        } catch {
+            guard case .invalid(let reason) = error, reason.hasPrefix("There is no endpoint /repair/") else {
+                throw error
+            }
+            throw .invalid(
+                "This node runs an earlier release, without --cluster and --resume. Contact an upgraded node, "
+                    + "or run 'nodetool repair -pr' on every node.")
+        }
     }
 
     static func isResumable(_ arguments: NodetoolArguments) -> Bool {
@@ -111,10 +120,23 @@ enum RepairCommands {
             throw .failed((report.reason ?? "The repair did not finish.") + (canResume ? resumeAdvice : ""))
         }
         let json: JSONValue = report.result
+        if call.has("--fail-on-differences"), leavesAllUncompared(json) {
+            throw .failed(
+                "No range was compared, so the replicas may differ. Select at least two replicas of a range.\n"
+                    + RepairText.skipped(json).dropLast())
+        }
         var output: NodetoolOutput = NodetoolOutput(json, RepairText.summary(json, isDetailed: call.has("--details")))
         let differs: Bool = json["differences"].integerValue > 0 || json["wrong_hashes"].integerValue > 0
         output.failsCheck = differs && call.has("--fail-on-differences")
         return output
+    }
+
+    /// Whether a repair has compared no range although there are replicas that could differ.
+    private static func leavesAllUncompared(_ json: JSONValue) -> Bool {
+        guard json["ranges"] == .integer(0) else { return false }
+        // An older node gives no reasons.
+        guard case .array(let skipped) = json["skipped"] else { return true }
+        return skipped.contains { !["single_replica", "no_replica"].contains($0["cause"].plainText) }
     }
 
     private static let resumeAdvice: String = " 'nodetool repair --resume' on the same node continues the repair."

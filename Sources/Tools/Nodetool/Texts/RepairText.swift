@@ -89,7 +89,7 @@ enum RepairText {
     }
 
     /// What the repair has left out, and why.
-    private static func skipped(_ json: JSONValue) -> String {
+    static func skipped(_ json: JSONValue) -> String {
         // An older node gives no reasons.
         guard case .array(let skipped) = json["skipped"] else { return "" }
         var text: String = ""
