@@ -224,3 +224,22 @@ def test_levels_are_compared_also_with_a_node_down(cluster, tmp_path):
     ).stdout
     assert re.findall(r"</span>(\w+)</label>", shown) == ["QUORUM", "ALL"]
     assert '<path class="error-bar"' in shown and "errors (ALL)" in shown
+
+
+def test_a_verified_write_ignores_the_rows_of_an_unverified_run(node):
+    bench(node, "write --count 200 --keyspace reused", nodes=[1])
+    assert bench(node, "write --count 5 --keyspace reused --verify", nodes=[1])["verified"]["wrong"] == 0
+
+
+def test_the_wait_for_a_frozen_node_is_not_measured(make_node):
+    node = make_node().start()
+    line = f"bench write 127.0.0.1:{node.port} --rate 50 --duration 2s --warmup 0s --format json"
+    with subprocess.Popen([binary(), *line.split()], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as run:
+        next((shown for shown in run.stderr if "requests/s" in shown), None)
+        node.process.send_signal(signal.SIGSTOP)
+        try:
+            result = json.loads(run.communicate(timeout=100)[0])
+        finally:
+            node.process.send_signal(signal.SIGCONT)
+    # Responses are awaited for another 10 s.
+    assert result["seconds"] < 12

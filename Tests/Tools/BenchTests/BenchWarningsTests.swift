@@ -36,6 +36,14 @@ import Testing
         #expect(BenchWarnings.ofSetup(setup(["east": 3]), stress.plan).count == count)
     }
 
+    @Test(arguments: [(100.0, false), (200.0, true)]) func aCountedRunCanMissItsRate(_ rate: Double, _ isMissed: Bool) {
+        var plan = BenchPlan(.mixed)
+        (plan.rate, plan.extent) = (rate, .requests(1_000))
+        var report: BenchReport = BenchReportTests.report()
+        (report.requestCount, report.used) = (1_000, TimeUsed(elapsedNanoseconds: 10_100_000_000))
+        #expect(BenchWarnings.ofResult(report, plan).joined().contains("rate was not reached") == isMissed)
+    }
+
     @Test func aSaturatedClientOrMachineIsNamed() {
         let used = TimeUsed(elapsedNanoseconds: 100, serverNanoseconds: 100, clientNanoseconds: 95)
         #expect(BenchWarnings.bottlenecks(used, threadCount: 2, processorCount: 4).isEmpty)

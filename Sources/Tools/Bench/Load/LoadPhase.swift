@@ -36,7 +36,9 @@ struct LoadPhase: Sendable {
     func makeCheckers() -> [RowChecker] {
         guard plan.isVerified else { return [] }
         return (0..<workerCount).map { index in
-            RowChecker(rows: partitionCount, columns: site.workload.verifiedColumns, turn: (index, workerCount))
+            RowChecker(
+                rows: partitionCount, columns: site.workload.verifiedColumns, turn: (index, workerCount),
+                ignoresOtherRows: !site.workload.needsRows)
         }
     }
 
@@ -151,7 +153,6 @@ struct LoadPhase: Sendable {
             load(index, extent, rate: rate, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
         }
         var seconds = SecondClock(clock, offsetSeconds: measured.seconds)
-        var stoppedAt: Duration?
         var answeredAt: UInt64 = clock.startNanoseconds
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
@@ -164,13 +165,9 @@ struct LoadPhase: Sendable {
                     isOver || series.count >= range.upperBound
                     || series.count >= range.lowerBound && LoadPhase.standardError(series) < error
             }
-            if isOver, stoppedAt == nil {
-                stoppedAt = elapsed
-                site.group.stop()
-            }
-            if let stoppedAt, elapsed >= stoppedAt + LoadPhase.drainLimit { site.group.abandon() }
+            if isOver { break }
             let now: UInt64 = host.time.monotonicNanoseconds
-            guard stoppedAt == nil, now &- seconds.startNanoseconds >= 1_000_000_000 else { continue }
+            guard now &- seconds.startNanoseconds >= 1_000_000_000 else { continue }
             await site.mend()
             let counts: LoadCounts = await site.group.takeCounts()
             let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
@@ -182,11 +179,10 @@ struct LoadPhase: Sendable {
             if isShown { show(counts, measured.counts, measured.series, plan.extent) }
             try checkHope(measured.counts)
         }
-        // The poll notices the end late, which would lower the throughput of a short run.
-        if progress.endNanoseconds > seconds.startNanoseconds { clock.endNanoseconds = progress.endNanoseconds }
+        let (rest, end): (LoadCounts, UInt64) = try await drain(progress)
+        if end > seconds.startNanoseconds { clock.endNanoseconds = end }
         measured.add(clock.end())
         measured.backlog += progress.backlog
-        let rest: LoadCounts = await site.group.takeCounts()
         let interval: (start: Double, length: Double) = seconds.interval(clock)
         measured.counts.add(rest)
         measured.histogramLines += histogramLines(rest, interval)
@@ -195,6 +191,28 @@ struct LoadPhase: Sendable {
             measured.series.append(seconds.end(rest, clock))
             if isShown, !name.isEmpty { show(rest, measured.counts, measured.series, plan.extent) }
         }
+    }
+
+    /// Stops sending and waits for the requests in flight.
+    ///
+    /// - Returns: the remaining counts, and the end of the measurement. The wait after the last success is not part
+    ///   of it: no load was offered then, so one silent node would lower the throughput of all.
+    private func drain(_ progress: LoadProgress) async throws -> (counts: LoadCounts, endNanoseconds: UInt64) {
+        site.group.stop()
+        let stoppedAt: UInt64 = host.time.monotonicNanoseconds
+        var (rest, end): (LoadCounts, UInt64) = (LoadCounts(operationCount: 1), stoppedAt)
+        var isDone: Bool = progress.isDone
+        repeat {
+            if !isDone { try await host.time.sleep(for: LoadPhase.pollInterval) }
+            isDone = progress.isDone
+            let counts: LoadCounts = await site.group.takeCounts()
+            let now: UInt64 = host.time.monotonicNanoseconds
+            if counts.completedCount > 0 { end = now }
+            rest.add(counts)
+            if Duration.nanoseconds(now &- stoppedAt) >= LoadPhase.drainLimit { site.group.abandon() }
+        } while !isDone
+        // The poll notices the end late, which would lower the throughput of a short run.
+        return (rest, min(end, progress.endNanoseconds))
     }
 
     /// Tells about the last second.

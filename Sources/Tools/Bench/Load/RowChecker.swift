@@ -39,8 +39,11 @@ final class RowChecker: @unchecked Sendable {
     /// By row and column; 0 for what was never confirmed.
     private var confirmed: [Int64]
     private var lastVersion: Int64 = 0
+    /// Whether rows that this run has not written may hold anything, such as the values of a run without `--verify`.
+    private let ignoresOtherRows: Bool
 
-    init(rows: Int, columns: Int, turn: (index: Int, count: Int)) {
+    init(rows: Int, columns: Int, turn: (index: Int, count: Int), ignoresOtherRows: Bool = false) {
+        self.ignoresOtherRows = ignoresOtherRows
         self.columns = columns
         self.turn = turn
         self.rowCount = rows / turn.count
@@ -87,6 +90,7 @@ final class RowChecker: @unchecked Sendable {
     func check(_ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout Findings) {
         findings.checkedCount += 1
         let isExpected: Bool = floors.contains { $0 > 0 }
+        if ignoresOtherRows, !isExpected { return }
         if RowsBody.rowCount(body) == 0 {
             if isExpected { findings.lostCount += 1 }
             return

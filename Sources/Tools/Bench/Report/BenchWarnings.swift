@@ -6,6 +6,9 @@ package enum BenchWarnings {
     /// The utilization above which a CPU or a device limits the throughput.
     private static let processorLimit: Double = 0.9
     private static let deviceLimit: Double = 0.8
+    /// How much longer than its schedule a counted run may take, because it waits for its last responses.
+    private static let lateSecondsLimit: Double = 0.5
+    private static let lateShareLimit: Double = 0.01
 
     /// What is known before the first request.
     package static func ofSetup(_ setup: BenchSetup, _ plan: BenchPlan) -> [String] {
@@ -68,6 +71,14 @@ package enum BenchWarnings {
         }
         if report.missedRate {
             found.append("The rate was not reached: \(report.backlog) requests were due and never sent.")
+        } else if let rate = plan.rate, case .requests = plan.extent {
+            // A counted run sends every request, however late, so it has no backlog.
+            let scheduled: Double = Double(report.requestCount + report.errorCount) / rate
+            if report.seconds - scheduled > max(lateSecondsLimit, scheduled * lateShareLimit) {
+                found.append(
+                    "The rate was not reached: the requests took \(DecimalText.of(report.seconds, places: 1)) s "
+                        + "instead of \(DecimalText.of(scheduled, places: 1)) s.")
+            }
         }
         if let unread = report.verified?.unreadCount, unread > 0 {
             found.append("Verification is incomplete: \(unread) rows could not be read at the end.")
