@@ -126,6 +126,29 @@ def test_the_page_shows_a_killed_node_and_notices_that_its_own_hangs(three_nodes
     page.wait_for("#age", "Live")
 
 
+def test_a_running_node_is_not_drawn_as_an_outage(node, page):
+    open_dashboard(page, node.admin_port)
+    # Node a has not begun the newest interval. Node b saw it down, and restarted before it saw it up.
+    events = [(610, "down", "a", "b"), (620, "started", "b", "b"), (2000, "started", "a", "a")]
+    answer = {
+        "now": 3060, "step": 300, "columns": ["time", "duration_ms"],
+        "nodes": [{"host_id": "a", "status": "ok", "age": 0, "latest": [3055, 5000],
+                   "samples": [[start, 200_000] for start in range(0, 3000, 300)]}],
+        "events": [{"time": time, "kind": kind, "host_id": host, "seen_by": [seer]} for time, kind, host, seer in events],
+    }
+    page.evaluate(f"var given = new ClusterHistory({json.dumps(answer)}, 3000)")
+    assert page.evaluate("given.outages(given.nodes[0], given.slots())") == [[610, 620]]
+    assert page.evaluate("[2400, 2700].map((start) => given.nodes[0].samples.get(start).duration_ms)") == [300_000, 200_000]
+
+
+def test_a_repair_is_one_task(node, page):
+    open_dashboard(page, node.admin_port)
+    work = {"repairs": [{"id": "r1", "state": "running", "keyspace": "", "tables": []}],
+            "operations": [{"operation": "repair", "state": "running", "activity": "r1 500 0 0 0"}]}
+    shown = page.evaluate(f"Object.assign(overview, {json.dumps(work)}); showWork(); at('work').textContent")
+    assert "Repair of all keyspaces" in shown and "r1" not in shown
+
+
 def test_the_report_of_a_load_is_a_page(node, tmp_path):
     report = tmp_path / "run.html"
     subprocess.run(

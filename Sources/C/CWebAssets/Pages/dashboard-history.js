@@ -26,13 +26,15 @@ class ClusterHistory {
   constructor(answer, range, earlier) {
     const named = (row) => Object.fromEntries(answer.columns.map((name, index) => [name, row[index]]));
     // A long interval that has ended counts in full, or the load that failed over from a node would be in the total twice.
-    const point = (row) => answer.step > sampleSeconds && row[0] + answer.step + sampleSeconds <= answer.now
+    // A node whose clock differs may still be filling it.
+    const point = (row, node) => answer.step > sampleSeconds && row[0] + answer.step + sampleSeconds <= answer.now &&
+      !(this.isCurrent(node) && row === node.samples.at(-1))
       ? { ...named(row), duration_ms: answer.step * 1000 } : named(row);
     Object.assign(this, { range, step: answer.step, asOf: answer.now, events: answer.events, receivedAt: Date.now() });
     this.loadedAt = earlier?.loadedAt ?? answer.now;
     this.nodes = answer.nodes.map((node) => {
       const kept = [...earlier?.node(node.host_id)?.samples ?? []].filter(([start]) => start + this.step > answer.now - range);
-      const samples = new Map([...kept, ...node.samples.map((row) => [row[0], point(row)])]);
+      const samples = new Map([...kept, ...node.samples.map((row) => [row[0], point(row, node)])]);
       return { ...node, latest: node.latest && named(node.latest), samples };
     });
   }
@@ -45,8 +47,8 @@ class ClusterHistory {
 
   // The starts of the intervals in view. The newest are left out until all running nodes have reported them, or sums would dip.
   slots() {
-    const newest = this.nodes.filter((node) => node.status === "ok" && node.latest?.time > this.asOf - staleSeconds)
-      .map((node) => node.latest.time);
+    const newest = this.nodes.filter((node) => node.status === "ok" && node.samples.size > 0 &&
+      node.latest?.time > this.asOf - staleSeconds).map((node) => Math.max(...node.samples.keys()));
     const end = Math.min(this.asOf - sampleSeconds, ...newest), slots = [];
     for (let slot = Math.ceil((this.now - this.range) / this.step) * this.step; slot <= end; slot += this.step) slots.push(slot);
     return slots;
@@ -58,7 +60,11 @@ class ClusterHistory {
     events.forEach((event, index) => {
       if (!["down", "stopped"].includes(event.kind)) return;
       const back = events.slice(index).find((later) => ["up", "started"].includes(later.kind));
-      if (back || node.status === "down") found.push([event.time, back?.time ?? this.now]);
+      // An observer that restarts never reports the node as up again. From then on, the node's samples decide.
+      const forgotten = event.kind !== "down" ? Infinity : Math.max(...event.seen_by.map((id) =>
+        this.events.find((later) => later.host_id === id && later.kind === "started" && later.time >= event.time)?.time ?? Infinity));
+      const end = Math.min(back?.time ?? this.now, node.latest?.time > forgotten ? forgotten : Infinity);
+      if (back || node.status === "down") found.push([event.time, end]);
     });
     if (node.status === "unsupported") return found;
     const first = Math.min(...node.samples.keys(), node.latest?.time ?? Infinity);

@@ -5,6 +5,7 @@ let tablesAt = 0, lastTables = new Map();
 function showWork() {
   const of = (done, total, unit) => unit === "bytes" ? `${bytes(done)} of ${bytes(total)}`
     : `${count(done)} of ${count(total)} ${unit}`;
+  const isListedRepair = (operation) => overview.repairs.some((repair) => operation.activity?.startsWith(repair.id));
   const found = [
     ...overview.compactions.map((each) =>
       [`${each.compaction_type} of ${each.keyspace}.${each.table}`, each.completed, each.total, "bytes"]),
@@ -13,8 +14,8 @@ function showWork() {
     ...overview.streams.filter((each) => !each.is_done).map((each) =>
       [`${each.title}: ${each.direction}, ${each.peer}`, each.bytes, each.bytes_total, "bytes"]),
     ...overview.repairs.filter((each) => each.state === "running").map((each) =>
-      [`Repair of ${each.keyspace}`, each.ranges_done, each.ranges, "ranges"]),
-    ...overview.operations.filter((each) => each.state === "running").map((each) =>
+      [`Repair of ${each.keyspace || each.tables.join(", ") || "all keyspaces"}`, each.ranges_done, each.ranges, "ranges"]),
+    ...overview.operations.filter((each) => each.state === "running" && !isListedRepair(each)).map((each) =>
       [`${each.operation}${each.activity ? ": " + each.activity : ""}`, each.done, each.total, each.unit]),
   ];
   const waiting = [];

@@ -1,4 +1,5 @@
 import Cluster
+import Environment
 import Primitives
 
 /// Sends samples to other nodes and fetches their histories.
@@ -9,6 +10,8 @@ struct HistoryExchange: Sendable {
     let messenger: any Messenger
     let liveness: Liveness
     let members: [Member]
+    /// The clock that the times of queries and answers refer to; nil for that of the node that recorded them.
+    var clock: (any TimeSource)?
 
     private static let mirrorCount: Int = 2
     private static let timeout: Duration = .seconds(2)
@@ -26,6 +29,17 @@ struct HistoryExchange: Sendable {
     }
 
     func fetch(_ query: HistoryQuery, from node: NodeID) async throws(MessageFailure) -> HistoryExcerpt {
+        let excerpt: HistoryExcerpt = try await request(query, from: node)
+        guard let clock else { return excerpt }
+        let lagSeconds: Int64 = clock.wallSeconds &- Int64(clamping: excerpt.nowSeconds)
+        // A smaller difference may be the time in transit.
+        guard lagSeconds.magnitude >= MetricHistory.sampleSeconds else { return excerpt }
+        let since: UInt64 = UInt64(clamping: Int64(clamping: query.sinceSeconds) &- lagSeconds)
+        let own: HistoryQuery = HistoryQuery(node: query.node, stepSeconds: query.stepSeconds, sinceSeconds: since)
+        return try await request(own, from: node).shifted(bySeconds: lagSeconds, stepSeconds: query.stepSeconds)
+    }
+
+    private func request(_ query: HistoryQuery, from node: NodeID) async throws(MessageFailure) -> HistoryExcerpt {
         guard liveness.isAlive(node) else { throw .unreachable(node) }
         let bytes: [UInt8] = try await messenger.request(
             .metricHistory, HistoryMessage.query(query).bytes, to: node, timeout: Self.timeout)

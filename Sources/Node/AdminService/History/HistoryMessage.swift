@@ -47,8 +47,9 @@ struct HistoryQuery: Sendable {
 
 /// The answer to a `HistoryQuery`.
 struct HistoryExcerpt: Sendable {
-    /// The clock and the uptime of the node that answers.
+    /// By the clock that stamped the samples.
     let nowSeconds: UInt64
+    /// Of the node that answers.
     let uptimeSeconds: UInt64
     /// The newest sample of the finest tier, however old.
     let latest: MetricSample?
@@ -68,6 +69,24 @@ struct HistoryExcerpt: Sendable {
     /// The time since the end of the latest sample.
     var ageSeconds: UInt64? {
         latest.map { nowSeconds - min(nowSeconds, $0.seconds &+ MetricHistory.sampleSeconds) }
+    }
+
+    /// The same on another clock. Each sample moves to the nearest interval, and the age stays.
+    func shifted(bySeconds offset: Int64, stepSeconds: UInt64) -> HistoryExcerpt {
+        func moved(_ seconds: UInt64, step: UInt64) -> UInt64 {
+            (UInt64(clamping: Int64(clamping: seconds) &+ offset) + step / 2) / step * step
+        }
+        var (latest, samples, events): (MetricSample?, [MetricSample], [HistoryEvent]) = (
+            self.latest, self.samples, self.events
+        )
+        if let seconds: UInt64 = latest?.seconds { latest?.seconds = moved(seconds, step: 1) }
+        for index in samples.indices {
+            samples[index].seconds = moved(samples[index].seconds, step: max(1, stepSeconds))
+        }
+        for index in events.indices { events[index].seconds = moved(events[index].seconds, step: 1) }
+        return HistoryExcerpt(
+            nowSeconds: moved(nowSeconds, step: 1), uptimeSeconds: uptimeSeconds, latest: latest, samples: samples,
+            events: events)
     }
 }
 

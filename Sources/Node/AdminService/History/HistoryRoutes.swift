@@ -37,7 +37,8 @@ struct HistoryRoutes: Sendable {
         let step: UInt64 = MetricHistory.tiers.first { $0.spanSeconds >= range }?.stepSeconds ?? 0
         let members: [Member] = metadata.members.filter { $0.state != .left }
         let exchange: HistoryExchange = HistoryExchange(
-            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members)
+            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members, clock: parts.host.time
+        )
         let pending: [LoopWork<Answer, AdminFailure>] = members.map { member in
             LoopWork<Answer, AdminFailure>(
                 "fetch a metric history", on: parts.host.loops[0], of: parts.host,

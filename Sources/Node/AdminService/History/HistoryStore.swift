@@ -9,6 +9,8 @@ final class HistoryStore: Sendable {
     private struct State {
         var own: MetricHistory = MetricHistory()
         var mirrored: [NodeID: MetricHistory] = [:]
+        /// How far the clock of each mirrored node was ahead of this one's at its last sample.
+        var leadSeconds: [NodeID: Int64] = [:]
         var down: Set<NodeID> = []
     }
 
@@ -54,20 +56,29 @@ final class HistoryStore: Sendable {
     }
 
     func keepMirrored(where isKept: (NodeID) -> Bool) {
-        state.withLock { $0.mirrored = $0.mirrored.filter { isKept($0.key) } }
+        state.withLock { state in
+            state.mirrored = state.mirrored.filter { isKept($0.key) }
+            state.leadSeconds = state.leadSeconds.filter { isKept($0.key) }
+        }
     }
 
     /// Handles the verb `metricHistory` on the node `local`.
     func answer(_ message: IncomingMessage, local: NodeID) throws(DecodingError) -> [UInt8] {
         switch try HistoryMessage(bytes: message.body) {
         case .sample(let sample):
-            state.withLock { $0.mirrored[message.sender, default: MetricHistory()].add(sample) }
+            // A new sample is stamped with the middle of its interval.
+            let lead: Int64 = Int64(clamping: sample.seconds &+ MetricHistory.sampleSeconds / 2) &- time.wallSeconds
+            state.withLock { state in
+                state.mirrored[message.sender, default: MetricHistory()].add(sample)
+                state.leadSeconds[message.sender] = lead
+            }
             return []
         case .query(let query):
             let history: MetricHistory = state.withLock {
                 query.node == local ? $0.own : $0.mirrored[query.node] ?? MetricHistory()
             }
-            let now: UInt64 = UInt64(clamping: time.wallSeconds)
+            let lead: Int64 = state.withLock { $0.leadSeconds[query.node] ?? 0 }
+            let now: UInt64 = UInt64(clamping: time.wallSeconds &+ lead)
             return HistoryExcerpt(
                 nowSeconds: now, uptimeSeconds: uptime.nanoseconds / 1_000_000_000, latest: history.latest,
                 samples: history.samples(stepSeconds: query.stepSeconds, since: query.sinceSeconds),

@@ -85,6 +85,20 @@ import Testing
         }
     }
 
+    @Test(arguments: [-42, 42]) func aSkewedNodeIsReportedOnTheClockOfTheAskedOne(skewSeconds: Int) throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            nodes[2].machine.time.jump(byMicroseconds: Int64(skewSeconds) * 1_000_000)
+            try await nodes.wait(40)
+            let history = try await History(nodes, [("range", "20")])
+            let now: Int = history.json["now"].integerValue
+            let times: [Int] = history.values("time", of: 2)
+            #expect(times.count >= 3 && times.allSatisfy { $0.isMultiple(of: 5) && (now - 30...now).contains($0) })
+            try await nodes.kill(2)
+            let mirrored: Int = try #require(try await History(nodes).values("time", of: 2).last)
+            #expect((now - 15...now).contains(mirrored))
+        }
+    }
+
     @Test func toleratesAFrozenNodeAndAnEarlierRelease() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             nodes[1].running?.parts.messages.service.handle(.metricHistory) { _ in
