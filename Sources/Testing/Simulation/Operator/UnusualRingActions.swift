@@ -29,6 +29,8 @@ struct UnusualRingActions {
             }
         }
         try await site.waitForHealing()
+        // As the manual says. Until then the successors retain the ranges that they had taken over, and refuse a cleanup.
+        if variant == 2, !ring.hasLeft(id) { try await console.command(.work, "/ring/rebuild") }
     }
 
     private func abort(
