@@ -161,7 +161,8 @@ import Testing
             try await cluster.clients.sleep(for: .milliseconds(2_500))
             try await cluster.execute("TRUNCATE k.t", at: 1)
             let report: OperationReport = try await imported
-            #expect(report.reason?.contains("k.t (\(folder)): The table was truncated during the import") == true)
+            #expect(report.reason?.contains("k.t (\(folder)/") == true)
+            #expect(report.reason?.contains("): The table was truncated during the import") == true)
             #expect(try await cluster.execute("SELECT id FROM k.t", at: 2, .nodeLocal) == [])
         }
     }
