@@ -223,9 +223,11 @@ package final class HintStore: @unchecked Sendable {
     private func flush(isLast: Bool) async {
         await gate.enter()
         defer { gate.leave() }
-        let isSynced: Bool = isSyncWanted || isLast
+        let isDue: Bool = isSyncWanted || isLast
         isSyncWanted = false
         let runs: [HintRun] = await takeAll()
+        // A durable hint may have been added while the buffers were collected.
+        let isSynced: Bool = isDue || options.durability == .synced && runs.contains { !$0.waiting.isEmpty }
         counters.flushes += 1
         for group in HintStore.grouped(runs) {
             let folder: HintFolder = folder(of: group[0].target)
