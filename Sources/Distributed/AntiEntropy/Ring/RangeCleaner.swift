@@ -27,8 +27,9 @@ actor RangeCleaner {
     /// What storage was told to keep, by keyspace; nil for everything.
     private var inForce: [String: RangeSet]?
     private var withdrawalCount = 0
-    /// What was in force when a cleanup of all keyspaces last ran to its end.
-    private var cleaned: [String: RangeSet]?
+    /// What was in force when ranges were last cleared, and until when that counts. Older cleanups prove nothing: an import
+    /// can link rows of any token.
+    private var cleaned: (kept: [String: RangeSet]?, untilNanoseconds: UInt64)?
     private var timer: (any BackgroundWork)?
     private var clearing: (any BackgroundWork)?
     private var clearingFailure: String?
@@ -40,6 +41,8 @@ actor RangeCleaner {
     /// How long a request to clear ranges is held before it is refused for now.
     private static let clearingPatience: Duration = .seconds(2)
     private static let clearingPause: Duration = .milliseconds(20)
+    /// Much longer than the pause between two requests to clear the same ranges.
+    private static let clearedNanoseconds: UInt64 = 60_000_000_000
 
     init(host: Host, local: NodeID, keeper: any RangeKeeper, delay: Duration) {
         self.host = host
@@ -99,9 +102,7 @@ actor RangeCleaner {
         let told: [String: RangeSet]? = await tell(extent, of: keyspaces)
         let count: Int = withdrawalCount
         try await keeper.cleanup(keyspaces)
-        guard count == withdrawalCount, inForce == told else { return false }
-        if keyspaces == nil { cleaned = told }
-        return true
+        return count == withdrawalCount && inForce == told
     }
 
     /// Deletes what the node holds of ranges that it is already gaining. The writes that it has received as a pending replica
@@ -140,7 +141,11 @@ actor RangeCleaner {
     func clear(_ ranges: RangeSet) async throws -> String? {
         for _ in 0..<Int(RangeCleaner.clearingPatience / RangeCleaner.clearingPause) {
             guard let metadata, !isStopped else { return "it is starting or stopping" }
-            if cleaned == kept(in: metadata, .unconfirmed(ranges)) { return nil }
+            if let cleaned, host.time.monotonicNanoseconds < cleaned.untilNanoseconds,
+                cleaned.kept == kept(in: metadata, .unconfirmed(ranges))
+            {
+                return nil
+            }
             if let failure = clearingFailure {
                 clearingFailure = nil
                 return "it cannot clean up the ranges that it is regaining: \(failure)"
@@ -155,7 +160,11 @@ actor RangeCleaner {
     }
 
     private func runClearing(_ ranges: RangeSet) async {
-        do { _ = try await clean(nil, .unconfirmed(ranges)) } catch { clearingFailure = "\(error)" }
+        do {
+            if try await clean(nil, .unconfirmed(ranges)) {
+                cleaned = (inForce, host.time.monotonicNanoseconds &+ RangeCleaner.clearedNanoseconds)
+            }
+        } catch { clearingFailure = "\(error)" }
         clearing = nil
     }
 

@@ -251,6 +251,9 @@ package final class StreamReceiver: Sendable {
             // Before `system.paxos` is fetched, whose decisions may be older than the truncation.
             try await adopt(pasts.map(\.truncation).max() ?? 0, of: table)
         }
+        // The sources may have purged by these watermarks. A replica that heals from this one needs them as its proof.
+        guard let watermarks else { return }
+        try await LoopWork("save watermarks", on: host.loops[0], of: host) { try await watermarks.save() }.value()
     }
 
     /// Fetches one table from one source, unless an earlier attempt at the same pull has done so.
