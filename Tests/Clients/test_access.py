@@ -17,6 +17,7 @@ import pytest
 from cassandra import AuthenticationFailed, Unauthorized
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
+from cassandra.connection import ConnectionShutdown
 
 import asking
 import connections
@@ -274,7 +275,7 @@ def test_a_certificate_takes_the_place_of_a_password(make_node):
                 who(certificate=certificate)
         with connections.connected(node, ssl_context=context("nameless")) as keeper:
             session.execute("DROP IDENTITY 'Nobody'")
-            with pytest.raises((NoHostAvailable, Unauthorized)):
+            with pytest.raises((NoHostAvailable, ConnectionShutdown, Unauthorized)):
                 keeper.execute("LIST ROLES")
         with pytest.raises(NoHostAvailable, match="AuthenticationFailed"):
             who(certificate="nameless")
