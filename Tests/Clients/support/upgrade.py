@@ -247,9 +247,9 @@ class Upgrade:
             problem = problem or f"the nodes do not agree: {answers}"
         self.steps.check(f"schema changes at node {number} ({release(self.running[number])})", problem)
 
-    def join(self, binary):
+    def join(self, binary, number=4):
         """Has a fourth node join with its data, and leave again."""
-        for what, arguments in (("join", ("add",)), ("leave", ("remove", 4))):
+        for what, arguments in (("join", ("add",)), ("leave", ("remove", number))):
             problem = None
             try:
                 self.run(binary, *arguments)
@@ -387,7 +387,7 @@ def main(old, new, folder):
             upgrade.look_at_standing(2, [])
             upgrade.go_on(old)
             upgrade.look_at_clients("while the cluster went on")
-            upgrade.join(new)
+            upgrade.join(new, 5)
             upgrade.look_at_clients("while a node joined and left the upgraded cluster")
             upgrade.end(session)
     finally:
