@@ -36,6 +36,8 @@ package enum Plant: String, CaseIterable, Sendable {
     case stopRowReadEarly = "stop-row-read-early"
     case digestOmitsCells = "digest-omits-cells"
     case indexCountsDuplicates = "index-counts-duplicates"
+    case cancelReturnsPartialResult = "cancel-returns-partial-result"
+    case historyLostOnRestart = "history-lost-on-restart"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
     package nonisolated(unsafe) static var active: Plant?
@@ -78,6 +80,8 @@ package enum Plant: String, CaseIterable, Sendable {
         case .stopRowReadEarly: "a single-row read skips older SSTables once it has the row's newest marker"
         case .digestOmitsCells: "the digest of a row omits the selected cells"
         case .indexCountsDuplicates: "an index search counts a row once for each time that it was written"
+        case .cancelReturnsPartialResult: "a cancelled read returns the rows that it has so far as its result"
+        case .historyLostOnRestart: "a node starts without the metric history that it has stored"
         }
     }
 }
