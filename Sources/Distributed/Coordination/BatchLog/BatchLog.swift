@@ -82,11 +82,12 @@ package final class BatchLog: Sendable {
     /// Begins to replay what is stale, this process's and former ones'. Once, when the schema is known.
     package func start() {
         let started: any BackgroundWork = host.background.run("batch log", on: host.loops[0]) { [self] in
-            await findStored()
+            var unread: [Int] = await findStored(on: Array(node.shards.indices))
             while true {
                 do throws(CancellationError) {
                     try await host.time.sleep(for: options.period)
                 } catch { return }
+                unread = await findStored(on: unread)
                 await replay()
             }
         }
@@ -158,17 +159,21 @@ package final class BatchLog: Sendable {
     // MARK: Replaying
 
     /// Finds what former processes have kept.
-    private func findStored() async {
-        for shard in node.shards.indices {
+    ///
+    /// - Returns: the shards that cannot be read yet, as while a corrupt SSTable is rewritten. Storage logs the cause.
+    private func findStored(on shards: [Int]) async -> [Int] {
+        var unread: [Int] = []
+        for shard in shards {
             do {
                 let found: [(UUID, Int64)] = try await node.run(on: shard) { [self] in try await stored(on: $0) }
                 shared.withLock { shared in
                     for (batch, time) in found where shared.storedAt[batch] == nil { shared.storedAt[batch] = time }
                 }
             } catch {
-                // What cannot be read now is found at the next start.
+                unread.append(shard)
             }
         }
+        return unread
     }
 
     private func stored(on shard: ReplicaShard) async throws -> [(UUID, Int64)] {
