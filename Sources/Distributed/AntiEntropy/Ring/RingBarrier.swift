@@ -88,7 +88,7 @@ package final class RingBarrier: Sendable {
     }
 
     /// Those that have done it.
-    private func ask(_ phase: RingMessages.Phase, _ epoch: UInt64, _ nodes: [NodeID]) async -> [NodeID] {
+    func ask(_ phase: RingMessages.Phase, _ epoch: UInt64, _ nodes: [NodeID]) async -> [NodeID] {
         let body: [UInt8] = RingMessages.encode(phase, epoch)
         return await NodePoll(host: host, name: "ring barrier").agreeing(among: nodes) { [self] node in
             if node == local { return await answer(phase, epoch) }

@@ -127,7 +127,12 @@ extension RingOperations {
         let wanted: [NodeID: RangeSet] = clearing.requests
         var open: [NodeID] = wanted.keys.sorted()
         while case let asked = open.filter(isAlive), !asked.isEmpty {
-            let done: [NodeID] = await NodePoll(host: host, name: "clear ranges").agreeing(among: asked) { node in
+            // One that has come up since the barrier would keep the ranges that it still believes to own.
+            let current: [NodeID] = await barrier.ask(.settle, present.placementEpoch, asked)
+            for node in asked where !current.contains(node) {
+                note(change, "Waiting for \(node) to answer before the change begins")
+            }
+            let done: [NodeID] = await NodePoll(host: host, name: "clear ranges").agreeing(among: current) { node in
                 await self.isCleared(wanted[node] ?? RangeSet(), at: node, for: change)
             }
             open.removeAll(where: done.contains)
