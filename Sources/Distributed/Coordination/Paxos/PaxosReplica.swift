@@ -243,7 +243,7 @@ package final class PaxosReplica: @unchecked Sendable {
     func load(_ table: UUID, _ key: [UInt8], _ token: Token) async throws(ReplicaError) -> PaxosTable.Stored {
         var stored: PaxosTable.Stored = try await read(table, key, token)
         guard let decision = stored.state.committed, !decision.isEmpty, let found = stored.receipt,
-            found != receipt(for: decision), let target = shard.store.table(table)
+            found != receipt(for: decision, in: table), let target = shard.store.table(table)
         else { return stored }
         // Until the table's own rows have come, this node may not know of its truncations. It then counts as a replica that
         // missed the decision, and the replicas that it streams from report it.
@@ -262,9 +262,10 @@ package final class PaxosReplica: @unchecked Sendable {
         return try await read(table, key, token)
     }
 
+    /// Says that this node has applied the rows of a decision, and has lost or cleaned up no rows of the table since.
     /// Depends on the ballot too, because the cell may be merged with the decision of a node that wrote no receipt.
-    private func receipt(for decision: PaxosProposal) -> UInt32 {
-        let node: UInt64 = placement?.local.uuid.low ?? 0
+    private func receipt(for decision: PaxosProposal, in table: UUID) -> UInt32 {
+        let node: UInt64 = (placement?.local.uuid.low ?? 0) ^ (shard.store.table(table)?.lossSalt ?? 0)
         return UInt32(truncatingIfNeeded: node ^ decision.ballot.tie ^ UInt64(decision.ballot.microseconds))
     }
 
@@ -320,7 +321,7 @@ package final class PaxosReplica: @unchecked Sendable {
         let grace = Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
         let lifetime = PaxosTable.Lifetime(now: shard.host.time.wallSeconds, graceSeconds: grace)
         let isNew: Bool = renewsReceipt || state.committed != stored.state.committed
-        let newReceipt: UInt32? = isNew ? state.committed.map { receipt(for: $0) } : nil
+        let newReceipt: UInt32? = isNew ? state.committed.map { receipt(for: $0, in: table) } : nil
         do {
             let mutation: [UInt8] = try self.table.mutation(
                 for: stateID(of: table), key: key, from: stored, to: state, lifetime, receipt: newReceipt)

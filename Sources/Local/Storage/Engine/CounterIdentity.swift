@@ -8,9 +8,10 @@ package import Primitives
 /// lost the count, or its latest version, it would overwrite the others with a smaller one. So after any loss it counts
 /// under a new id: the old count stays where it is, and repair brings it back.
 extension TableStore {
-    package func counterID(of node: UUID) -> UUID {
-        UUID(high: node.high, low: node.low ^ (shard.directory.manifest.table(id)?.counterSalt ?? 0))
-    }
+    package func counterID(of node: UUID) -> UUID { UUID(high: node.high, low: node.low ^ lossSalt) }
+
+    /// Changes whenever this shard may have lost or cleaned up rows of the table, whether or not it has counters.
+    package var lossSalt: UInt64 { shard.directory.manifest.table(id)?.counterSalt ?? 0 }
 }
 
 extension ShardDirectory {
@@ -18,9 +19,10 @@ extension ShardDirectory {
     func renewCounterID(of table: TableDefinition, in manifest: inout ShardManifest) {
         if table.isCounter { manifest.change(table.id) { $0.counterSalt = host.entropy.next() } }
     }
-    /// Makes the node count under a new id in those of the tables that have counters.
-    func renewCounterIDs(of tables: [TableStore]) async throws(StorageError) {
-        let ids: [UUID] = tables.filter { $0.definition.isCounter }.map(\.id)
+
+    /// Records that tables may have lost rows (`TableStore.lossSalt`).
+    func renewLossSalts(of tables: [TableStore]) async throws(StorageError) {
+        let ids: [UUID] = tables.map(\.id)
         if ids.isEmpty { return }
         let salt: UInt64 = host.entropy.next()
         func renew(_ manifest: inout ShardManifest) {
@@ -39,10 +41,10 @@ extension ShardDirectory {
 }
 
 extension StorageEngine {
-    /// Makes the node count under a new id in tables of which it may have lost writes.
-    package func renewCounterIDs(of ids: [UUID]) async throws(StorageError) {
-        try await onEachShard("renew counter ids") { (shard) throws(StorageError) in
-            try await shard.directory.renewCounterIDs(of: ids.compactMap { shard.table($0) })
+    /// Records that tables may have lost writes (`TableStore.lossSalt`).
+    package func renewLossSalts(of ids: [UUID]) async throws(StorageError) {
+        try await onEachShard("renew loss salts") { (shard) throws(StorageError) in
+            try await shard.directory.renewLossSalts(of: ids.compactMap { shard.table($0) })
         }
     }
 }

@@ -106,7 +106,7 @@ extension ShardStore {
             let mixed: [LiveSSTable] = try await mixed(files.filter { table.damaged[$0.generation] == nil }, owned)
             try await backups.keepRecoverable(mixed, of: table, for: .cleanup)
             if !mixed.isEmpty, !table.hasDroppedForeignRows {
-                try await directory.renewCounterIDs(of: [table])
+                try await directory.renewLossSalts(of: [table])
                 table.hasDroppedForeignRows = table.owned == owned
             }
             covered = owned

@@ -173,7 +173,7 @@ extension StorageEngine {
         // A periodic log acknowledges writes that a power failure takes back, after other replicas have them.
         if !outcome.damages.isEmpty || (known != nil && logOptions.isPeriodic) {
             for shard in recovery.shards {
-                try await shard.directory.renewCounterIDs(of: shard.tableIDs.compactMap { shard.table($0) })
+                try await shard.directory.renewLossSalts(of: shard.tableIDs.compactMap { shard.table($0) })
             }
         }
         try await recovery.flush()

@@ -110,7 +110,7 @@ struct TableHealer {
         try await shard.backups.keepRecoverable(
             old.filter { losses[$0.generation] == nil }, of: table, for: .selfHealing)
         try await shard.backups.keepRecoverable(old.filter { losses[$0.generation] != nil }, of: table, for: .corrupt)
-        try await shard.directory.renewCounterIDs(of: [table])
+        try await shard.directory.renewLossSalts(of: [table])
         await table.mergeGate.enter()
         defer { table.mergeGate.leave() }
         var copies: [LiveSSTable] = []
@@ -157,7 +157,7 @@ struct TableHealer {
         if !lost.isEmpty || table.owned != nil {
             try await shard.backups.keepRecoverable(
                 table.sstables.filter { $0.generation == generation }, of: table, for: .corrupt)
-            try await shard.directory.renewCounterIDs(of: [table])
+            try await shard.directory.renewLossSalts(of: [table])
         }
         do throws(StorageError) {
             return try await rewrite(generation, without: lost)

@@ -42,9 +42,9 @@ extension NodeStart {
         for id in unlogged { try await engine.setLogged(false, table: id) }
         if !options.writesRecords {
             // These formats do not record the counter id, and the host id may have a stale count.
-            try await engine.renewCounterIDs(of: tables.map(\.id))
+            try await engine.renewLossSalts(of: tables.filter(\.isCounter).map(\.id))
         } else if engine.wasInterrupted {
-            try await engine.renewCounterIDs(of: unlogged)
+            try await engine.renewLossSalts(of: unlogged)
         }
         for note in engine.openingNotes {
             logs.logger("storage").warning("Commit log replay found a problem", metadata: ["note": "\(note)"])
