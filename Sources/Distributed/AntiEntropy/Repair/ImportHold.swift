@@ -40,7 +40,7 @@ package final class ImportHold: Sendable {
     /// Returns once this node and all peers that answer hold the table. Unless this throws, `end` must follow.
     package func begin() async throws {
         watermarks.holds.begin(table)
-        watermarks.forget(table)
+        watermarks.noteImport(table)
         do {
             try await LoopWork("save watermarks", on: host.loops[0], of: host) { [self] in try await watermarks.save() }
                 .value()

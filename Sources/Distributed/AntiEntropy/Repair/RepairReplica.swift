@@ -359,7 +359,7 @@ package final class RepairReplica: Sendable {
         let expiry: Int64? = request.isHeld ? host.time.wallSeconds + PurgeHolds.leaseSeconds : nil
         if !request.isHeld { watermarks.holds.noteImportEnd(of: request.table, atSeconds: host.time.wallSeconds) }
         try await watermarks.holds.setLease(request.table, holder: request.holder, untilSeconds: expiry)
-        watermarks.forget(request.table)
+        watermarks.noteImport(request.table)
         try await watermarks.save()
         return []
     }

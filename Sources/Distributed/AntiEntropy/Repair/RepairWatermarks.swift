@@ -18,7 +18,12 @@ package final class RepairWatermarks: Sendable {
     /// What repairs have noted since this process started. Unlike `known`, it is never voided.
     private let noted: Mutex<[UUID: TokenSeconds]> = Mutex([:])
 
+    /// The tokens of each table that this node does not replicate.
+    private let foreign: Mutex<[UUID: TokenRanges]> = Mutex([:])
+
     private static let magic: UInt32 = 0x4D4C_5257
+    /// Stands in for the watermark from an import until the next repair. It is saved and streamed like one.
+    private static let imported: Int64 = 0
 
     private init(_ known: TokenSecondsRecord, _ holds: PurgeHolds) {
         self.holds = holds
@@ -54,7 +59,10 @@ package final class RepairWatermarks: Sendable {
         known.change(table) { known in
             for (index, source) in sources.enumerated() {
                 for (tokens, seconds) in ranges.runs.flatMap({ source.seconds(in: $0) }) {
-                    known.change(tokens) { index == 0 ? seconds : min($0, seconds) }
+                    known.change(tokens) { own in
+                        if [own, seconds].contains(RepairWatermarks.imported) { return RepairWatermarks.imported }
+                        return index == 0 ? seconds : min(own, seconds)
+                    }
                 }
             }
         }
@@ -64,9 +72,42 @@ package final class RepairWatermarks: Sendable {
     package func forget(_ table: UUID, _ ranges: TokenRanges = .all) {
         known.change(table) { known in
             for tokens in ranges.runs where known.largest(in: tokens) > TokenSeconds.never {
-                known.set(tokens, to: TokenSeconds.never)
+                known.change(tokens) { $0 == RepairWatermarks.imported ? $0 : TokenSeconds.never }
             }
         }
+    }
+
+    /// Names the tokens of a table that this node does not replicate, and drops all that is known of them.
+    package func setForeign(_ table: UUID, _ ranges: TokenRanges) {
+        foreign.withLock { $0[table] = ranges }
+        known.change(table) { RepairWatermarks.erase(ranges, in: &$0) }
+    }
+
+    private static func erase(_ ranges: TokenRanges, in known: inout TokenSeconds) {
+        for tokens in ranges.runs where known.largest(in: tokens) > TokenSeconds.never {
+            known.set(tokens, to: TokenSeconds.never)
+        }
+    }
+
+    /// Voids the watermarks of a table for an import.
+    func noteImport(_ table: UUID) {
+        known.change(table) { known in
+            known.set(.minimum ... .maximum, to: RepairWatermarks.imported)
+            RepairWatermarks.erase(foreign.withLock { $0[table] ?? TokenRanges.none }, in: &known)
+        }
+    }
+
+    /// The tokens that may have imported rows which no repair has spread. The watermarks of other replicas prove nothing
+    /// there: one that was down during the import has kept its own.
+    package func unrepairedImports(of table: UUID) -> TokenRanges {
+        let all: TokenSeconds = known[table] ?? TokenSeconds()
+        return TokenRanges(
+            all.seconds(in: .minimum ... .maximum).filter { $0.seconds == RepairWatermarks.imported }.map(\.tokens))
+    }
+
+    private static func watermark(of stored: Int64?) -> Int64 {
+        guard let stored, stored != imported else { return TokenSeconds.never }
+        return stored
     }
 
     /// Names the ranges that former owners never streamed, by table. Repairs do not see those rows, so the watermarks there
@@ -89,7 +130,8 @@ package final class RepairWatermarks: Sendable {
         let runs = ranges.runs.flatMap { known.seconds(in: $0) }
         if runs.count > limit {
             let smallest: Int64 = runs.map(\.seconds).min() ?? TokenSeconds.never
-            told.raise(.minimum ... .maximum, to: smallest)
+            let hasImports: Bool = runs.contains { $0.seconds == RepairWatermarks.imported }
+            told.raise(.minimum ... .maximum, to: hasImports ? RepairWatermarks.imported : smallest)
         } else {
             for (tokens, seconds) in runs { told.set(tokens, to: seconds) }
         }
@@ -99,21 +141,24 @@ package final class RepairWatermarks: Sendable {
     /// The smallest watermark of a range; `TokenSeconds.never` when some of it was never repaired.
     package func watermark(table: UUID, range: RingRange) -> Int64 {
         guard let known = known[table] else { return TokenSeconds.never }
-        return range.unwrapped.compactMap(\.tokens).map { known.smallest(in: $0) }.min() ?? TokenSeconds.never
+        return RepairWatermarks.watermark(of: range.unwrapped.compactMap(\.tokens).map { known.smallest(in: $0) }.min())
     }
 
     /// The smallest watermark of those of some tokens that are in `ranges`, of which there is at least one. Hot while files are
     /// merged: once per partition, of which there is one token.
     package func watermark(table: UUID, tokens: ClosedRange<Token>, among ranges: TokenRanges = .all) -> Int64 {
         guard let known = known[table] else { return TokenSeconds.never }
-        if tokens.lowerBound == tokens.upperBound { return known.seconds(of: tokens.lowerBound) }
-        return ranges.clamped(to: tokens).runs.map { known.smallest(in: $0) }.min() ?? TokenSeconds.never
+        if tokens.lowerBound == tokens.upperBound {
+            return RepairWatermarks.watermark(of: known.seconds(of: tokens.lowerBound))
+        }
+        return RepairWatermarks.watermark(of: ranges.clamped(to: tokens).runs.map { known.smallest(in: $0) }.min())
     }
 
     /// Forgets the tables that are not among these.
     package func keep(only tables: Set<UUID>) {
         known.keep(only: tables)
         noted.withLock { noted in noted = noted.filter { tables.contains($0.key) } }
+        foreign.withLock { foreign in foreign = foreign.filter { tables.contains($0.key) } }
         holds.keep(only: tables)
     }
 

@@ -331,7 +331,9 @@ package final class DamageMender: Sendable {
             attempt.obstacle = Interruption(description: "a replica went down while the data was being fetched")
         }
         let runs: [HealingProof.Run]? = table(file.table).map {
-            plan.proof(fetched, $0.purge, nowSeconds: parts.host.time.wallSeconds)
+            plan.proof(
+                fetched, $0.purge, imported: parts.repair.watermarks.unrepairedImports(of: file.table),
+                nowSeconds: parts.host.time.wallSeconds)
         }
         return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(Site(file)) })
     }

@@ -174,7 +174,11 @@ struct HealingPlan: Sendable {
     ///
     /// Only a replica's own watermark counts, and only where it is complete: it proves that this replica has every
     /// earlier write.
-    func proof(_ fetched: [NodeID: SalvagedRanges], _ purge: TombstonePurge, nowSeconds: Int64) -> [HealingProof.Run] {
+    ///
+    /// - Parameter imported: see `RepairWatermarks.unrepairedImports`.
+    func proof(_ fetched: [NodeID: SalvagedRanges], _ purge: TombstonePurge, imported: TokenRanges, nowSeconds: Int64)
+        -> [HealingProof.Run]
+    {
         let graceStart: Int64 = purge.purgedBefore(nowSeconds: nowSeconds)
         var best = TokenSeconds()
         for (node, tokens) in sources {
@@ -186,6 +190,7 @@ struct HealingPlan: Sendable {
                 }
             }
         }
+        for tokens in imported.runs { best.set(tokens, to: TokenSeconds.never) }
         return best.seconds(in: .minimum ... .maximum).filter { $0.seconds > 0 }.map { tokens, seconds in
             let purged: Int64 = min(seconds, graceStart)
             return HealingProof.Run(
