@@ -54,6 +54,20 @@ import Testing
         }
     }
 
+    @Test func aDecisionWhoseRowsWereCleanedUpIsAppliedAgain() throws {
+        try PaxosWorld(seed: 4).run { test in
+            try await Self.decide(test, acceptedBy: [0, 1], committedBy: [0])
+            let node = try #require(test.node(0))
+            try await node.engine.setOwnedRanges(TokenRanges.none, tables: [ReplicaWorld.table])
+            try await node.engine.cleanup()
+            try await node.engine.setOwnedRanges(nil, tables: nil)
+            #expect(try await node.own("a") == nil)
+            await test.replicas.pause(Self.longTime)
+            test.replicas.kill(1)
+            #expect(try await test.look("a", through: node) == "x")
+        }
+    }
+
     @Test func aDecisionThatWasStreamedWithoutItsRowsIsApplied() throws {
         try PaxosWorld(seed: 4).run { test in
             try await Self.decide(test, acceptedBy: [0, 1], committedBy: [0])
