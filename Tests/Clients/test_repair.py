@@ -98,6 +98,10 @@ def test_a_repair_says_what_it_cannot_do(cluster):
         session.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
         session.execute("CREATE TABLE k.t (id int PRIMARY KEY, v int)")
     nodetool(cluster, "repair", "nothing", status=1)
+    nodetool(cluster, "repair", "--status", "nothing", status=1)
+    nodetool(cluster, "repair", "--status", "k", "nothing", status=1)
+    assert repair(cluster, "--full", "--preview", "k")["kind"] == "validate"
+    assert repair(cluster, "--status", "k")["running_repairs"] == []
     cluster.run("kill", 3)
     nodetool(cluster, "repair", "k", status=2)
     end = time.monotonic() + 20

@@ -288,7 +288,8 @@ private struct Run: Equatable, Sendable {
 
     @Test(arguments: [
         ("--resume", "k"), ("--resume", "--preview"), ("--cluster", "--off"), ("--fail-on-differences", "k"),
-        ("--details", "k"),
+        ("--details", "k"), ("--on", "--off"), ("--off", "k"), ("--status", "--off"), ("--status", "-pr"),
+        ("-hosts", ""),
     ])
     func repairOptionsThatWouldBeIgnoredAreRefused(first: String, second: String) throws {
         let result: Run = try run("repair", first, second, answer: Self.repairing)

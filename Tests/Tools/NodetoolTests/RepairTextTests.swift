@@ -96,4 +96,18 @@ import Testing
         #expect(text.contains(#"sample keys: "é\u{1B}[2J\n""#))
         #expect(RepairPreviewText.text([table], isDetailed: true).contains("(1,"))
     }
+
+    @Test func theStatusListsRunningRepairsAndHealthySystemTablesLast() {
+        let ranges: [JSONValue] = [("system_traces", "due"), ("z", "current"), ("system_auth", "missed")].map {
+            .record(["keyspace": .string($0.0), "table": .string("t"), "state": .string($0.1)])
+        }
+        let repair: JSONValue = .record([
+            "id": .string("x"), "kind": .string("full"), "ranges_done": .integer(1), "ranges": .integer(9),
+        ])
+        let json: JSONValue = .record(["ranges": .array(ranges), "running_repairs": .array([repair, repair, repair])])
+        let text: String = RepairStatusText.text(json, isDetailed: false)
+        #expect(text.contains("Running: x (full), 1/9 ranges\nand 1 more"))
+        let tables: [Substring] = text.split(whereSeparator: \.isWhitespace).filter { $0.hasSuffix(".t") }
+        #expect(tables == ["system_auth.t", "z.t", "system_traces.t"])
+    }
 }

@@ -29,8 +29,7 @@ struct RepairRoutes: Sendable {
             .work("/repair/cluster") { (request) throws(AdminFailure) in try self.repairCluster(request) },
             .work("/repair/resume") { (request) throws(AdminFailure) in try await self.resume(request) },
             .get("/repair/status") { (request) throws(AdminFailure) in
-                try await self.repairStatus(
-                    keyspace: request.parameter("keyspace"), tables: request.parameters("table"))
+                try await self.repairStatus(request)
             },
             .get("/repairs") { (request) throws(AdminFailure) in
                 guard let id = request.parameter("id") else {
@@ -193,8 +192,12 @@ struct RepairRoutes: Sendable {
         try repairs().coordinator.reports().map(\.json)
     }
 
-    private func repairStatus(keyspace: String?, tables: [String]) async throws(AdminFailure) -> JSONValue {
+    private func repairStatus(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let (parts, metadata) = try source.current()
+        let (keyspace, tables): (String?, [String]) = (request.parameter("keyspace"), request.parameters("table"))
+        // Refuses unknown names.
+        if keyspace != nil { _ = try repairTables(request, parts.repair.tables(), metadata.schema) }
+        let running: [RepairReport] = try repairs().coordinator.reports().filter { $0.state == .running }
         let continuous: ContinuousRepair = try repairs().continuous
         let now: Int64 = parts.host.time.wallSeconds
         let ranges: [RangeStatus] = continuous.status().filter {
@@ -210,6 +213,7 @@ struct RepairRoutes: Sendable {
             "rows_streamed": .integer(counters.counts.rowsStreamed),
             "bytes_streamed": .integer(counters.counts.bytesStreamed),
             "last_failure": .optional(counters.lastFailure), "cluster_repair": clusterRepair,
+            "running_repairs": .array(running.map(\.json)),
             "ranges": .array(
                 ranges.map { range in
                     .record([

@@ -85,6 +85,17 @@ enum RepairCommands {
         if call.has("--cluster"), let local {
             throw .invalid("\(local) applies to one node and cannot be combined with --cluster.")
         }
+        if let local {
+            let allowed: [String] =
+                [local, "--no-progress"] + (local == "--status" ? ["--details"] + call.operands : [])
+            if let other = given.first(where: { !allowed.contains($0) }) {
+                let scope: String = call.operands.contains(other) ? " It applies to all keyspaces." : ""
+                throw .invalid("\(local) cannot be combined with \(other).\(scope)")
+            }
+        }
+        if let empty = call.arguments.values.first(where: { list([$0.value]).isEmpty }) {
+            throw .invalid("The option \(empty.name) needs a value.")
+        }
         let showsPreview: Bool = isPreview(call.arguments) && local == nil && !call.has("--background")
         if call.has("--fail-on-differences"), !showsPreview {
             throw .invalid("--fail-on-differences requires --preview or --validate, in the foreground.")
@@ -101,13 +112,14 @@ enum RepairCommands {
 
     private static func run(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
         let kinds: [(String, String)] = [("-full", "full"), ("-prv", "preview"), ("-vd", "validate")]
-        let given: [String] = kinds.filter { call.has($0.0) }.map(\.1)
+        // A plain preview uses cached hashes; the kind that reads everything is a validation.
+        let kind: String? = call.has("-full") && call.has("-prv") ? "validate" : kinds.last { call.has($0.0) }?.1
         var datacenters: [String] = list(call.values("-dc"))
         if call.has("-local") { datacenters.append(try await call.get("/info")["datacenter"].plainText) }
         let query: [HTTPRequest.Parameter] =
             .tables(call.operands)
             + .given([
-                "kind": given.last, "primary": call.has("-pr") ? "true" : nil, "start_token": call.value("-st"),
+                "kind": kind, "primary": call.has("-pr") ? "true" : nil, "start_token": call.value("-st"),
                 "end_token": call.value("-et"), "force": call.has("-force") ? "true" : nil, "jobs": call.value("-j"),
                 "parallelism": call.has("-seq") ? "sequential" : (call.has("-dcpar") ? "dc_parallel" : nil),
             ]) + .many("datacenter", datacenters) + .many("host", list(call.values("-hosts")))

@@ -8,6 +8,7 @@ enum RepairStatusText {
     private static let tableLimit: Int = 12
     private static let nameWidth: Int = 34
     private static let nodeLimit: Int = 2
+    private static let repairLimit: Int = 2
 
     static func text(_ json: JSONValue, isDetailed: Bool) -> String {
         let ranges: [JSONValue] = json["ranges"].elements
@@ -15,8 +16,8 @@ enum RepairStatusText {
             json["enabled"].isTrue
             ? "Every range is verified within \(duration(json["window_seconds"])).\n"
             : "Ranges are not verified continuously.\n"
-        text +=
-            isDetailed ? rangeTable(ranges) : clusterRepair(json["cluster_repair"]) + overview(ranges) + waits(ranges)
+        if !isDetailed { text += clusterRepair(json["cluster_repair"]) + running(json["running_repairs"].elements) }
+        text += isDetailed ? rangeTable(ranges) : overview(ranges) + waits(ranges)
         text += sum(ranges.map { $0["state"].plainText })
         let failure: JSONValue = json["last_failure"]
         return failure == .null ? text : text + "Last failure: \(failure.plainText)\n"
@@ -31,6 +32,20 @@ enum RepairStatusText {
             + "'nodetool repair --resume' \(isRunning ? "follows" : "continues") it.\n"
     }
 
+    private static func running(_ repairs: [JSONValue]) -> String {
+        let lines: [String] = repairs.prefix(repairLimit).map { repair in
+            "Running: \(repair["id"].plainText) (\(repair["kind"].plainText)), "
+                + "\(repair["ranges_done"].plainText)/\(repair["ranges"].plainText) ranges\n"
+        }
+        let restCount: Int = repairs.count - lines.count
+        return lines.joined() + (restCount > 0 ? "and \(restCount) more; 'nodetool repair_admin' lists them\n" : "")
+    }
+
+    /// Greater for a table that is listed earlier. A system table precedes others only if it alone is missed or overdue.
+    private static func priority(_ row: (name: String, counts: [Int])) -> [Int] {
+        [row.counts.prefix(2).contains { $0 > 0 } ? 1 : 0, row.name.hasPrefix("system_") ? 0 : 1] + row.counts
+    }
+
     /// A line for each of the tables that most need a repair.
     private static func overview(_ ranges: [JSONValue]) -> String {
         if ranges.isEmpty { return "No ranges: no such table has replicas on both this node and another one.\n" }
@@ -38,7 +53,9 @@ enum RepairStatusText {
         var rows: [(name: String, counts: [Int])] = tables.map { name, ranges in
             (name, states.map { state in ranges.count { $0["state"].plainText == state } })
         }
-        rows.sort { $0.counts == $1.counts ? $0.name < $1.name : $1.counts.lexicographicallyPrecedes($0.counts) }
+        rows.sort {
+            priority($0) == priority($1) ? $0.name < $1.name : priority($1).lexicographicallyPrecedes(priority($0))
+        }
         var table: TextTable = TextTable(separator: " ")
         table.add(cells: ["table"] + states + ["all verified"])
         for (name, counts) in rows.prefix(tableLimit) {
