@@ -70,6 +70,8 @@ package struct CSVReader {
     private var hasUnescapedQuotes: Bool = false
     /// The first line on which the escape character precedes a character that needs none, as in `C:\temp`.
     private var needlessEscapeLine: Int?
+    /// The first line with text after a closing quote, as in `"Big" Jim`. Those quotes are dropped.
+    private(set) var droppedQuoteLine: Int?
 
     var hasEscapes: Bool { firstEscapeLine != nil }
     /// The first line with an escape character that was probably meant as text.
@@ -111,6 +113,10 @@ package struct CSVReader {
             if isSkipped { nextRowLine = line }
             if isSecondHalf || isSkipped { continue }
             if step(byte), let row = takeRow() { return row }
+        }
+        if isFinished, place == .plainEscape {
+            firstEscapeLine = firstEscapeLine ?? line
+            needlessEscapeLine = needlessEscapeLine ?? line
         }
         if isFinished, place == .quoted || place == .quotedEscape { unclosedQuoteLine = quoteLine }
         return isFinished && unclosedQuoteLine == nil ? takeRow() : nil
@@ -171,6 +177,7 @@ package struct CSVReader {
         } else if byte == dialect.escape, dialect.escape != dialect.quote {
             place = .plainEscape
         } else {
+            if hasQuotes, droppedQuoteLine == nil, byte > UInt8(ascii: " ") { droppedQuoteLine = line }
             field.append(byte)
         }
         return false
@@ -225,7 +232,9 @@ package struct CSVWriter {
 
     private mutating func write(_ field: CSVField, isAlone: Bool) {
         let text: String = field.text
-        let needsQuotes: Bool = field.isQuoted || dialect.needsQuotes(text) || isAlone && text.isEmpty
+        // An empty line is no row, and `\.` ends the rows of standard input.
+        let needsQuotes: Bool =
+            field.isQuoted || dialect.needsQuotes(text) || isAlone && (text.isEmpty || text == "\\.")
         if needsQuotes { bytes.append(dialect.quote) }
         for byte in text.utf8 {
             if byte == dialect.quote || byte == dialect.escape { bytes.append(dialect.escape) }

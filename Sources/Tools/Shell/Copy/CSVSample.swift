@@ -2,6 +2,9 @@
 struct CSVSample: Sendable {
     typealias Row = (line: Int, fields: [CSVField])
 
+    /// How many columns the header names, how many rows have the right width, and how many of those have no stray quote.
+    private typealias Score = (names: Int, rows: Int, cleanRows: Int)
+
     /// The delimiters in common use, as an option spells them.
     static let delimiters: [String] = [",", ";", "\\t", "|"]
     private static let byteLimit: Int = 256 * 1_024
@@ -27,6 +30,8 @@ struct CSVSample: Sendable {
     }
 
     /// The settings with which the rows fit the table best. None replaces a setting of the statement.
+    ///
+    /// - Throws: when two delimiters fit equally well, as in `Anna;12,5`.
     func layout(for header: CopyHeader, _ options: CopyOptions) throws(CopyCommand.Fault) -> [CopySetting] {
         var candidates: [[CopySetting]] = [[]]
         if !options.states("delimiter") { candidates += CSVSample.delimiters.map { [CopySetting("delimiter", $0)] } }
@@ -35,13 +40,22 @@ struct CSVSample: Sendable {
         }
         let width: Int = header.listed.isEmpty ? header.known.count : header.listed.count
         var best: [CopySetting] = []
-        var bestScore: (names: Int, rows: Int) = (0, 0)
+        var bestScore: Score = (0, 0, 0)
+        var tied: [String] = []
         for candidate in candidates {
             let rows: [Row] = rows(try options.adding(candidate), limit: CSVSample.layoutRowLimit)
             let names: Row? = CSVSample.headerRow(in: rows, header)
-            let score: (names: Int, rows: Int) = (
-                header.matchCount(names?.fields ?? []), rows.count { $0.fields.count == names?.fields.count ?? width }
-            )
+            let fitting: [Row] = rows.filter { $0.fields.count == names?.fields.count ?? width }
+            let cleanCount: Int = fitting.count { row in
+                row.fields.allSatisfy { $0.isQuoted || !$0.text.utf8.contains(options.dialect.quote) }
+            }
+            let score: Score = (header.matchCount(names?.fields ?? []), fitting.count, cleanCount)
+            if score > bestScore { tied = [] }
+            if score >= bestScore, let setting = candidate.first, setting.name == "delimiter",
+                !tied.contains(setting.value)
+            {
+                tied.append(setting.value)
+            }
             guard score > bestScore else { continue }
             bestScore = score
             best = candidate
@@ -50,6 +64,12 @@ struct CSVSample: Sendable {
                 if !options.hasHeader { best.append(CopySetting("header", "true")) }
                 if let extra = header.extraNames(names.fields) { best.append(CopySetting("skipcols", extra)) }
             }
+        }
+        if tied.count > 1, width > 1, bestScore.names == 0, bestScore.rows > 0 {
+            let clauses: [String] = tied.map { CopySetting.clause([CopySetting("delimiter", $0)]) }
+            throw CopyCommand.Fault(
+                message:
+                    "The delimiter is ambiguous. Repeat the dry run with \(clauses.joined(separator: " or with ")).")
         }
         return best.filter { !options.states($0.name) }
     }

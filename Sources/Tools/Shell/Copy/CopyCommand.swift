@@ -134,6 +134,8 @@ private struct CopyParser {
                 try options.set(name, value, direction)
             } catch { throw CopyCommand.Fault(message: "In cqlshrc: \(error.message)") }
         }
+        guard options.dialect.delimiter != options.dialect.quote, options.dialect.delimiter != options.dialect.escape
+        else { throw CopyCommand.Fault(message: "DELIMITER must differ from QUOTE and ESCAPE") }
         return CopyCommand(
             keyspace: keyspace, table: table, columns: columns, direction: direction, path: path, options: options)
     }

@@ -80,7 +80,8 @@ struct CopyHeader {
         do {
             return try columns(file.header, of: file.path)
         } catch {
-            let settings: [CopySetting] = try sample.layout(for: self, options)
+            // An ambiguous layout does not explain the header.
+            let settings: [CopySetting] = (try? sample.layout(for: self, options)) ?? []
             guard settings.contains(where: { $0.name != "skipcols" }) else { throw error }
             throw CopyCommand.Fault(
                 message: "The header of '\(file.path)' (\(CopyHeader.shown(file.header))) does not name the columns of "

@@ -94,6 +94,9 @@ struct CopyInput {
             if let line = reader.strayEscapeLine, warnings.strayEscapePlace == nil {
                 warnings.strayEscapePlace = place(ofLine: line)
             }
+            if let line = reader.droppedQuoteLine, warnings.droppedQuotePlace == nil {
+                warnings.droppedQuotePlace = place(ofLine: line)
+            }
             if let row { return ordered(padding.removed(from: row)) }
             if isFinished {
                 if let line = reader.unclosedQuoteLine {

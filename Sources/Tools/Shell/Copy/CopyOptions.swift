@@ -65,7 +65,7 @@ package struct CopyOptions: Equatable, Sendable {
         _ name: String, _ value: String, _ direction: CopyCommand.Direction
     ) throws(CopyCommand.Fault) {
         if name == "preparedstatements" { _ = try truth(name, value) }
-        if CopyOptions.withoutMeaning.contains(name) {
+        if CopyOptions.withoutMeaning.contains(name) || name == "maxattempts" && direction == .to {
             withoutEffect.insert(name)
         } else if try !take(name, value, direction) {
             throw CopyCommand.Fault(message: "Unrecognized COPY options: \(name)")
@@ -91,7 +91,9 @@ package struct CopyOptions: Equatable, Sendable {
         case "header": hasHeader = try truth(name, value)
         case "escapeformulas": escapesFormulas = try truth(name, value)
         case "null": null = value
-        case "decimalsep": decimalSeparator = value
+        case "decimalsep":
+            if value.isEmpty { throw refusal(name, value) }
+            decimalSeparator = value
         case "thousandssep": thousandsSeparator = value
         case "boolstyle": try setBooleans(value)
         case "datetimeformat": timeFormat = TimeFormat(value)
@@ -117,8 +119,8 @@ package struct CopyOptions: Equatable, Sendable {
         case "begintoken": beginToken = try token(name, value)
         case "endtoken": endToken = try token(name, value)
         case "maxoutputsize": rowsPerFile = try number(name, value)
-        case "floatprecision": floatPrecision = max(1, try number(name, value) ?? 5)
-        case "doubleprecision": doublePrecision = max(1, try number(name, value) ?? 12)
+        case "floatprecision": floatPrecision = try precision(name, value)
+        case "doubleprecision": doublePrecision = try precision(name, value)
         default: return false
         }
         return true
@@ -160,6 +162,13 @@ package struct CopyOptions: Equatable, Sendable {
     private func number(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Int? {
         guard let number = Int(value) else { throw refusal(name, value) }
         return number < 0 ? nil : number
+    }
+
+    /// No double has more digits after the point.
+    private static let precisionLimit: Int = 1_074
+
+    private func precision(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Int? {
+        try number(name, value).map { min(max(1, $0), CopyOptions.precisionLimit) }
     }
 
     private func truth(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Bool {

@@ -40,6 +40,18 @@ struct CopyOutput {
         file = nil
     }
 
+    /// Closes the file of an export that has failed.
+    func abandon() async {
+        await file?.close()
+    }
+
+    /// The file that would follow the last one, if an earlier export has left it.
+    func leftover() async throws -> String? {
+        guard let path, rowsPerFile != nil else { return nil }
+        let next: String = "\(path).\(fileCount)"
+        return try await disk.kind(of: next) == nil ? nil : next
+    }
+
     private mutating func opened() async throws -> (any DiskFile)? {
         if let file { return file }
         guard let path else { return nil }

@@ -96,8 +96,9 @@ package struct CopyValues: Sendable {
                 return try type.valueBytes(ofText: isEscaped ? String(field.unicodeScalars.dropFirst()) : field)
             // An empty field can be no value of other types, whatever stands for null.
             default:
-                return field.isEmpty
-                    ? nil : try value(of: CopyValues.unquoted(field.unicodeScalars[...]), type, depth: 0)
+                let text: String = CopyValues.unquoted(field.unicodeScalars[...])
+                let isEmptyBlob: Bool = type == .blob && field.contains("'")
+                return text.isEmpty && !isEmptyBlob ? nil : try value(of: text, type, depth: 0)
             }
         } catch let error as Fault {
             throw error
@@ -158,6 +159,9 @@ package struct CopyValues: Sendable {
     }
 
     private func scalar(_ text: String, _ type: CQLType) throws -> [UInt8] {
+        if text.isEmpty, ![.text, .ascii, .blob, .custom].contains(type.kind) {
+            throw Fault(message: "An element of type \(type.cqlName) is empty")
+        }
         if type == .date, let milliseconds = try milliseconds(text, in: options.dateFormat) {
             guard let date = TimeFormat("%F").text(milliseconds: milliseconds) else {
                 throw Fault(text, "its year does not have four digits")
@@ -181,6 +185,14 @@ package struct CopyValues: Sendable {
                 "a number is not a valid \(type.cqlName); export it from the spreadsheet as "
                     + (type == .date ? "yyyy-mm-dd" : "hh:mm:ss"))
         case .timestamp: return try timestamp(text)
+        case .float, .double:
+            let bytes: [UInt8] = try type.valueBytes(ofText: text)
+            let bits: UInt64 = bytes.reduce(0) { $0 << 8 | UInt64($1) }
+            let number: Double = type == .float ? Double(Float(bitPattern: UInt32(bits))) : Double(bitPattern: bits)
+            if number.isInfinite, text.contains(where: \.isNumber) {
+                throw Fault(text, "it is out of range for \(type.cqlName)")
+            }
+            return bytes
         case .custom where text.hasPrefix("0x") && !text.contains(":"):
             return try CQLType.blob.valueBytes(ofText: text)
         default: return try type.valueBytes(ofText: text)
@@ -218,22 +230,26 @@ package struct CopyValues: Sendable {
         {
             throw Fault(text, "it is ambiguous, because THOUSANDSSEP equals DECIMALSEP")
         }
-        if plain != text, !hasThousandsGroup(text) {
+        if plain != text, !separatesThousands(options.thousandsSeparator, in: text) {
             throw Fault(text, "THOUSANDSSEP '\(options.thousandsSeparator)' does not separate thousands in it")
         }
         if options.decimalSeparator != "." {
+            if plain.contains("."), separatesThousands(".", in: plain) {
+                throw Fault(text, "'.' is not DECIMALSEP; if it separates thousands, use THOUSANDSSEP = '.'")
+            }
             plain = CopyValues.replacing(options.decimalSeparator, in: plain, with: ".")
         }
-        return try type.valueBytes(ofText: plain)
+        return try scalar(plain, type)
     }
 
-    /// Whether the last THOUSANDSSEP of a number is in its whole part, before three digits. `0,25` must not become 25.
-    private func hasThousandsGroup(_ text: String) -> Bool {
-        let groups: [Substring] = text.split(separator: options.thousandsSeparator, omittingEmptySubsequences: false)
+    /// Whether a separator groups the whole part of a number, with three digits last. `0,25` must not become 25.
+    private func separatesThousands(_ separator: String, in text: String) -> Bool {
+        let groups: [Substring] = text.split(separator: separator, omittingEmptySubsequences: false)
         // Nor is the separator in `0,125` or `1234,567` one of thousands.
         let lead: String = String(groups[0].filter(\.isNumber))
         return groups.last?.prefix(while: \.isNumber).count == 3 && (1...3).contains(lead.count)
             && (lead != "0" || groups.count > 2)
+            && groups.dropFirst().dropLast().allSatisfy { (2...3).contains($0.count) }
             && !groups.dropLast().contains { $0.contains(options.decimalSeparator) }
     }
 
@@ -292,13 +308,21 @@ package struct CopyValues: Sendable {
 
     /// Cuts at a separator that is outside of quotes and brackets.
     ///
-    /// - Throws: `Fault` when a quote that is never closed would hide a separator.
+    /// - Throws: `Fault` when an unmatched quote or bracket would join two parts.
     private static func split(_ text: Scalars, at separator: Unicode.Scalar) throws -> [Scalars] {
         var parts: [Scalars] = []
         var (start, depth, isQuoted): (Scalars.Index, Int, Bool) = (text.startIndex, 0, false)
+        /// Whether the last quote that opened is inside a word.
+        var isApostrophe: Bool = false
         for index in text.indices {
             let scalar: Unicode.Scalar = text[index]
+            if scalar == "'", !isQuoted, text[..<index].last != "'" {
+                let previous: Unicode.Scalar = text[..<index].last { !$0.properties.isWhitespace } ?? ","
+                if previous == "'" { throw Fault(String(text), "a comma is missing between two strings") }
+                isApostrophe = !"[{(,:".unicodeScalars.contains(previous)
+            }
             if scalar == "'" { isQuoted.toggle() }
+            if isQuoted, isApostrophe, scalar == separator { throw Fault(String(text), "a quote is not closed") }
             if isQuoted { continue }
             switch scalar {
             case "[", "{", "(": depth += 1
@@ -309,8 +333,8 @@ package struct CopyValues: Sendable {
             default: break
             }
         }
-        if isQuoted, text[start...].contains(separator) {
-            throw Fault(String(text), "a quote is not closed")
+        if isQuoted || depth != 0, text[start...].contains(separator) {
+            throw Fault(String(text), isQuoted ? "a quote is not closed" : "a bracket is not matched")
         }
         parts.append(text[start...])
         return parts
@@ -327,4 +351,10 @@ extension CopyValues.Fault {
 extension TimeFormat {
     /// Whether the format writes digits only.
     var isNumeric: Bool { CopyValues.isWholeNumber(text(milliseconds: 0) ?? "") }
+
+    /// Whether the format has a directive, and only supported ones. Others would be written in place of the value.
+    var isWritable: Bool {
+        let directives: String = pattern.replacing("%%", with: "")
+        return directives.contains("%") && TimeFormat(directives).text(milliseconds: 0)?.contains("%") == false
+    }
 }

@@ -14,10 +14,17 @@ struct CopyWarnings {
     static let literalBackslashes: CopySetting = CopySetting("escape", "\"")
     /// From 1973 to 2286. As milliseconds, these are the first four months of 1970.
     private static let epochSeconds: Range<Int> = 100_000_000..<10_000_000_000
+    /// From 1973 on, also as nanoseconds. As milliseconds, these are after the year 5000.
+    private static let epochMicroseconds: PartialRangeFrom<Int> = 100_000_000_000_000...
 
     /// Where an escape character first preceded a character that needs no escape.
     var strayEscapePlace: String?
+    var droppedQuotePlace: String?
     private var headerPlace: String?
+    private var repeatedHeaderPlace: String?
+    /// Where a collection first had a string in double quotes.
+    private var jsonPlace: String?
+    private var lateTimestamp: String?
     private var rowCount: Int = 0
     private var spacedRowCount: Int = 0
     /// The first number that became a time in 1970, with its place.
@@ -29,6 +36,11 @@ struct CopyWarnings {
         guard fields.count == source.fieldCount else { return }
         rowCount += 1
         if rowCount == 1, source.isColumnNames(fields) { headerPlace = place() }
+        if rowCount > 1, repeatedHeaderPlace == nil, let first = source.markers.first,
+            first.column.isNamed(fields[first.index].text), source.isColumnNames(fields)
+        {
+            repeatedHeaderPlace = place()
+        }
         var keepsSpace: Bool = false
         for marker in source.markers {
             let field: CSVField = fields[marker.index]
@@ -39,6 +51,12 @@ struct CopyWarnings {
                 let format: String? = CopyWarnings.likelyFormat(of: number)
                 timestampFormats.insert(format)
                 if format != nil, earlyTimestamp == nil { earlyTimestamp = "\(number) in \(place())" }
+                if lateTimestamp == nil, CopyWarnings.epochMicroseconds.contains(number) {
+                    lateTimestamp = "\(number) in \(place())"
+                }
+            case .list, .set, .map, .tuple:
+                let first: UInt8? = field.text.utf8.first { !"[{( ".utf8.contains($0) }
+                if jsonPlace == nil, first == UInt8(ascii: "\"") { jsonPlace = place() }
             default: break
             }
         }
@@ -49,7 +67,15 @@ struct CopyWarnings {
 
     /// The warnings, except those about an option that the statement sets.
     func all(_ options: CopyOptions) -> [Warning] {
-        var warnings: [Warning] = []
+        let texts: [String?] = [
+            droppedQuotePlace.map {
+                "quotes around part of a field were dropped, first in \($0). Quote the whole field"
+            },
+            repeatedHeaderPlace.map { "the column names in \($0) were read as data. Remove that line" },
+            jsonPlace.map { "double quotes became part of a collection's elements, first in \($0). Use single quotes" },
+            lateTimestamp.map { "the timestamp \($0) was read as milliseconds, which is a time after the year 5000" },
+        ]
+        var warnings: [Warning] = texts.compactMap { text in text.map { Warning(text: $0, remedy: nil) } }
         if let strayEscapePlace, options.dialect.escapesWithBackslash {
             let text: String =
                 "backslashes were dropped as escape characters, first in \(strayEscapePlace). To keep them"

@@ -26,17 +26,41 @@ struct InputRows {
     /// - Parameter hasFailed: false if only MAXROWS can have ended the import early. Then `\.` may be left out.
     func end(hasFailed: Bool, in session: isolated ShellSession) {
         guard inputLines.isInsideRows else { return }
-        if session.terminal.isInputTerminal { return inputLines.discardRows(waits: false) }
+        if session.terminal.isInputTerminal { return discardTypedRows(hasFailed: hasFailed, in: session) }
         if session.options.statements != nil || session.options.file != nil
             || hasFailed && session.settings.stopsOnError
         {
             // The input may be endless, so it is skipped only if another COPY needs what follows.
             inputLines.isInsideRows = hasFailed
         } else if !hasFailed, isStatementNext() {
-            inputLines.isInsideRows = false
+            discardRowsIfTerminated()
         } else {
             inputLines.discardRows(waits: true)
         }
+    }
+
+    private func discardTypedRows(hasFailed: Bool, in session: isolated ShellSession) {
+        if !hasFailed {
+            session.say("[MAXROWS is reached; lines up to \\. are skipped]")
+            inputLines.discardRows(waits: true)
+        }
+        // A terminal delivers pasted rows one line at a time.
+        while !Task.isCancelled, inputLines.isInsideRows, inputLines.hasMoreSoon { _ = inputLines.nextRow() }
+        inputLines.discardRows(waits: false)
+    }
+
+    /// Lines that look like statements are still rows if `\.` follows before another COPY FROM STDIN.
+    private func discardRowsIfTerminated() {
+        inputLines.isInsideRows = false
+        var reader: ScriptReader = ScriptReader()
+        var script: [UInt8] = []
+        while let line = inputLines.next() {
+            if line == "\\." { return }
+            script += (line + "\n").utf8
+            let texts: [String] = reader.append(line: line).map { LevelPrefix($0.text)?.statement ?? $0.text }
+            if texts.contains(where: CopyCommand.readsInput) { break }
+        }
+        inputLines.put(script + inputLines.takeRest())
     }
 
     private func isStatementNext() -> Bool {

@@ -32,6 +32,9 @@ struct PathPattern {
             }
             files += found
         }
+        if files.isEmpty {
+            throw CopyCommand.Fault(message: "Can't open '\(list)' for reading: the file name is empty")
+        }
         return files
     }
 

@@ -158,6 +158,9 @@ extension ShellSession {
         let names: [String] = table.columns.map(\.name)
         for line in input.headerWarnings { terminal.writeError(line) }
         let (statement, source): (PreparedStatement, CopyRows) = try await prepareImport(into: table, options, client)
+        if source.isCounter, options.timeToLive != nil {
+            terminal.writeError("Warning: TTL has no effect, because counters cannot expire.\n")
+        }
         say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
         var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isTyped)
         var counts = CopyCounts(options, header: options.hasHeader ? names : nil)
@@ -170,7 +173,7 @@ extension ShellSession {
             writing.stop.make()
         }
         note(progress.lastReport())
-        tell(&counts, progress, table, options, input)
+        await tell(&counts, progress, table, options, input)
         if let fault { throw fault }
     }
 
@@ -247,7 +250,7 @@ extension ShellSession {
     private func tell(
         _ counts: inout CopyCounts, _ progress: CopyProgress, _ table: CopyTable, _ options: CopyOptions,
         _ input: CopyInput
-    ) {
+    ) async {
         for warning in input.warnings.all(options) { terminal.writeError(warning.line) }
         for sentence in counts.sentences { complain(sentence) }
         let failedCount: Int = counts.parseErrors + counts.insertErrors
@@ -255,23 +258,38 @@ extension ShellSession {
             if counts.exceedsLimits { complain("Exceeded maximum number of errors, the rest was not read.") }
             let path: String = expanded(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err")
             do {
-                try setAside(path)
-                try files.write(counts.takeFailedRows(), to: path, isPrivate: false)
+                try await write(failedRows: counts.takeFailedRows(), to: path)
                 complain("Failed to process \(failedCount) rows; failed rows written to \(path)")
             } catch {
                 complain("Failed to process \(failedCount) rows, which could not be written to \(path): \(error)")
             }
         }
+        if counts.insertErrors > 0, table.columns.contains(where: \.isCounter) {
+            terminal.writeError(
+                "Warning: failed counter updates may have been applied. Check them before you import them again.\n")
+        }
         if counts.parseErrors > progress.rowCount, !input.isTyped {
             say("Add DRYRUN = true to detect the options that the file needs.")
         }
         if counts.isInterrupted {
-            let way: String = input.isTyped ? "" : "; use WITH SKIPROWS = \(counts.read) to resume"
+            let way: String =
+                input.isTyped ? "" : "; use WITH SKIPROWS = \(max(counts.read, options.skippedRows)) to resume"
             complain("Interrupted: \(progress.rowCount) rows were imported, the rest was not read\(way).")
         }
         say(
             "\(progress.rowCount) rows imported from \(input.fileCount) files in \(progress.duration) "
                 + "(\(counts.skipped) skipped).")
+    }
+
+    /// Only an earlier error file is renamed, never a directory, a pipe or a device.
+    private func write(failedRows: [UInt8], to path: String) async throws {
+        let kind: DiskEntryKind? = try await host.disk.kind(of: path)
+        // Pipes and devices have no size, but /dev/stderr can be a link to a regular file.
+        if kind == .directory || kind == .file(byteCount: 0) || path.hasPrefix("/dev/std") {
+            return try files.append(failedRows, to: path)
+        }
+        try setAside(path)
+        try files.write(failedRows, to: path, isPrivate: false)
     }
 
     /// How many files of failed rows one second can have.

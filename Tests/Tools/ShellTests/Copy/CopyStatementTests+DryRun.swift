@@ -7,6 +7,7 @@ extension CopyStatementTests {
 
     @Test(arguments: [
         ("k;v\r\n1;a,b\r\n", "DELIMITER = ';' AND HEADER = true", "1 a,b"),
+        ("1;\"a,b\"\n", "DELIMITER = ';'", "1 a,b"),
         ("1\ta\n", "DELIMITER = '\\t'", "1 a"),
         ("sep=|\r\n\r\nv|k\r\na|1", "DELIMITER = '|' AND SKIPLINES = 2 AND HEADER = true", "1 a"),
         ("k,it's,v,,\n1,x,a,,\n", "HEADER = true AND SKIPCOLS = 'it''s'", "1 a"),
@@ -44,7 +45,7 @@ extension CopyStatementTests {
         (.int, "N/A,a", "(column k; if it means null, use NULL = 'N/A')"),
         (.int, "1,a\nk,v\n2,b", "in line 2 of '/a'"), (.int, "1,a\n2,\"b\n3,c", "the rest was not checked"),
         (.int, "Number,Name\n1,a", "List the columns"), (.text, "\"\",a", "The partition key is empty"),
-        (.int, "PK\u{3}\u{4}", "save it as CSV"),
+        (.int, "PK\u{3}\u{4}", "save it as CSV"), (.text, "Anna;12,5", "DELIMITER = ',' or with DELIMITER = ';'"),
     ])
     func aDryRunNamesWhatItCannotRead(type: CQLType, file: String, cause: String) throws {
         let checked = try run([Self.dryRun], files: ["/a": file], keyType: type)
@@ -86,6 +87,9 @@ extension CopyStatementTests {
         (.int, "1, a", "use SKIPINITIALSPACE = true."), (.text, "k,v", "use HEADER = true."),
         (.timestamp, "20240304,a", "use DATETIMEFORMAT = '%Y%m%d'."),
         (.timestamp, "1711276200,a\n1711276200000,b", "a time in 1970."),
+        (.timestamp, "1711276200000000,a", "after the year 5000."), (.int, "1,\"Big\" Jim", "Quote the whole field."),
+        (.text, "a,b\nk,v", "Remove that line."), (.list(.text, isMultiCell: false), "[\"a\"],b", "Use single quotes."),
+        (.int, "1,a\\", "To keep them, use ESCAPE = '\"'."),
     ])
     func anImportWarnsOfALikelyMisreading(type: CQLType, file: String, warning: String) throws {
         let imported = try run(["COPY ks.t FROM '/a' WITH MAXBATCHSIZE = 1;"], files: ["/a": file], keyType: type)

@@ -46,7 +46,7 @@ import Testing
                     return .silence
                 }
                 return .rows(
-                    [(name: "k", type: .int), (name: "v", type: .text)], rows, pagingState: isEndless ? [1] : nil)
+                    [(name: "k", type: keyType), (name: "v", type: .text)], rows, pagingState: isEndless ? [1] : nil)
             }
             guard request.text.hasPrefix("INSERT INTO \"ks\".\"t\"") else { return .void }
             let count: Int = log.executed.withLock { executed in

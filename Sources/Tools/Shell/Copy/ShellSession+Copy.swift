@@ -3,7 +3,7 @@ import DataModel
 import Driver
 import Environment
 
-/// COPY TO: the rows of a table, page after page, into a file.
+/// COPY: finds the table and its columns, and starts the export, import or dry run.
 extension ShellSession {
     func copy(_ command: CopyCommand) async {
         guard let client else { return complain("not connected") }
@@ -28,7 +28,9 @@ extension ShellSession {
                 keyspace: keyspace, name: command.table, columns: columns.isEmpty ? known : columns,
                 partitionKey: known.filter { $0.kind == .partitionKey }.map(\.name))
             switch command.direction {
-            case .to: try await copy(table, to: command.path.map { expanded($0) }, command.options, client)
+            case .to:
+                let path: String? = command.path.map { expanded($0) }
+                try await CopyExport(client: client, table: table, path: path, options: command.options).run(in: self)
             case .from:
                 let header = CopyHeader(
                     table: table.shownName, known: known, listed: columns, skipped: command.options.skippedColumns)
@@ -65,64 +67,5 @@ extension ShellSession {
                     isCounter: try row["type", as: String.self] == "counter"))
         }
         return columns.sorted()
-    }
-
-    private func copy(
-        _ table: CopyTable, to path: String?, _ options: CopyOptions, _ client: CQLSession
-    ) async throws {
-        var progress = CopyProgress(options, host.time, isShown: path != nil && terminal.isOutputTerminal)
-        var output = CopyOutput(path: path, disk: host.disk, rowsPerFile: options.rowsPerFile)
-        if path != nil { say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].") }
-        let values = CopyValues(options)
-        let selection: String = table.selection(options)
-        var sent: QueryOptions = queryOptions
-        sent.pageSize = options.pageSize
-        var page: QueryResult = try await client.query(selection, options: sent)
-        var writer = CSVWriter(options.dialect)
-        let names: [String] = table.columns.map(\.name)
-        if options.hasHeader { writer.write(names) }
-        var isInterrupted = false
-        var losses: CopyLosses = CopyLosses(options)
-        defer { for line in losses.warnings { terminal.writeError(line) } }
-        while true {
-            let state: [UInt8]? = page.pagingState
-            sent.pagingState = state
-            let wanted: QueryOptions = sent
-            // The server reads the next page while this one is written.
-            async let following: QueryResult? =
-                state == nil ? nil : client.query(selection, options: wanted)
-            for row in page.rows {
-                var fields: [CSVField] = []
-                for (index, column) in row.columns.enumerated() {
-                    let bytes: [UInt8]? = row.bytes(at: index)
-                    fields.append(values.csvField(of: bytes, type: column.type))
-                    losses.note(bytes, type: column.type, writtenAs: fields[index])
-                }
-                writer.write(fields: fields)
-                progress.rowCount += 1
-                if try await output.countRow(&writer), options.hasHeader { writer.write(names) }
-            }
-            if path == nil {
-                show(String(decoding: writer.take(), as: UTF8.self))
-            } else {
-                try await output.write(writer.take())
-            }
-            if let text = progress.report() { note(text) }
-            do {
-                guard let read = try await following else { break }
-                page = read
-            } catch is CancellationError {
-                isInterrupted = true
-                break
-            }
-        }
-        try await output.close()
-        if path != nil { note(progress.lastReport()) }
-        if isInterrupted {
-            complain(
-                "Interrupted: \(path.map { "'\($0)'" } ?? "this") contains only the first \(progress.rowCount) rows.")
-        }
-        guard path != nil else { return }
-        say("\(progress.rowCount) rows exported to \(output.fileCount) files in \(progress.duration).")
     }
 }
