@@ -2,7 +2,9 @@
 "use strict";
 const runs = JSON.parse(document.getElementById("runs").textContent).map((run) => ({ series: [], ...run }));
 const colours = [0, 1, 2, 3, 4, 5].map((n) => `var(--c${n})`);
-const colour = (index) => colours[index % colours.length];
+// Further runs get the same hues in other shades.
+const colour = (index) => colours[index] ??
+  `color-mix(in srgb, ${colours[index % colours.length]} 45%, var(${index < 2 * colours.length ? "--card" : "--ink"}))`;
 const known = new Set(["workload", "started_ms", "target", "machine", "processors", "threads", "requests", "seconds",
   "requests_per_second", "errors", "missing", "backlog", "failures", "latency_us", "server_cpu_us", "client_cpu_us",
   "series", "percentiles", "operations", "verified", "conditions_refused", "row_count", "disk", "network",
@@ -11,11 +13,15 @@ let chosen = runs.length - 1;
 
 const targets = (run) => run.setup?.targets.join(", ") ?? run.target ?? "";
 const statements = (run) => Object.values(run.setup?.statements ?? {}).flat();
+const throughput = (run) => run.requests_per_second === null ? "–" : `${count(run.requests_per_second)}/s`;
+// A long run has more samples than a function can take as arguments.
+const highest = (values) => values.reduce((most, value) => Math.max(most, value), 0);
+const lowest = (values) => values.reduce((least, value) => Math.min(least, value), Infinity);
 const hasErrors = (run) => run.series.some((sample) => sample[2] > 0);
 
 // What was chosen or found before a run, as [title, value of a run]. Runs of earlier releases have no setup.
 const settings = [["workload", (run) => run.workload], ["target", targets],
-  ...[...new Set(runs.flatMap(Object.keys))].filter((key) => !known.has(key))
+  ...[...new Set(["ops", ...runs.flatMap(Object.keys)])].filter((key) => !known.has(key))
     .map((key) => [key.replaceAll("_", " "), (run) => run[key]]),
   ["client threads", (run) => run.threads], ["replication factor", (run) => run.setup?.replication ?? "unknown"],
   ...["server", "nodes", "durability", "keyspace"].map((key) => [key, (run) => run.setup?.[key]])];
@@ -61,15 +67,17 @@ function chart(title, lines, { isLog = false, x, y, steps, errors = [] }) {
     ...(errors.length > 0 ? [make("span", { class: "name" }, make("span", { class: "bar" }), "errors" + failed)] : [])];
   const caption = make("p", {}, ...names());
   const box = make("section", { class: "chart" }, make("h2", {}, title), caption);
-  const drawn = lines.filter((line) => line.points.length > 0);
+  // Zero has no place on a logarithmic axis. It stands for a second without a successful request, and leaves a gap.
+  const isShown = (point) => point !== undefined && (!isLog || point[1] > 0);
+  const drawn = lines.filter((line) => line.points.some(isShown));
   if (drawn.length === 0) { caption.textContent = "Nothing was measured."; return box; }
   const all = drawn.flatMap((line) => line.points);
-  const lastX = Math.max(...all.map((point) => point[0]), ...errors.map((error) => error.to), 1e-9);
+  const lastX = highest([...all.map((point) => point[0]), ...errors.map((error) => error.to), 1e-9]);
   const values = all.map((point) => point[1]).filter((value) => !isLog || value > 0);
-  const marks = isLog ? powers(Math.min(...values), Math.max(...values)) : linearSteps(Math.max(...values) || 1, Math.ceil);
+  const marks = isLog ? powers(lowest(values), highest(values)) : linearSteps(highest(values) || 1, Math.ceil);
   const top = marks[marks.length - 1], bottom = marks[0];
   const picture = make("svg", { role: "img", "aria-label": `${title}: ` + drawn.map((line) =>
-    `${line.label}, last ${y(line.points[line.points.length - 1][1])}`).join("; ") });
+    `${line.label}, last ${y(line.points.findLast(isShown)[1])}`).join("; ") });
   box.append(picture);
 
   function draw() {
@@ -91,8 +99,11 @@ function chart(title, lines, { isLog = false, x, y, steps, errors = [] }) {
       picture.append(make("text", { x: middle, y: height - 6, "text-anchor": "middle" }, x(mark)));
     }
     for (const line of drawn) {
-      const path = line.points.map(([px, py], index) => `${index ? "L" : "M"}${placeX(px).toFixed(1)} ${placeY(py).toFixed(1)}`);
-      picture.append(series(path.join(" ") + " h0", line.colour));
+      const path = line.points.map((point, index) => !isShown(point) ? ""
+        : `${isShown(line.points[index - 1]) ? "L" : "M"}${placeX(point[0]).toFixed(1)} ${placeY(point[1]).toFixed(1)}h0`);
+      picture.append(series(path.join(" "), line.colour));
+      const [first, second] = line.points.filter(isShown);
+      if (!second) picture.append(make("circle", { cx: placeX(first[0]), cy: placeY(first[1]), r: 3, fill: line.colour }));
     }
     const cursor = make("line", { class: "cursor", y1: up, y2: height - down });
     picture.append(cursor);
@@ -102,9 +113,10 @@ function chart(title, lines, { isLog = false, x, y, steps, errors = [] }) {
       const nearest = (points) => points.reduce((best, point) =>
         Math.abs(point[0] - wanted) < Math.abs(best[0] - wanted) ? point : best);
       const at = nearest(all)[0];
+      const reading = (points) => isShown(nearest(points)) && at <= points.at(-1)[0] + 0.5 ? y(nearest(points)[1]) : "–";
       cursor.setAttribute("x1", placeX(at)); cursor.setAttribute("x2", placeX(at));
       cursor.style.visibility = "visible";
-      caption.textContent = `${x(at)}: ` + drawn.map((line) => `${line.label} ${y(nearest(line.points)[1])}`).join(", ") +
+      caption.textContent = `${x(at)}: ` + drawn.map((line) => `${line.label} ${reading(line.points)}`).join(", ") +
         errors.filter((error) => error.from < wanted && wanted <= error.to)
           .map((error) => `; ${error.label}: ${count(error.rate)} errors/s`).join("");
     };
@@ -117,7 +129,7 @@ function chart(title, lines, { isLog = false, x, y, steps, errors = [] }) {
 
 // What a second of a run says: [seconds, requests/s, errors/s, p50, p99, p99.9, longest, server's and client's processors].
 const over = (run, field) => run.series.filter((sample) => sample[field] !== null).map((sample) => [sample[0], sample[field]]);
-const seconds = (value) => `${+value.toFixed(1)} s`;
+const seconds = (value) => `${+value.toFixed(value < 2 ? 2 : 1)} s`;
 // 99.9 % stands at 3: each further nine takes as much room as the one before.
 const nines = (percentile) => -Math.log10(1 - Math.min(percentile, 99.99999) / 100);
 
@@ -153,11 +165,12 @@ function notes(run) {
     const faults = [["values that were never written", verified.wrong], ["stale values", verified.old],
       ["acknowledged rows not found", verified.lost], ["rows that could not be read at the end", verified.unread]]
       .filter((fault) => fault[1] > 0).map(([words, times]) => `${count(times)} ${words}`);
-    found.push([faults.length > 0 ? "error" : "good",
+    if (verified.rows === 0 && faults.length === 0) found.push(["warning", "No rows were verified."]);
+    else found.push([faults.length > 0 ? "error" : "good",
       `${count(verified.rows)} rows were verified: ${faults.join(", ") || "all correct"}.`]);
   }
   if (run.conditions_refused > 0) found.push(
-    ["plain", `${count(run.conditions_refused)} conditional updates were not applied because of contention.`]);
+    ["plain", `${count(run.conditions_refused)} conditional updates were not applied.`]);
   return [...found, ...(run.warnings ?? derivedWarnings(run)).map((text) => ["warning", text])];
 }
 
@@ -179,11 +192,12 @@ function results() {
   const finding = (key) => (run) => run.verified?.rows > 0 ? run.verified[key] : null;
   const kinds = [...new Set(runs.flatMap((run) => Object.keys(run.errors_by_kind ?? {})))];
   return table("Results", runNames, byRun([
-    ["throughput", (run) => `${count(run.requests_per_second)}/s`], ["requests", (run) => run.requests],
+    ["throughput", throughput], ["requests", (run) => run.requests],
     ...percentileKeys.map((key) => [`${key} latency`, (run) => latency(run, key)]), ["errors", (run) => run.errors],
     ...kinds.map((kind) => [`errors: ${kind.replaceAll("_", " ")}`, (run) => run.errors_by_kind?.[kind]]),
     ["stale values", finding("old")], ["lost rows", finding("lost")],
-    ["wrong values", finding("wrong")], ["reads without a row", (run) => run.missing || null],
+    ["wrong values", finding("wrong")], ["rows not read back", (run) => run.verified?.unread || null],
+    ["reads without a row", (run) => run.missing || null],
     ["requests due and not sent", (run) => run.backlog || null],
     ["server CPU per request", (run) => run.server_cpu_us && time(run.server_cpu_us)],
     ["client CPU per request", (run) => run.client_cpu_us && time(run.client_cpu_us)],
@@ -206,8 +220,6 @@ function details(run, suffix) {
 
 function charts(run, suffix) {
   const lines = (points) => runs.map((each, index) => ({ label: runNames[index], colour: colour(index), points: points(each) }));
-  // A second without a successful request has no latency.
-  const latencies = (each, field) => over(each, field).filter((point) => point[1] > 0);
   const shade = (other) => `color-mix(in srgb, ${colour(chosen)} 50%, var(${other}))`;
   const levels = [["p50", 3, shade("--card")], ["p99", 4, colour(chosen)], ["p99.9", 5, shade("--ink")]];
   const errors = runs.flatMap((_, index) => errorsOf(index));
@@ -216,8 +228,8 @@ function charts(run, suffix) {
     { label: "server", colour: colour(0), points: over(run, 7) }, { label: "client", colour: "var(--soft)", points: over(run, 8) }];
   return make("div", { class: "charts" },
     chart("Throughput (requests/s)", lines((each) => over(each, 1)), { x: seconds, y: axisNumber, errors }),
-    isComparison ? chart("p99 latency", lines((each) => latencies(each, 4)), { isLog: true, x: seconds, y: time, errors }) : "",
-    chart("Latency" + suffix, levels.map(([label, field, ink]) => ({ label, colour: ink, points: latencies(run, field) })),
+    isComparison ? chart("p99 latency", lines((each) => over(each, 4)), { isLog: true, x: seconds, y: time, errors }) : "",
+    chart("Latency" + suffix, levels.map(([label, field, ink]) => ({ label, colour: ink, points: over(run, field) })),
       { isLog: true, x: seconds, y: time, errors: errorsOf(chosen) }),
     chart("Latency by percentile",
       lines((each) => (each.percentiles ?? []).filter(([percentile, value]) => percentile < 100 && value > 0)
@@ -230,7 +242,7 @@ function charts(run, suffix) {
 function show() {
   const run = runs[chosen], { setup } = run;
   const suffix = runs.length > 1 ? `: ${runNames[chosen]}` : "";
-  const figures = [["throughput", `${count(run.requests_per_second)}/s`],
+  const figures = [["throughput", throughput(run)],
     ...["p50", "p99", "p99.9", "max"].map((key) => [`${key} latency`, latency(run, key)]), ["errors", count(run.errors)]];
   const choice = make("fieldset", { class: "runs", "aria-label": "Runs" }, ...runNames.map((label, index) => {
     const input = make("input", { type: "radio", name: "run", ...(index === chosen ? { checked: "" } : {}) });
