@@ -112,8 +112,8 @@ struct BenchCommand: AsyncParsableCommand {
     var distribution: BenchPlan.Distribution?
     @Option(help: "Protocol compression: none, lz4 or snappy.")
     var compression: String = "none"
-    @Option(help: "The random seed for keys and values.")
-    var seed: UInt64 = 1
+    @Option(help: "The random seed for keys and values (default: another one for each run).")
+    var seed: UInt64?
     @Option(
         help:
             "The server's process ID, to measure its CPU time; may be repeated (default: the local processes listening at the targets)."

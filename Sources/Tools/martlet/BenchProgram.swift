@@ -19,6 +19,8 @@ struct BenchProgram {
     var page: ReportFile?
     /// The path of a log of HdrHistogram.
     var histogramLog: String?
+    /// Earlier runs of the same command, which stay in the log.
+    var earlierReports: [BenchReport] = []
     /// Takes lines about the progress.
     var tell: @Sendable (String) -> Void = { line in _ = Terminal.write(line + "\n", to: .error) }
 
@@ -59,12 +61,12 @@ struct BenchProgram {
                 report.used, threadCount: min(threads, plan.connections), processorCount: processorCount)
         }
         try page?.add(reports)
-        if let histogramLog { try write(reports.flatMap(\.histogramLog), started: started, to: histogramLog) }
+        if let histogramLog { try write((earlierReports + reports).flatMap(\.histogramLog), to: histogramLog) }
         return reports
     }
 
-    private func write(_ lines: [String], started: Int64, to path: String) throws {
-        let text: String = HistogramLog.head(startedMilliseconds: started) + lines.map { $0 + "\n" }.joined()
+    private func write(_ lines: [HistogramLog.Line], to path: String) throws {
+        let text: String = HistogramLog.text(of: lines)
         do {
             try SmallFiles.write(Array(text.utf8), to: path)
         } catch {
@@ -73,12 +75,27 @@ struct BenchProgram {
         }
     }
 
+    /// Returns why no process was found at an address; nil if the server is on another machine.
+    private static func hiddenProcessReason(_ address: SocketAddress) -> String? {
+        let table: [UInt8]
+        do {
+            // A kernel without IPv6 has no second table.
+            table = try SmallFiles.read("/proc/net/tcp") + ((try? SmallFiles.read("/proc/net/tcp6")) ?? [])
+        } catch { return "the local sockets cannot be listed (\(error))" }
+        let isLocal: Bool = !LocalProcess.listeners(String(decoding: table, as: UTF8.self), at: address).isEmpty
+        return isLocal ? "its process belongs to another user or container" : nil
+    }
+
     private func clocks(_ addresses: [SocketAddress]) -> ProcessorClocks {
         var clocks = ProcessorClocks(client: { ProcessResources.processorNanoseconds })
         var lookups: [ServerClock.Lookup] = []
         for process in serverProcesses { lookups.append { process } }
         for address in addresses where serverProcesses.isEmpty {
             lookups.append { LocalProcess.listening(at: address) }
+            if LocalProcess.listening(at: address) == nil, let reason = Self.hiddenProcessReason(address) {
+                clocks.warnings.append(
+                    "The CPU time of \(address) is not measured: \(reason). See martlet bench --server-pid.")
+            }
         }
         let server: ServerClock = ServerClock(lookups) { process in
             LocalProcess.hasEnded(process) ? nil : LocalProcess.processorNanoseconds(of: process)

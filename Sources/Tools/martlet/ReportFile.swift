@@ -6,24 +6,27 @@ import SystemHost
 /// The page that `martlet bench --report` makes, or adds a run to.
 struct ReportFile {
     private let path: String
-    private let earlier: [String]
 
     /// Looks before anything is measured whether the page can be made.
     init(_ path: String) throws {
         self.path = path
+        _ = try earlierRuns()
+        try ReportFile.checkWritable(path)
+    }
+
+    private func earlierRuns() throws -> [String] {
         do {
             let text = String(decoding: try SmallFiles.read(path), as: UTF8.self)
             guard let runs = text.isEmpty ? [] : ReportPage.runs(of: text) else {
                 throw ValidationError(
                     "\(path) exists and is not a martlet bench report. Choose another file, or remove it.")
             }
-            earlier = runs
+            return runs
         } catch DiskError.notFound(_) {
-            earlier = []
+            return []
         } catch let error as DiskError {
             throw ValidationError("The report cannot be created: \(error).")
         }
-        try ReportFile.checkWritable(path)
     }
 
     /// Creates an output file if it is missing, so that a wrong path fails before the run and not after it.
@@ -37,7 +40,8 @@ struct ReportFile {
     }
 
     func add(_ reports: [BenchReport]) throws {
-        let page: String = ReportPage.page(of: earlier + reports.map(\.json))
+        // Another process may have added its run since this one started.
+        let page: String = ReportPage.page(of: try earlierRuns() + reports.map(\.json))
         do {
             try SmallFiles.write(Array(page.utf8), to: path)
         } catch {

@@ -53,18 +53,17 @@ struct StressCommand: AsyncParsableCommand {
     private func measure(_ stress: StressPlan, _ page: ReportFile?) async throws -> [BenchReport] {
         var reports: [BenchReport] = []
         var threads: Int = stress.threads ?? stress.threadRange.lowerBound
-        var page: ReportFile? = page
         while true {
             if stress.threads == nil { Terminal.write("Running with \(threads) threads\n") }
             var program = BenchProgram(plan: stress.plan(threads: threads), target: stress.target)
             program.page = page
             program.histogramLog = stress.histogramLog
+            program.earlierReports = reports
             program.tell = { line in _ = Terminal.write(line + "\n") }
             let report: BenchReport = try await program.run()[0]
             Terminal.write(report.contextText, to: .error)
             if stress.printsSummary { Terminal.write(StressText.summary(report, names: stress.partNames)) }
             reports.append(report)
-            page = try stress.page.map { path in try ReportFile(path) }
             let best: Double = reports.dropLast(2).map(\.requestsPerSecond).max() ?? 0
             let isBetter: Bool = reports.suffix(2).contains { $0.requestsPerSecond > best * Self.leastGain }
             threads = threads < 16 ? threads * 2 : threads * 3 / 2

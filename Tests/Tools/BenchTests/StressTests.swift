@@ -22,6 +22,23 @@ import Testing
         #expect(each.connections * each.inFlight == 50)
     }
 
+    @Test func everyThreadCountIsSpreadOverSeveralConnections() throws {
+        let stress: StressPlan = try plan("write n=1")
+        for threads in 1...300 {
+            let each: BenchPlan = stress.plan(threads: threads)
+            #expect(each.concurrency == threads && (min(threads, 8)...16).contains(each.connections))
+            #expect((0..<each.inFlight).contains(each.connections * each.inFlight - threads))
+        }
+    }
+
+    @Test func thePortAppliesToIPv6Nodes() throws {
+        #expect(try plan("write -node ::1,[::1],[::1]:7 -port native=9").target == "[::1]:9,[::1]:9,[::1]:7")
+    }
+
+    @Test func aDegenerateDistributionStaysInItsRange() throws {
+        #expect(try ValueDistribution("extreme(1..2,0.0001)").value(1 << 60) == 1)
+    }
+
     @Test func readsTryMoreAndMoreThreadsUnlessTheyAreNamed() throws {
         #expect(try plan("read n=10").threads == nil)
         #expect(try plan("read n=10 -rate threads>=8 threads<=64 auto").threadRange == 8...64)

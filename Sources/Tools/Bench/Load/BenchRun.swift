@@ -58,16 +58,28 @@ package struct BenchRun: Sendable {
             reports[index].warnings =
                 variant.warnings + report.warnings + BenchWarnings.ofResult(report, variant.phase.plan)
         }
-        for (plan, site) in zip(plans, sites) { try await explainingErrors(plan) { try await close(site, plan) } }
+        for (plan, site) in zip(plans, sites) {
+            do {
+                try await explainingErrors(plan) { try await close(site, plan) }
+            } catch let error as BenchError {
+                for index in reports.indices where reports[index].setup?.targets == plan.targetNames {
+                    reports[index].warnings.append("--drop failed: \(error)")
+                    reports[index].hasFailedDrop = true
+                }
+            }
+        }
         return reports
     }
 
     private func prepare(_ site: LoadSite, _ plan: BenchPlan, warnings: [String]) async throws -> [Variant] {
         if plan.isTokenAware { tell(try await site.group.routing(host.time)) }
         let clocks: ProcessorClocks = clocks(site.targets.map(\.address))
-        let all: [String] = warnings + site.warnings + BenchWarnings.ofSetup(site.setup, plan)
+        let all: [String] =
+            warnings + site.warnings + clocks.warnings + BenchWarnings.ignoredOptions(plan)
+            + BenchWarnings.ofSetup(site.setup, plan)
         for warning in all where !plan.showsStressLines { tell("warning: \(warning)") }
         var variants: [Variant] = []
+        let turns: TurnCounter = TurnCounter()
         for level in plan.levels {
             var own: BenchPlan = plan
             own.consistency = level
@@ -78,7 +90,7 @@ package struct BenchRun: Sendable {
             ).bind()
             let phase: LoadPhase = LoadPhase(
                 name: names.joined(separator: " "), site: site, bound: bound, plan: own, host: host, clocks: clocks,
-                stop: stop, tell: tell)
+                stop: stop, tell: tell, turns: turns)
             variants.append(Variant(phase: phase, checkers: phase.makeCheckers(), warnings: all))
         }
         if site.workload.needsRows, plan.isPreloading { try await preload(&variants, site.setup) }
@@ -111,6 +123,11 @@ package struct BenchRun: Sendable {
             // A later write can hide a bad row for good.
             if let found = warmup.verified, !found.isClean { measured[index].counts.findings = found }
         }
+        for site in variants.map(\.phase.site) {
+            for text in site.workload.truncations {
+                _ = try await explainingErrors(plan) { try await site.control.query(text) }
+            }
+        }
         if let objective = plan.objective {
             var search: RateSearch = RateSearch(
                 phase: variants[0].phase, objective: objective, tell: tell, findings: measured[0].counts.findings)
@@ -126,9 +143,12 @@ package struct BenchRun: Sendable {
 
     private func close(_ site: LoadSite, _ plan: BenchPlan) async throws {
         site.group.close()
-        defer { site.control.close() }
+        site.control.close()
         guard plan.dropsTable else { return }
-        let schema: LoadSchema = LoadSchema(plan: plan, control: site.control)
+        // The node may have restarted during the run.
+        let control: CQLConnection = try await ClusterSurvey.connect(plan, on: host).control
+        defer { control.close() }
+        let schema: LoadSchema = LoadSchema(plan: plan, control: control)
         if let warning = try await schema.disableSnapshot(site.workload, host.time) { tell("warning: \(warning)") }
         try await schema.drop(site.workload)
     }

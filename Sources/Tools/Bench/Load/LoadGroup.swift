@@ -11,6 +11,7 @@ struct LoadGroup: Sendable {
     private let options: ConnectionOptions
 
     var workerCount: Int { workers.count }
+    var connectionCount: Int { lanes.count }
 
     /// Connects `plan.connections` times, to the nodes in turn.
     ///
@@ -18,14 +19,15 @@ struct LoadGroup: Sendable {
     static func connect(
         to targets: [LoadTarget], plan: BenchPlan, _ agreed: ConnectionOptions, host: Host
     ) async throws -> LoadGroup {
+        let count: Int = max(plan.connections, plan.connectsToAllNodes ? targets.count : 1)
         var options: ConnectionOptions = agreed
         // A request goes to a node that has the row, even if others have less to do.
         if !plan.isTokenAware { options.inFlightLimit = plan.inFlight }
-        let loops: [any Loop] = Array(host.loops.prefix(plan.connections))
+        let loops: [any Loop] = Array(host.loops.prefix(count))
         let workers: [LoadWorker] = loops.map { LoadWorker($0, time: host.time, targetCount: targets.count) }
         var lanes: [(LoadLane, any Loop)] = []
         // Loop after loop: a node gives connections to its shards in turn, so that each loop gets to all of them.
-        for index in loops.indices.flatMap({ stride(from: $0, to: plan.connections, by: loops.count) }) {
+        for index in loops.indices.flatMap({ stride(from: $0, to: count, by: loops.count) }) {
             let place: Int = index % loops.count
             let made = MadeLane()
             // Each loop continues where the previous one stopped, so that the nodes get equal shares.

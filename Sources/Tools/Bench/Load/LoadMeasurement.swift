@@ -3,7 +3,7 @@ struct LoadMeasurement {
     var counts: LoadCounts = LoadCounts(operationCount: 1)
     /// Time advances only during the run's own turns.
     var series: [BenchReport.Sample] = []
-    var histogramLines: [String] = []
+    var histogramLines: [HistogramLog.Line] = []
     var backlog: Int = 0
     /// The targets that could not be reconnected before a turn.
     var lostTargets: Set<Int> = []

@@ -122,7 +122,8 @@ final class LoadOperation: Sendable {
     ///
     /// - Parameter start: how many rows are in earlier batches.
     func writeBatch(
-        _ plan: BatchPlan, _ seed: RequestSeed, from start: Int, now: () -> Int64, to writer: inout ByteWriter
+        _ plan: BatchPlan, _ seed: RequestSeed, from start: Int, in sequence: RequestSequence, now: () -> Int64,
+        to writer: inout ByteWriter
     ) -> WrittenBatch {
         var written = WrittenBatch()
         let head: Int = writer.count
@@ -131,15 +132,16 @@ final class LoadOperation: Sendable {
         var place = 0
         var one: RequestSeed = seed
         partitions: for partition in 0..<plan.partitionCount(seed) {
-            one.row = seed.row &+ partition
+            one.row = sequence.row(partition, after: seed.row)
             one.noise = scattered(seed.noise &+ partition)
             let rowCount: UInt64 = shape.rowCount(of: one.row)
             let wanted: UInt64 = plan.rowCount(of: rowCount, one.noise)
             // One row of each of as many equal parts of the partition.
             let part: UInt64 = rowCount / wanted
-            for index in 0..<wanted {
+            let sentCount: UInt64 = min(wanted, UInt64(max(0, start - place)))
+            place += Int(sentCount)
+            for index in sentCount..<wanted {
                 defer { place += 1 }
-                if place < start { continue }
                 if writer.count - head >= Self.batchByteLimit || written.rows == Int(UInt16.max) {
                     written.next = place
                     break partitions
@@ -159,7 +161,7 @@ final class LoadOperation: Sendable {
 }
 
 extension BatchPlan {
-    fileprivate func partitionCount(_ seed: RequestSeed) -> UInt64 {
+    func partitionCount(_ seed: RequestSeed) -> UInt64 {
         UInt64(max(1, partitions.value(scattered(seed.noise))))
     }
 

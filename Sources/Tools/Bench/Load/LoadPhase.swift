@@ -1,5 +1,13 @@
 import Environment
 import Histogram
+import Synchronization
+
+/// Numbers the warm-ups and measured turns on one cluster, so that each gets other requests from the same seed.
+final class TurnCounter: Sendable {
+    private let count: Atomic<UInt64> = Atomic(0)
+
+    func next() -> UInt64 { count.wrappingAdd(1, ordering: .relaxed).newValue }
+}
 
 /// One part of a run: filling the table, warming up, measuring, reading everything back.
 struct LoadPhase: Sendable {
@@ -21,6 +29,7 @@ struct LoadPhase: Sendable {
     let clocks: ProcessorClocks
     let stop: BenchStop
     let tell: @Sendable (String) -> Void
+    let turns: TurnCounter
 
     private var workerCount: Int { site.group.workerCount }
 
@@ -37,7 +46,8 @@ struct LoadPhase: Sendable {
         guard plan.isVerified else { return [] }
         return (0..<workerCount).map { index in
             RowChecker(
-                rows: partitionCount, columns: site.workload.verifiedColumns, turn: (index, workerCount),
+                rows: partitionCount, columns: site.workload.verifiedColumns, valueByteCount: plan.valueSize,
+                turn: (index, workerCount),
                 ignoresOtherRows: !site.workload.needsRows)
         }
     }
@@ -47,12 +57,12 @@ struct LoadPhase: Sendable {
     /// Writes every row once.
     func fill(_ checkers: [RowChecker]) async throws {
         guard let filling = bound.filling else { return }
-        tell("writing \(plan.rowCount) rows")
+        tell("writing \(partitionCount) \(site.workload.shape.isSingle ? "rows" : "partitions")")
         let (count, workers): (Int, Int) = (partitionCount, workerCount)
         let progress = site.group.start { index in
             let load = WorkerLoad(
                 operations: [filling],
-                sequence: RequestSequence(inTurnFrom: index, step: workers, seed: plan.seed &+ UInt64(index)),
+                sequence: RequestSequence(inTurnFrom: index, step: workers, seed: (plan.seed ?? 1) &+ UInt64(index)),
                 inFlight: plan.inFlight, remainingCount: count / workers + (index < count % workers ? 1 : 0))
             load.isFilling = true
             load.routes = site.routes
@@ -90,7 +100,7 @@ struct LoadPhase: Sendable {
         let progress = site.group.start { index in
             let load = WorkerLoad(
                 operations: [read],
-                sequence: RequestSequence(inTurnFrom: index, step: workerCount, seed: plan.seed),
+                sequence: RequestSequence(inTurnFrom: index, step: workerCount, seed: 0),
                 inFlight: plan.inFlight, remainingCount: checkers[index].rowCount)
             load.isSweep = true
             load.routes = site.routes
@@ -109,7 +119,7 @@ struct LoadPhase: Sendable {
             await site.mend()
         }
         findings.add(await site.group.takeCounts().findings)
-        findings.unreadCount = rowCount - findings.checkedCount
+        findings.unreadCount = rowCount - findings.checkedCount - findings.skippedCount
         findings.add(earlier)
         return findings
     }
@@ -149,8 +159,10 @@ struct LoadPhase: Sendable {
         await site.mend()
         measured.lostTargets.formUnion(await site.group.brokenTargets().keys)
         var clock: PhaseClock = PhaseClock(host.time, clocks)
+        let seed: UInt64 = scattered(scattered(plan.seed ?? clock.startNanoseconds) &+ turns.next())
         let progress = site.group.start { index in
-            load(index, extent, rate: rate, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
+            load(
+                index, extent, rate: rate, seed: seed, clock.startNanoseconds, checkers.isEmpty ? nil : checkers[index])
         }
         var seconds = SecondClock(clock, offsetSeconds: measured.seconds)
         var answeredAt: UInt64 = clock.startNanoseconds
@@ -244,7 +256,9 @@ struct LoadPhase: Sendable {
         return (squares / (count - 1) / count).squareRoot() / mean
     }
 
-    private func histogramLines(_ counts: LoadCounts, _ interval: (start: Double, length: Double)) -> [String] {
+    private func histogramLines(_ counts: LoadCounts, _ interval: (start: Double, length: Double)) -> [HistogramLog
+        .Line]
+    {
         guard plan.keepsHistograms else { return [] }
         let operations: [OperationPlan] = site.workload.operations
         return zip(operations, counts.latencies).filter { $0.1.totalCount > 0 }.map { operation, latencies in
@@ -264,15 +278,18 @@ struct LoadPhase: Sendable {
     }
 
     private func load(
-        _ index: Int, _ extent: BenchPlan.Extent, rate: Double?, _ start: UInt64, _ checker: RowChecker?
+        _ index: Int, _ extent: BenchPlan.Extent, rate: Double?, seed: UInt64, _ start: UInt64, _ checker: RowChecker?
     ) -> WorkerLoad {
         let count: Int = workerCount
         var remaining = Int.max
         if case .requests(let all) = extent { remaining = all / count + (index < all % count ? 1 : 0) }
         let requestCount: Int = remaining
         let load = WorkerLoad(
-            operations: bound.operations, sequence: sequence(index, start, &remaining), inFlight: plan.inFlight,
+            operations: bound.operations, sequence: sequence(index, seed &+ UInt64(index), &remaining),
+            inFlight: plan.inFlight,
             remainingCount: remaining)
+        load.concurrency = plan.concurrency
+        if case .inTurn(_, let wraps) = site.workload.population { load.wraps = wraps }
         if let distances = plan.lookback, let insert = plan.insertIndex, remaining > 0 {
             // Reads do not use up the rows of a sequence that does not wrap.
             load.lookback = ReadLookback(distances, insert: insert)
@@ -292,9 +309,8 @@ struct LoadPhase: Sendable {
     }
 
     /// - Parameter remaining: how many requests are to be sent; fewer when the rows are asked for only once.
-    private func sequence(_ index: Int, _ start: UInt64, _ remaining: inout Int) -> RequestSequence {
+    private func sequence(_ index: Int, _ seed: UInt64, _ remaining: inout Int) -> RequestSequence {
         let shares: [Double] = site.workload.operations.map(\.share)
-        let seed: UInt64 = plan.seed &* 1_000_003 &+ start &+ UInt64(index)
         switch site.workload.population {
         case .drawn(let distribution): return RequestSequence(drawing: distribution, shares: shares, seed: seed)
         case .inTurn(let range, let wraps):

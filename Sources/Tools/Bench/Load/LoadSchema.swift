@@ -49,7 +49,11 @@ struct LoadSchema: Sendable {
     /// Removes the table, and the keyspace if it holds nothing else.
     func drop(_ workload: WorkloadPlan) async throws {
         _ = try await control.query("DROP TABLE IF EXISTS \"\(workload.keyspace)\".\"\(workload.table)\"")
-        guard try await tables(workload.keyspace).isEmpty else { return }
+        for kind in ["tables", "types", "functions"] {
+            let text: String =
+                "SELECT * FROM system_schema.\(kind) WHERE keyspace_name = \(CQLType.quoted(workload.keyspace))"
+            guard try await control.query(text).rows.isEmpty else { return }
+        }
         _ = try await control.query("DROP KEYSPACE IF EXISTS \"\(workload.keyspace)\"")
     }
 
@@ -80,7 +84,6 @@ struct LoadSchema: Sendable {
         _ = try await control.query("USE \(CQLIdentifier.quoted(profile.keyspace))")
         for definition in profile.definitions { try await make(definition) }
         profile.table = Self.spelling(of: profile.table, among: try await tables(profile.keyspace))
-        if plan.truncates { _ = try await control.query("TRUNCATE \(CQLIdentifier.quoted(profile.table))") }
         return profile
     }
 
@@ -91,7 +94,7 @@ struct LoadSchema: Sendable {
 
     /// Refuses to read a predefined table whose keys come from another generator.
     private func checkGenerator(_ profile: LoadProfile) async throws {
-        guard profile.standardTable != nil, plan.generator != .martlet, plan.validatesReads,
+        guard profile.standardTable != nil, plan.generator != .martlet, plan.validatesReads, !plan.truncates,
             plan.operations.contains(where: { $0.name.hasSuffix("read") })
         else { return }
         // A scan can fail where single reads succeed. Those report missing rows themselves.

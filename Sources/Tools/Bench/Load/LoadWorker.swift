@@ -120,7 +120,7 @@ final class LoadWorker: @unchecked Sendable {
                 rows = found
             }
             load.lookback?.succeeded(slot.operation, row: slot.seed.row)
-            counts.record(latency, operation: slot.begunBy, rows: rows, partitions: slot.partitions)
+            counts.record(latency, operation: slot.begunBy, rows: rows, partitions: min(rows, slot.partitions))
         }
         advance(now, lane)
         endIfDone()
@@ -216,6 +216,7 @@ final class LoadWorker: @unchecked Sendable {
         guard !isStopping else { return }
         var lane: LoadLane = lane
         while let load, !load.isDone {
+            if let limit = load.concurrency, inFlightCount >= limit { return }
             if load.routes != nil {
                 // Those who have the rows get the requests, however many that are.
                 guard inFlightCount < load.inFlight * lanes.count else { return }
@@ -266,7 +267,7 @@ final class LoadWorker: @unchecked Sendable {
         var written = LoadOperation.WrittenBatch(rows: 1, partitions: 1)
         if case .batch(let plan) = operation.form, start > 0 || operation.onlyRow(plan, seed) == nil {
             stream = lane.pipeline.send(.batch) { writer, _ in
-                written = operation.writeBatch(plan, seed, from: start, now: now, to: &writer)
+                written = operation.writeBatch(plan, seed, from: start, in: load.sequence, now: now, to: &writer)
             }
         } else {
             if case .batch(let plan) = operation.form, let only = operation.onlyRow(plan, seed) { seed = only }

@@ -6,6 +6,8 @@ package struct ProcessorClocks: Sendable {
     package var server: (@Sendable () -> UInt64?)?
     /// The processes that `server` counts at the start.
     package var serverProcesses: [Int32] = []
+    /// Why `server` leaves out nodes that may be on this machine.
+    package var warnings: [String] = []
     /// Of this process.
     package var client: (@Sendable () -> UInt64)?
     /// Of this machine.
@@ -20,6 +22,7 @@ package struct ProcessorClocks: Sendable {
 /// The clocks at the start of a phase.
 struct PhaseClock {
     let startNanoseconds: UInt64
+    let startWallMicroseconds: Int64
     /// Nil while the phase runs.
     var endNanoseconds: UInt64?
     private let time: any TimeSource
@@ -35,6 +38,7 @@ struct PhaseClock {
         self.client = clocks.client?()
         self.devices = clocks.devices?()
         self.startNanoseconds = time.monotonicNanoseconds
+        self.startWallMicroseconds = time.wallMicroseconds
     }
 
     /// What both sides have used so far.
@@ -73,10 +77,10 @@ struct SecondClock {
         self.processors = clock.processors
     }
 
-    /// The current second so far, in seconds of the run.
+    /// The current second so far. Its start is in seconds since 1970.
     func interval(_ clock: PhaseClock) -> (start: Double, length: Double) {
         (
-            offsetSeconds + Double(startNanoseconds &- clock.startNanoseconds) / 1e9,
+            Double(clock.startWallMicroseconds) / 1e6 + Double(startNanoseconds &- clock.startNanoseconds) / 1e9,
             Double(clock.now &- startNanoseconds) / 1e9
         )
     }

@@ -22,11 +22,11 @@ struct RateSearch {
             let rate: Double = (held + failed) / 2
             // One bad moment of the machine is not the server's limit.
             var isHeld: Bool = try await holds(rate, checkers)
-            if !isHeld { isHeld = try await holds(rate, checkers) }
+            if !isHeld, !phase.stop.isWanted { isHeld = try await holds(rate, checkers) }
             if isHeld { held = rate } else { failed = rate }
         }
         // What has held for a moment must hold for as long as it is measured.
-        while held > peak * Self.precision, !phase.stop.isWanted {
+        while held > peak * Self.precision / 2, !phase.stop.isWanted {
             var report: BenchReport = try await phase.run(extent, rate: held, checkers, isShown: true)
             if phase.stop.isWanted || isGood(report) {
                 report.verified?.add(findings)
@@ -34,10 +34,14 @@ struct RateSearch {
             }
             keepFindings(of: report)
             tell("not sustainable: trying a lower rate")
-            held *= 0.95
+            (failed, held) = (held, held * 0.95)
+        }
+        if phase.stop.isWanted {
+            throw BenchError(
+                "The search ended without a result: it was interrupted, or no request succeeded for too long.")
         }
         throw BenchError(
-            "\(objective) is not met even at \(DecimalText.of(peak * Self.precision, places: 0)) requests/s.")
+            "\(objective) is not met even at \(DecimalText.of(failed, places: 0)) requests/s.")
     }
 
     private mutating func attempt(_ rate: Double?, _ checkers: [RowChecker]) async throws -> BenchReport {
@@ -52,6 +56,7 @@ struct RateSearch {
 
     private mutating func holds(_ rate: Double, _ checkers: [RowChecker]) async throws -> Bool {
         let report: BenchReport = try await attempt(rate, checkers)
+        if phase.stop.isWanted { return false }
         let isGood: Bool = isGood(report)
         let latency: String = DecimalText.of(report.latencies.percentile99 / 1_000, places: 2)
         tell("\(DecimalText.of(rate, places: 0)) requests/s  p99 \(latency) ms  \(isGood ? "met" : "missed")")

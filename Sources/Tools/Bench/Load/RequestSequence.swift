@@ -100,6 +100,24 @@ package struct RequestSequence: Sendable {
         }
     }
 
+    /// Returns the row `distance` after `row` among those that the sequence can return, wrapping at the end.
+    func row(_ distance: UInt64, after row: UInt64) -> UInt64 {
+        var (least, count): (UInt64, UInt64) = (0, rows)
+        switch order {
+        case .random: break
+        case .drawn(let range): (least, count) = (UInt64(bitPattern: range.least), UInt64(range.most - range.least) + 1)
+        case .inTurn(_, let end): (least, count) = (first, max(1, (end ?? rows) &- first))
+        }
+        return least &+ (row &- least &+ distance) % count
+    }
+
+    /// Makes a sequential order continue after the `count` rows of a batch, and returns whether it has wrapped.
+    mutating func skip(_ count: UInt64, from start: UInt64) -> Bool {
+        guard case .inTurn(1, let end?) = order else { return false }
+        nextRow = row(count, after: start)
+        return start &+ count >= end
+    }
+
     /// Makes a sequential order return an unused row again.
     mutating func rewind(to row: UInt64) { nextRow = row }
 

@@ -5,6 +5,8 @@ import Primitives
 package struct Findings: Sendable, Equatable {
     /// Rows that reads were held against.
     package var checkedCount = 0
+    /// Reads that prove nothing, because this run has not written their rows.
+    var skippedCount: Int = 0
     /// Values that nobody has written there.
     package var wrongCount = 0
     /// Values that were older than what had been confirmed before the read began.
@@ -20,6 +22,7 @@ package struct Findings: Sendable, Equatable {
 
     mutating func add(_ other: Findings) {
         checkedCount += other.checkedCount
+        skippedCount += other.skippedCount
         wrongCount += other.wrongCount
         oldCount += other.oldCount
         lostCount += other.lostCount
@@ -39,11 +42,13 @@ final class RowChecker: @unchecked Sendable {
     /// By row and column; 0 for what was never confirmed.
     private var confirmed: [Int64]
     private var lastVersion: Int64 = 0
-    /// Whether rows that this run has not written may hold anything, such as the values of a run without `--verify`.
-    private let ignoresOtherRows: Bool
+    private let valueByteCount: Int
+    /// From this row on, those that this run has not written may hold anything, such as values of an unverified run.
+    private let firstUnknownRow: UInt64
 
-    init(rows: Int, columns: Int, turn: (index: Int, count: Int), ignoresOtherRows: Bool = false) {
-        self.ignoresOtherRows = ignoresOtherRows
+    init(rows: Int, columns: Int, valueByteCount: Int, turn: (index: Int, count: Int), ignoresOtherRows: Bool) {
+        self.firstUnknownRow = ignoresOtherRows ? 0 : UInt64(rows)
+        self.valueByteCount = valueByteCount
         self.columns = columns
         self.turn = turn
         self.rowCount = rows / turn.count
@@ -88,11 +93,15 @@ final class RowChecker: @unchecked Sendable {
     ///
     /// - Parameter body: a Rows result without the specifications of its columns.
     func check(_ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout Findings) {
-        findings.checkedCount += 1
         let isExpected: Bool = floors.contains { $0 > 0 }
-        if ignoresOtherRows, !isExpected { return }
-        if RowsBody.rowCount(body) == 0 {
-            if isExpected { findings.lostCount += 1 }
+        let isMissing: Bool = RowsBody.rowCount(body) == 0
+        if !isExpected, isMissing || row >= firstUnknownRow {
+            findings.skippedCount += 1
+            return
+        }
+        findings.checkedCount += 1
+        if isMissing {
+            findings.lostCount += 1
             return
         }
         let number: UInt64 = UserName.number(of: row)
@@ -107,6 +116,8 @@ final class RowChecker: @unchecked Sendable {
                 if floor > 0 { findings.oldCount += 1 }
             } else if let version = VerifiedValue.version(of: value, index: column, number: number) {
                 if version < floor { findings.oldCount += 1 }
+                // The checksum does not cover the length, which is known only for this run's values.
+                if floor > 0, version >= floor, value.count != valueByteCount { findings.wrongCount += 1 }
             } else {
                 findings.wrongCount += 1
             }

@@ -45,7 +45,8 @@ struct StatementBinder {
         if operation.isSerial { options.consistency = plan.consistency.isDatacenterLocal ? .localSerial : .serial }
         if case .applied = operation.answer {
             options.serialConsistency =
-                plan.serialConsistency ?? (plan.consistency.isDatacenterLocal ? .localSerial : nil)
+                plan.serialConsistency
+                ?? (plan.workload == .conditional && plan.consistency.isDatacenterLocal ? .localSerial : nil)
         }
         options.skipsMetadata = operation.answer.isRows
         options.pageSize = operation.pageSize.map { Int32(clamping: $0) }
@@ -60,8 +61,10 @@ struct StatementBinder {
             }
             statements.append(BoundStatement(statement, prepared, options: options, version: control.version))
         }
+        var batchOptions: QueryOptions = QueryOptions(consistency: plan.consistency)
+        batchOptions.serialConsistency = options.serialConsistency
         return LoadOperation(
             operation, statements, shape: operation.shape ?? workload.shape, following: following,
-            options: QueryOptions(consistency: plan.consistency), version: control.version)
+            options: batchOptions, version: control.version)
     }
 }

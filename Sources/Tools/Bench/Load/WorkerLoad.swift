@@ -12,6 +12,10 @@ final class WorkerLoad: @unchecked Sendable {
     let inFlight: Int
     /// Requests to send; `Int.max` until it is stopped.
     var remainingCount: Int
+    /// The limit on requests in flight over all connections, if there is one besides `inFlight`.
+    var concurrency: Int?
+    /// Whether a sequential order starts again after its last row.
+    var wraps: Bool = true
     /// Nil to send the next request when one is answered.
     var pace: Pace?
     /// Holds what is read against what was written; nil when nobody wants to know.
@@ -54,6 +58,9 @@ final class WorkerLoad: @unchecked Sendable {
         let choice: RequestSequence.Choice = choose()
         let operation: LoadOperation = operations[choice.operation]
         var seed = RequestSeed(row: choice.row, noise: choice.noise)
+        if case .batch(let batch) = operation.form, sequence.skip(batch.partitionCount(seed), from: seed.row), !wraps {
+            remainingCount = 0
+        }
         if operation.insertsRows {
             seed.row = sequence.addRow()
         } else if let checker, !isSweep, !isFilling {

@@ -25,6 +25,9 @@ package struct OperationShare: Sendable, Equatable {
             else {
                 throw wrong
             }
+            if shares.contains(where: { $0.name == sides[0].lowercased() }) {
+                throw BenchError("\"\(text)\" lists \(sides[0]) twice.")
+            }
             if weight > 0 { shares.append(OperationShare(sides[0].lowercased(), weight)) }
         }
         if shares.isEmpty { throw wrong }
@@ -81,6 +84,8 @@ package struct BenchPlan: Sendable {
     package var connections = 8
     /// Requests that each connection has under way at once, at most.
     package var inFlight = 32
+    /// The threads of cassandra-stress: a limit on the requests in flight over all connections of the one client thread.
+    package var concurrency: Int?
     /// Requests a second over all connections, sent when their time has come whether or not earlier ones are answered;
     /// nil to send the next when one is answered.
     package var rate: Double?
@@ -124,7 +129,8 @@ package struct BenchPlan: Sendable {
     /// Whether the rows are written before a workload that reads.
     package var isPreloading = true
     package var distribution: Distribution?
-    package var seed: UInt64 = 1
+    /// Nil for other requests in each run.
+    package var seed: UInt64?
     /// Of the workload `user`.
     package var profiles: [LoadProfile] = []
     package var generator: RowGenerator = .martlet
@@ -143,7 +149,7 @@ package struct BenchPlan: Sendable {
     var lookback: ValueDistribution?
     /// Whether rows say what they are and how old, and what is read is held against what was written.
     package var isVerified = false
-    /// Whether the table of a profile is emptied before.
+    /// Whether the table of a profile is emptied after the warm-up.
     package var truncates = false
     /// Whether progress is told in the form of cassandra-stress.
     package var showsStressLines = false
@@ -171,6 +177,12 @@ package struct BenchPlan: Sendable {
     /// The contact points, as `HOST:PORT`.
     package var targetNames: [String] { ([(host, port)] + others).map { "\($0.0):\($0.1)" } }
 
+    var usesReadPercent: Bool { [.mixed, .wide, .series, .counter, .index].contains(workload) }
+    /// Whether `connections` is raised to the number of nodes, because the threads of cassandra-stress use them all.
+    var connectsToAllNodes: Bool { concurrency != nil && isTokenAware }
+    /// Whether the user defines the tables and the statements.
+    var isCustom: Bool { workload == .user || workload == .query }
+
     /// How many of 100 requests read.
     package var readShare: Int {
         switch workload {
@@ -183,8 +195,15 @@ package struct BenchPlan: Sendable {
 
     // What is usual for a workload, where nothing was chosen.
     var rowCount: Int { rows ?? (workload == .conditional ? 1_000 : 100_000) }
-    var columnCount: Int { columns ?? (workload.isYCSB ? 10 : 5) }
-    var valueSize: Int { valueByteCount ?? (workload.isYCSB ? 100 : 34) }
+    var columnCount: Int {
+        switch workload {
+        case .wide, .series, .counter: 1
+        case .conditional, .index: 2
+        default: columns ?? (workload.isYCSB ? 10 : 5)
+        }
+    }
+
+    var valueSize: Int { workload == .counter ? 8 : valueByteCount ?? (workload.isYCSB ? 100 : 34) }
     var rowDistribution: Distribution {
         distribution ?? (workload == .ycsbD ? .latest : workload.isYCSB ? .scrambled : .uniform)
     }
@@ -277,8 +296,8 @@ package struct BenchPlan: Sendable {
         try check(batchSize, 1...10_000, "--batch-size")
         try check(partitionRows, 1...10_000_000, "--partition-rows")
         if isVerified { try validateVerification(runCount) }
-        for rate in [rate, lastRate].compactMap({ $0 }) where !(rate > 0 && rate <= 1e9) {
-            throw BenchError("--rate must be more than 0 and at most 1e9.")
+        for rate in [rate, lastRate].compactMap({ $0 }) where !(rate >= 1e-6 && rate <= 1e9) {
+            throw BenchError("--rate must be from 1e-6 to 1e9.")
         }
         if lastRate != nil || objective != nil, case .requests = extent {
             throw BenchError("A rate range requires --duration, not --count.")
@@ -293,10 +312,11 @@ package struct BenchPlan: Sendable {
         if workload == .user, profiles.isEmpty {
             throw BenchError("The user workload requires a profile: --profile FILE.")
         }
+        if workload != .user, !profiles.isEmpty { throw BenchError("--profile requires the user workload.") }
         if workload == .query, statements.isEmpty {
             throw BenchError("The query workload requires statements: --query \"SELECT …\".")
         }
-        if dropsTable, workload == .query || workload == .user {
+        if dropsTable, isCustom {
             throw BenchError("--drop applies only to tables that the benchmark creates.")
         }
         let first: Character = keyspace.first ?? " "

@@ -93,6 +93,9 @@ package struct LoadProfile: Sendable {
             default: throw BenchError("The profile has the unknown key \"\(name)\".")
             }
         }
+        if Set(["insert"] + queryNames).count <= queryNames.count {
+            throw BenchError("The queries of the profile need different names, and none may be named insert.")
+        }
         if keyspace.isEmpty || table.isEmpty { throw BenchError("The profile must specify a keyspace and a table.") }
     }
 
@@ -101,7 +104,7 @@ package struct LoadProfile: Sendable {
         var column = Column()
         for (key, part) in try ProfilePart.entries(value, of: "columnspec") {
             let text: String = try ProfilePart.text(part, key)
-            switch key {
+            switch key.lowercased() {
             case "name": name = text
             case "size": column.size = try ValueDistribution(text)
             case "population": column.population = try ValueDistribution(text)
@@ -121,7 +124,7 @@ package struct LoadProfile: Sendable {
     private mutating func takeInsert(_ value: YAMLValue) throws(BenchError) {
         for (key, part) in try ProfilePart.entries(value, of: "insert") {
             let text: String = try ProfilePart.text(part, key)
-            switch key {
+            switch key.lowercased() {
             case "partitions": insert.partitions = try ValueDistribution(text)
             case "select": insert.rows = try ShareDistribution(text)
             case "batchtype": insert.type = try ProfilePart.batchType(text)

@@ -136,8 +136,9 @@ package struct BenchReport: Sendable, Equatable {
     package var histogram: Histogram<UInt64>?
     /// Whether somebody has ended it early.
     package var wasStopped = false
+    var hasFailedDrop: Bool = false
     /// Lines of an HdrHistogram log, if one was wanted.
-    package var histogramLog: [String] = []
+    package var histogramLog: [HistogramLog.Line] = []
     /// Second by second.
     package var series: [Sample] = []
     /// How many of 100 requests took at most so many microseconds.
@@ -169,8 +170,11 @@ package struct BenchReport: Sendable, Equatable {
         left.json == right.json
     }
 
-    /// Whether every request got the answer that it should.
-    package var isClean: Bool { errorCount == 0 && verified?.isClean ?? true }
+    /// Whether every request got the answer that it should, and the table was dropped if that was asked for.
+    package var isClean: Bool { errorCount == 0 && !hasFailedDrop && verified?.isClean ?? true }
+
+    /// False for a run of a comparison that ended before the run's first turn.
+    var wasMeasured: Bool { !wasStopped || used.elapsedNanoseconds > 0 }
 
     /// The microseconds that a percentile of the requests took at most.
     package func latency(at percentile: Double) -> Double {
@@ -199,7 +203,11 @@ package struct BenchReport: Sendable, Equatable {
         lines.append(("requests", "\(requestCount) in \(DecimalText.of(seconds, places: 2)) s"))
         let rowsPerSecond: Double = seconds > 0 ? Double(rowCount) / seconds : 0
         let rows: String = rowCount > requestCount ? ", \(DecimalText.of(rowsPerSecond, places: 0)) rows/s" : ""
-        lines.append(("throughput", "\(DecimalText.of(requestsPerSecond, places: 0)) requests/s\(rows)"))
+        lines.append(
+            (
+                "throughput",
+                !wasMeasured ? "not measured" : "\(DecimalText.of(requestsPerSecond, places: 0)) requests/s\(rows)"
+            ))
         lines.append(("errors", "\(errorCount)"))
         for failure in failures { lines.append(("", "\(failure.count) × \(failure.words)")) }
         if missingCount > 0 { lines.append(("missing", "\(missingCount) reads found no row")) }
@@ -208,8 +216,8 @@ package struct BenchReport: Sendable, Equatable {
         if missedRate {
             lines.append(("backlog", "\(backlog) requests were due and not sent: the rate was not reached"))
         }
-        lines.append(("latency µs", latencies.text))
-        for part in parts where parts.count > 1 {
+        if requestCount > 0 { lines.append(("latency µs", latencies.text)) }
+        for part in parts where parts.count > 1 && part.requestCount > 0 {
             lines.append(("  " + part.name, "\(part.latencies.text)  of \(part.requestCount)"))
         }
         if let serverMicroseconds {
@@ -248,7 +256,7 @@ package struct BenchReport: Sendable, Equatable {
         fields.append("\"requests\":\(requestCount)")
         if rowCount > requestCount { fields.append("\"row_count\":\(rowCount)") }
         fields.append("\"seconds\":\(DecimalText.of(seconds, places: 3))")
-        fields.append("\"requests_per_second\":\(DecimalText.of(requestsPerSecond, places: 1))")
+        fields.append("\"requests_per_second\":\(wasMeasured ? DecimalText.of(requestsPerSecond, places: 1) : "null")")
         fields.append("\"errors\":\(errorCount)")
         fields.append("\"missing\":\(missingCount)")
         fields.append("\"backlog\":\(backlog)")
@@ -311,6 +319,7 @@ extension Findings {
             (lostCount, "acknowledged rows not found"), (unreadCount, "rows that could not be read at the end"),
         ]
         let said: [String] = faults.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
+        if checkedCount == 0, said.isEmpty { return "0 rows" }
         return "\(checkedCount) rows" + (said.isEmpty ? ", all correct" : ": " + said.joined(separator: ", "))
     }
 
@@ -354,18 +363,25 @@ extension BenchReport {
     private static func settings(_ site: LoadSite, _ plan: BenchPlan, rate: Double?) -> [(name: String, value: String)]
     {
         var settings: [(name: String, value: String)] = [
-            ("connections", "\(plan.connections)"), ("in_flight", "\(plan.inFlight)"),
+            ("connections", "\(site.group.connectionCount)"), ("in_flight", "\(plan.inFlight)"),
         ]
-        if plan.workload != .user, plan.workload != .query {
-            settings += [
-                ("rows", "\(plan.rowCount)"), ("columns", "\(plan.columnCount)"), ("value_size", "\(plan.valueSize)"),
-            ]
+        if let concurrency = plan.concurrency { settings.insert(("concurrency", "\(concurrency)"), at: 0) }
+        if let population = plan.population {
+            settings.append(("population", population.text))
+        } else if plan.workload != .query {
+            let unit: Int = plan.workload == .wide ? plan.partitionRows : 1
+            settings.append(("rows", "\(max(1, plan.rowCount / unit) * unit)"))
+        }
+        if !plan.isCustom {
+            settings += [("columns", "\(plan.columnCount)"), ("value_size", "\(plan.valueSize)")]
+        } else if let table = plan.profiles.first?.standardTable, !table.isCounter {
+            settings += [("columns", "\(table.columns.count)"), ("value_size", table.valueSize.rangeText)]
         }
         settings += [("consistency", plan.consistency.name), ("protocol_version", "\(site.version.rawValue)")]
         if let rate { settings.append(("rate", DecimalText.of(rate, places: 1))) }
         if let last = plan.lastRate { settings.append(("last_rate", DecimalText.of(last, places: 1))) }
         if let objective = plan.objective { settings.append(("objective", objective.description)) }
-        if [.mixed, .wide, .series, .counter, .index].contains(plan.workload) {
+        if plan.usesReadPercent {
             settings.append(("read_percent", "\(plan.readShare)"))
         }
         if plan.rowDistribution != .uniform { settings.append(("distribution", plan.rowDistribution.rawValue)) }
@@ -374,7 +390,7 @@ extension BenchReport {
         if plan.workload == .wide { settings.append(("partition_rows", "\(plan.partitionRows)")) }
         if plan.compression != .none { settings.append(("compression", "\(plan.compression)")) }
         if plan.security != nil { settings.append(("tls", "yes")) }
-        if !plan.operations.isEmpty {
+        if plan.isCustom, !plan.operations.isEmpty {
             settings.append(("ops", plan.operations.map { "\($0.name)=\($0.weight)" }.joined(separator: ",")))
         }
         return settings

@@ -43,6 +43,20 @@ package enum BenchWarnings {
         return found
     }
 
+    /// The options that were given and that the run does not use.
+    static func ignoredOptions(_ plan: BenchPlan) -> [String] {
+        let options: [(name: String, isIgnored: Bool)] = [
+            ("--columns", plan.columns != nil && (plan.isCustom || plan.columns != plan.columnCount)),
+            ("--value-size", plan.valueByteCount != nil && (plan.isCustom || plan.workload == .counter)),
+            ("--read-percent", plan.readPercent != nil && !plan.usesReadPercent),
+            ("--ops", !plan.operations.isEmpty && !plan.isCustom),
+            ("--query", !plan.statements.isEmpty && plan.workload != .query),
+        ]
+        return options.filter(\.isIgnored).map { "\($0.name) has no effect on the \(plan.workload.rawValue) workload." }
+            + (plan.dataCenter != nil && !plan.isTokenAware
+                ? ["The datacenter has no effect without token-aware routing."] : [])
+    }
+
     /// What makes a comparison of clusters unequal.
     package static func differences(_ setups: [BenchSetup]) -> [String] {
         let facts: [(name: String, values: [String])] = [
@@ -85,7 +99,7 @@ package enum BenchWarnings {
         }
         guard let setup = report.setup else { return found }
         let idle: [String] = setup.coordinators.filter { $0.requestCount == 0 }.map(\.address)
-        if !idle.isEmpty, plan.connections < setup.coordinators.count {
+        if !idle.isEmpty, report.wasMeasured, !plan.connectsToAllNodes, plan.connections < setup.coordinators.count {
             found.append("No request went to \(idle.joined(separator: ", ")): there are fewer connections than nodes.")
         }
         if let verified = report.verified, verified.oldCount + verified.lostCount > 0,

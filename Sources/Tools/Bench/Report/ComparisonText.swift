@@ -21,7 +21,10 @@ package enum ComparisonText {
 
     private static func table(_ reports: [BenchReport]) -> String {
         func row(_ name: String, places: Int = 0, _ value: (BenchReport) -> Double?) -> [String] {
-            [name] + reports.map { report in value(report).map { DecimalText.of($0, places: places) } ?? "-" }
+            [name]
+                + reports.map { report in
+                    (report.wasMeasured ? value(report) : nil).map { DecimalText.of($0, places: places) } ?? "-"
+                }
         }
         func latency(_ name: String, _ value: (BenchReport.Latencies) -> Double) -> [String] {
             row("\(name) latency ms", places: 3) { $0.requestCount > 0 ? value($0.latencies) / 1e3 : nil }
@@ -34,7 +37,13 @@ package enum ComparisonText {
             [""] + reports.map(\.name), row("requests/s") { $0.requestsPerSecond },
             row("  relative", places: 2) { first > 0 ? $0.requestsPerSecond / first : nil },
             latency("p50", \.percentile50), latency("p99", \.percentile99), latency("p99.9", \.percentile999),
-            row("server CPU µs/request", places: 1) { $0.serverMicroseconds }, row("errors") { Double($0.errorCount) },
+            row("server CPU µs/request", places: 1) { $0.serverMicroseconds },
+            row("  nodes left out") { report in
+                guard let setup = report.setup, report.serverMicroseconds != nil else { return nil }
+                let count: Int = setup.nodeCount - setup.serverProcesses.count
+                return count > 0 ? Double(count) : nil
+            },
+            row("errors") { Double($0.errorCount) },
             finding("stale values", \.oldCount), finding("lost rows", \.lostCount),
             finding("wrong values", \.wrongCount),
         ]

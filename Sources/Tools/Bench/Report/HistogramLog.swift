@@ -4,11 +4,27 @@ import Primitives
 
 /// Lines of a log that the tools around HdrHistogram read: a histogram of nanoseconds for each second and kind of request.
 package enum HistogramLog {
-    /// What stands above the lines.
-    ///
-    /// - Parameter startedMilliseconds: since 1970.
-    package static func head(startedMilliseconds: Int64) -> String {
-        let seconds: String = DecimalText.of(Double(startedMilliseconds) / 1e3, places: 3)
+    /// One interval of one kind of request.
+    package struct Line: Sendable {
+        let tag: String
+        /// Since 1970.
+        let startSeconds: Double
+        /// The fields after the start time.
+        let rest: String
+    }
+
+    /// Returns a log that starts with its earliest interval.
+    package static func text(of lines: [Line]) -> String {
+        let sorted: [Line] = lines.sorted { $0.startSeconds < $1.startSeconds }
+        let start: Double = sorted.first?.startSeconds ?? 0
+        return sorted.reduce(into: head(startSeconds: start)) { text, line in
+            if !line.tag.isEmpty { text += "Tag=\(line.tag)," }
+            text += "\(DecimalText.of(line.startSeconds - start, places: 3)),\(line.rest)\n"
+        }
+    }
+
+    private static func head(startSeconds: Double) -> String {
+        let seconds: String = DecimalText.of(startSeconds, places: 3)
         return """
             #[Logged with martlet bench]
             #[Histogram log format version 1.3]
@@ -20,11 +36,12 @@ package enum HistogramLog {
 
     /// - Parameters:
     ///   - tag: the kind of request; empty where there is only one.
-    ///   - start: seconds since the start of the log.
-    static func line(_ histogram: Histogram<UInt64>, tag: String, start: Double, length: Double) -> String {
+    ///   - start: seconds since 1970.
+    static func line(_ histogram: Histogram<UInt64>, tag: String, start: Double, length: Double) -> Line {
         let longest: Double = histogram.totalCount == 0 ? 0 : Double(histogram.max) / 1e6
-        let numbers: [String] = [start, length, longest].map { DecimalText.of($0, places: 3) }
-        return (tag.isEmpty ? "" : "Tag=\(tag),") + numbers.joined(separator: ",") + "," + base64(compressed(histogram))
+        let numbers: [String] = [length, longest].map { DecimalText.of($0, places: 3) }
+        return Line(
+            tag: tag, startSeconds: start, rest: (numbers + [base64(compressed(histogram))]).joined(separator: ","))
     }
 
     /// The compressed form of its second version.

@@ -60,11 +60,15 @@ package struct StressPlan: Sendable {
     /// Gives the name and password that the command line does not have.
     package mutating func logIn(_ credentials: Credentials?) { plan.credentials = credentials }
 
-    /// The plan with so many requests at once, spread over as many connections as divide them.
+    /// The plan with so many requests at once, spread over up to 16 connections.
     package func plan(threads: Int) -> BenchPlan {
         var plan: BenchPlan = self.plan
-        plan.connections = (1...min(threads, Self.mostConnections)).last { threads % $0 == 0 } ?? 1
-        plan.inFlight = threads / plan.connections
+        let limit: Int = min(threads, Self.mostConnections)
+        // Equal shares if that leaves enough connections; otherwise the last one gets fewer requests.
+        let divisor: Int = ((limit + 1) / 2...limit).last { threads % $0 == 0 } ?? limit
+        plan.inFlight = (threads + divisor - 1) / divisor
+        plan.connections = (threads + plan.inFlight - 1) / plan.inFlight
+        plan.concurrency = threads
         if truncatesOnce, self.threads == nil, threads > threadRange.lowerBound { plan.truncates = false }
         return plan
     }
@@ -184,6 +188,9 @@ package struct StressPlan: Sendable {
             let counts: ValueDistribution =
                 count.contains("(") ? try ValueDistribution(count) : .fixed(try Self.number(count, "-col n"))
             table.columns = (0..<max(1, min(1_000, counts.most))).map { "C\($0)" }
+            if counts.least != table.columns.count {
+                notes.append("-col n= is limited: every row has \(table.columns.count) columns.")
+            }
         }
         if let names = words.take("names", of: "col") { table.columns = names.split(separator: ",").map { String($0) } }
         if let size = words.take("size", of: "col") {
@@ -222,7 +229,13 @@ package struct StressPlan: Sendable {
             plan.population = .inTurn(range, wraps: !isOnce)
         } else if let text = words.take("dist", of: "pop") {
             if plan.lookback != nil { throw BenchError("-pop read-lookback= requires seq=, not dist=.") }
-            plan.population = .drawn(try ValueDistribution(text))
+            let numbers: ValueDistribution = try ValueDistribution(text)
+            if numbers.isSequence, numbers.least < 0 { throw BenchError("-pop dist=seq() must not start below 0.") }
+            if numbers.isSequence, numbers.isInverted {
+                notes.append("~ has no effect on -pop dist=seq(): the order is ascending.")
+            }
+            plan.population =
+                numbers.isSequence ? .inTurn(numbers.least...numbers.most, wraps: !isOnce) : .drawn(numbers)
         } else if isInsertOnly || plan.lookback != nil {
             plan.population = .inTurn(1...size, wraps: !isOnce)
         } else {
@@ -323,7 +336,11 @@ package struct StressPlan: Sendable {
         if let port, UInt16(port) == nil { throw BenchError("-port native= must be a port, not \"\(port)\".") }
         if nodes.isEmpty, port != nil { nodes = ["127.0.0.1"] }
         if !nodes.isEmpty {
-            target = nodes.map { $0.contains(":") || port == nil ? $0 : "\($0):\(port ?? "")" }.joined(separator: ",")
+            target = nodes.map { node in
+                let host: String = !node.hasPrefix("[") && node.count(where: { $0 == ":" }) > 1 ? "[\(node)]" : node
+                guard let port, host.hasSuffix("]") || !host.contains(":") else { return node }
+                return "\(host):\(port)"
+            }.joined(separator: ",")
         }
         if words.has("credentials-file") {
             throw BenchError(

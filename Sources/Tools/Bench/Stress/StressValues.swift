@@ -44,15 +44,20 @@ final class StressValues: Sendable {
         return Int64(bitPattern: Murmur3.hash(bytes.span.bytes).low)
     }
 
-    /// Appends the [value] for a partition.
-    func write(_ row: UInt64, to writer: inout ByteWriter) {
+    /// Returns the member of the column's population that a partition has.
+    func identity(of row: UInt64) -> Int64 {
         var seed: Int64 = 0
         switch origin {
         case .partitionNumber(let multiplier): seed = Int64(bitPattern: row) &* multiplier
         case .key(let key): key.forEachByte(of: row) { seed = seed &* 31 &+ Int64($0) }
         }
         var random: JavaRandom = JavaRandom(seed: seed ^ salt)
-        let identity: Int64 = population.value(drawnBy: &random)
+        return population.value(drawnBy: &random)
+    }
+
+    /// Appends the [value] for a partition.
+    func write(_ row: UInt64, to writer: inout ByteWriter) {
+        let identity: Int64 = identity(of: row)
         switch type {
         case .blob: writeBytes(identity, isText: false, to: &writer)
         case .text, .ascii: writeBytes(identity, isText: true, to: &writer)

@@ -38,6 +38,12 @@ struct ColumnValues: Sendable {
         write(type, which, to: &writer)
     }
 
+    /// Appends the [value] of a clustering column. With `seq`, consecutive positions get consecutive values.
+    func write(_ number: UInt64, position: UInt64?, to writer: inout ByteWriter) {
+        guard let position, population.isSequence else { return write(number, to: &writer) }
+        write(type, population.value(position), to: &writer)
+    }
+
     /// Appends the [value] for one member of the population.
     func write(_ type: CQLType, _ which: Int64, to writer: inout ByteWriter) {
         let start: Int = writer.count

@@ -20,7 +20,7 @@ package struct ValueDistribution: Sendable, Equatable {
     package let least: Int64
     package let most: Int64
     private let shape: Shape
-    private let isInverted: Bool
+    let isInverted: Bool
 
     private init(_ range: ClosedRange<Int64>, _ shape: Shape, isInverted: Bool = false) {
         least = range.lowerBound
@@ -34,6 +34,9 @@ package struct ValueDistribution: Sendable, Equatable {
 
     /// Whether all bits give the same number.
     package var isFixed: Bool { least == most }
+
+    var rangeText: String { isFixed ? "\(least)" : "\(least)..\(most)" }
+    var isSequence: Bool { shape == .sequence }
 
     /// The number that some random bits stand for.
     ///
@@ -83,7 +86,7 @@ package struct ValueDistribution: Sendable, Equatable {
     }
 
     private func limited(_ value: Double) -> Int64 {
-        if value <= Double(least) { return least }
+        if value.isNaN || value <= Double(least) { return least }
         return value >= Double(most) ? most : Int64(value)
     }
 
@@ -151,8 +154,10 @@ extension ValueDistribution {
             return
         }
         guard let range = Self.range(parts[0]) else { throw wrong }
-        let numbers: [Double] = parts.dropFirst().compactMap { Double($0) }.filter { $0 > 0 && $0.isFinite }
-        guard numbers.count == parts.count - 1 else { throw wrong }
+        let numbers: [Double] = parts.dropFirst().compactMap { Double($0) }.filter(\.isFinite)
+        // Only the mean of a Gaussian distribution may be zero or negative.
+        let meanCount: Int = numbers.count == 2 && !name.hasPrefix("qextr") ? 1 : 0
+        guard numbers.count == parts.count - 1, numbers.dropFirst(meanCount).allSatisfy({ $0 > 0 }) else { throw wrong }
         guard let shape = Self.shape(name, range, numbers) else { throw wrong }
         self.init(range, shape, isInverted: isInverted)
     }

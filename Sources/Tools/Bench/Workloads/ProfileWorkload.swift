@@ -12,8 +12,18 @@ struct ProfileWorkload {
         self.profile = profile
         self.plan = plan
         self.columns = columns
+        var keys: [StressValues] = []
+        if profile.standardTable == nil, let multiplier = plan.generator.multiplier(revisitCount: plan.revisitCount) {
+            keys = columns.filter { $0.kind == "partition_key" }.map { key in
+                // The type does not affect which partition numbers share a key.
+                StressValues(
+                    name: key.name, type: .bigint, profile.columns[key.name] ?? LoadProfile.Column(),
+                    origin: .partitionNumber(multiplier: multiplier))
+            }
+        }
         self.shape = PartitionShape(
-            columns.filter { $0.kind == "clustering" }.map { profile.columns[$0.name]?.cluster ?? .fixed(1) })
+            columns.filter { $0.kind == "clustering" }.map { profile.columns[$0.name]?.cluster ?? .fixed(1) },
+            keys: keys)
     }
 
     /// Combines this profile with `others`, whose operations are named `specname.operation`.
@@ -39,7 +49,30 @@ struct ProfileWorkload {
             name: "user " + all.map(\.profile.table).joined(separator: ", "), schema: [], keyspace: profile.keyspace,
             table: profile.table, usesKeyspace: true, filling: filling, operations: operations,
             needsRows: operations.contains { $0.answer.isRows }, population: plan.population, shape: shape,
-            warnings: all.flatMap(\.warnings))
+            warnings: all.flatMap { $0.warnings + $0.shapeWarnings },
+            truncations: plan.truncates ? all.map(\.truncation) : [])
+    }
+
+    private var truncation: String {
+        "TRUNCATE \(CQLIdentifier.quoted(profile.keyspace)).\(CQLIdentifier.quoted(profile.table))"
+    }
+
+    /// The martlet generator cannot change, because it must find the rows of existing tables.
+    private var shapeWarnings: [String] {
+        func populations(_ kind: String) -> [ValueDistribution] {
+            columns.filter { $0.kind == kind }.map {
+                profile.columns[$0.name]?.population ?? ColumnValues.usualPopulation
+            }
+        }
+        let keyCount: Double = populations("partition_key").reduce(1) { $0 * Double($1.most - $1.least + 1) }
+        let clustering: [ValueDistribution] = populations("clustering")
+        guard plan.generator == .martlet, !clustering.isEmpty,
+            keyCount <= Double(plan.rowCount) || clustering.contains(where: \.isSequence)
+        else { return [] }
+        return [
+            "With these populations, the partitions of \(profile.table) may not have the size that cluster specifies. "
+                + "Use the cassandra generator instead of the martlet generator."
+        ]
     }
 
     /// Not errors, because cassandra-stress accepts such profiles.
@@ -55,16 +88,16 @@ struct ProfileWorkload {
     private var expected: [MarkerValue]? {
         guard plan.validatesReads, let table = profile.standardTable else { return nil }
         return table.isCounter
-            ? [] : table.columns.map { MarkerValue(source($0, .blob, isOfAnyRow: false), type: .blob) }
+            ? [] : table.columns.map { MarkerValue(source($0, .blob), type: .blob) }
     }
 
     private func operation(_ name: String) -> OperationPlan? {
         if name == "insert" { return insert }
         if let query = profile.queries.first(where: { $0.name == name }) {
             var statement = StatementPlan(query.text, Self.usualNumbers)
-            statement.others = { source($0.name, $0.type, isOfAnyRow: query.isOfAnyRow) }
+            statement.others = { source($0.name, $0.type, draw: query.isOfAnyRow ? $1 : nil) }
             return OperationPlan(
-                name: name, share: 1, statements: [statement], answer: WorkloadPlan.isRead(query.text) ? .rows : .done,
+                name: name, share: 1, statements: [statement], answer: OperationPlan.Answer(of: query.text),
                 expected: expected)
         }
         guard let query = profile.rangeQueries.first(where: { $0.name == name }) else { return nil }
@@ -78,7 +111,7 @@ struct ProfileWorkload {
     /// What markers have that belong to no column.
     static let usualNumbers: [String: MarkerSource] = [
         "[limit]": .number(.fixed(100)), "[ttl]": .number(.fixed(86_400)),
-        "[per_partition_limit]": .number(.fixed(100)),
+        "[per_partition_limit]": .number(.fixed(100)), "[timestamp]": .number(.nowMicroseconds),
         "partition key token": .number(.token),
     ]
 
@@ -109,7 +142,7 @@ struct ProfileWorkload {
         }
         if let condition = profile.condition { text += " \(condition)" }
         var statement = StatementPlan(text)
-        statement.others = { source($0.name, $0.type, isOfAnyRow: false) }
+        statement.others = { marker, _ in source(marker.name, marker.type) }
         var batch: BatchPlan = profile.insert
         if columns.contains(where: { $0.type == "counter" }) { batch.type = .counter }
         return OperationPlan(
@@ -117,7 +150,7 @@ struct ProfileWorkload {
             answer: profile.condition == nil ? .done : .applied)
     }
 
-    private func source(_ name: String, _ type: CQLType, isOfAnyRow: Bool) -> MarkerSource {
+    private func source(_ name: String, _ type: CQLType, draw: Int? = nil) -> MarkerSource {
         let column: LoadProfile.Column = profile.columns[name] ?? LoadProfile.Column()
         let isKey: Bool = columns.contains { $0.name == name && $0.kind == "partition_key" }
         if let table = profile.standardTable, table.isCounter, !isKey { return .number(.drawn(table.increment)) }
@@ -136,14 +169,7 @@ struct ProfileWorkload {
             name: name, type: type, size: column.size, population: column.population)
         if isKey { return .partition(values) }
         let clustering: [String] = columns.filter { $0.kind == "clustering" }.map(\.name)
-        guard let level = clustering.firstIndex(of: name) else { return .row(values) }
-        return .clustering(values, level: level, shape, isOfAnyRow: isOfAnyRow)
-    }
-}
-
-extension WorkloadPlan {
-    /// Whether a statement answers with rows.
-    static func isRead(_ text: String) -> Bool {
-        text.drop { $0.isWhitespace || $0 == "(" }.prefix(6).lowercased() == "select"
+        guard let level = clustering.firstIndex(of: name) else { return .row(values, shape) }
+        return .clustering(values, level: level, shape, draw: draw)
     }
 }

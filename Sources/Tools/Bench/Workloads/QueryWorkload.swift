@@ -44,13 +44,11 @@ struct QueryWorkload {
                 operations.append(
                     OperationPlan(
                         name: name, share: share, statements: [statement],
-                        answer: WorkloadPlan.isRead(text) ? .rows : .done, keyspace: plan.keyspace)
+                        answer: OperationPlan.Answer(of: text), keyspace: plan.keyspace)
                 )
             }
         }
-        if let unknown = plan.operations.first(where: {
-            Int($0.name.dropFirst(5)).map { $0 > plan.statements.count } ?? true
-        }) {
+        if let unknown = plan.operations.first(where: { share in !operations.contains { $0.name == share.name } }) {
             throw BenchError("There is no \(unknown.name): the statements are named query1, query2 and so on.")
         }
         return WorkloadPlan(
@@ -61,7 +59,8 @@ struct QueryWorkload {
 
     /// Takes values for the markers from rows; where there are none they stay values of their type.
     private func sample(_ markers: [ColumnSpecification], into statement: inout StatementPlan) async throws {
-        guard WorkloadPlan.isRead(statement.text) || !statement.text.lowercased().contains("insert") else { return }
+        let words: [Substring] = OperationPlan.Answer.words(of: statement.text)
+        guard !words.contains("insert") else { return }
         let first: ColumnSpecification = markers[0]
         let text =
             "SELECT column_name, kind, position FROM system_schema.columns WHERE keyspace_name = ? AND table_name = ?"
@@ -79,19 +78,37 @@ struct QueryWorkload {
         guard !names.isEmpty, !key.isEmpty else { return }
         let keyList: String = key.sorted { $0.position < $1.position }.map { CQLIdentifier.quoted($0.name) }.joined(
             separator: ", ")
+        // Otherwise the sample of a table with wide partitions would hold only a few keys.
+        let perPartition: String = names.allSatisfy(key.map(\.name).contains) ? "PER PARTITION LIMIT 1 " : ""
         let question =
             "SELECT \(names.map(CQLIdentifier.quoted).joined(separator: ", ")) FROM \(CQLIdentifier.quoted(first.keyspace))."
-            + "\(CQLIdentifier.quoted(first.table)) WHERE token(\(keyList)) >= ? LIMIT \(Self.sampleRows / Self.samplePlaces)"
-        var found: [[[UInt8]?]] = []
-        for place in 0..<Self.samplePlaces {
-            // The first one from the start of the ring, so that a table with few rows is seen as a whole.
-            let token: Int64 = place == 0 ? .min + 1 : Int64(bitPattern: scattered(plan.seed &+ UInt64(place)))
-            for row in try await control.query(question, values: [token]).rows {
-                found.append(names.indices.map { row.bytes(at: $0) })
+            + "\(CQLIdentifier.quoted(first.table)) WHERE token(\(keyList)) >= ? "
+            + "\(perPartition)LIMIT \(Self.sampleRows / Self.samplePlaces)"
+        let found: [[[UInt8]?]] = try await distinctRows(question, columnCount: names.count)
+        guard !found.isEmpty else { return }
+        let samples: RowSamples = RowSamples(found)
+        for (column, name) in names.enumerated() {
+            statement.values[name] = .sample(samples, column: column, offset: 0)
+            guard words.first == "select", words.contains("in") else { continue }
+            // The server reads a key only once, however often IN lists it.
+            for offset in 1..<markers.count(where: { $0.name == name }) {
+                statement.values["\(name) \(offset + 1)"] = .sample(samples, column: column, offset: offset)
             }
         }
-        guard !found.isEmpty else { return }
-        let samples = RowSamples(found)
-        for (column, name) in names.enumerated() { statement.values[name] = .sample(samples, column: column) }
+    }
+
+    /// The ranges overlap in a small table, and a repeated row would get more requests than the others.
+    private func distinctRows(_ question: String, columnCount: Int) async throws -> [[[UInt8]?]] {
+        var found: [[[UInt8]?]] = []
+        var seen: Set<[[UInt8]?]> = []
+        for place in 0..<Self.samplePlaces {
+            // The first one from the start of the ring, so that a table with few rows is seen as a whole.
+            let token: Int64 = place == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(place)))
+            for row in try await control.query(question, values: [token]).rows {
+                let values: [[UInt8]?] = (0..<columnCount).map { row.bytes(at: $0) }
+                if seen.insert(values).inserted { found.append(values) }
+            }
+        }
+        return found
     }
 }

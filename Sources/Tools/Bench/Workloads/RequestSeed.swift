@@ -17,10 +17,13 @@ struct RequestSeed: Sendable {
 /// How many values each clustering column has below every value of the one before it, and so how many rows a partition.
 struct PartitionShape: Sendable {
     private let levels: [ValueDistribution]
+    /// The partition key columns if they determine the rows, as in cassandra-stress; empty if the partition number does.
+    private let keys: [StressValues]
 
     static let single = PartitionShape([])
 
-    init(_ levels: [ValueDistribution]) {
+    init(_ levels: [ValueDistribution], keys: [StressValues] = []) {
+        self.keys = keys
         self.levels = levels.allSatisfy { $0 == .fixed(1) } ? [] : levels
     }
 
@@ -28,14 +31,20 @@ struct PartitionShape: Sendable {
     var isSingle: Bool { levels.isEmpty }
     var greatestRowCount: Double { levels.reduce(1) { $0 * Double($1.most) } }
 
+    /// Returns what a partition's rows are derived from. With a small population, many numbers have the same key.
+    func origin(of row: UInt64) -> UInt64 {
+        keys.isEmpty ? row : keys.reduce(0) { scattered($0 ^ UInt64(bitPattern: $1.identity(of: row))) }
+    }
+
     private func valueCount(_ level: Int, _ row: UInt64) -> UInt64 {
-        UInt64(max(1, levels[level].value(scattered(row &+ UInt64(level) &* 0x9E37_79B9))))
+        UInt64(max(1, levels[level].value(scattered(origin(of: row) &+ UInt64(level) &* 0x9E37_79B9))))
     }
 
     func rowCount(of row: UInt64) -> UInt64 {
         var count: UInt64 = 1
         for level in levels.indices {
-            count = count.multipliedReportingOverflow(by: valueCount(level, row)).partialValue
+            let product: (high: UInt64, low: UInt64) = count.multipliedFullWidth(by: valueCount(level, row))
+            count = min(product.high > 0 ? .max : product.low, UInt64(Int64.max))
         }
         return max(1, count)
     }
@@ -43,13 +52,15 @@ struct PartitionShape: Sendable {
     /// Any row of a partition.
     func place(of row: UInt64, _ bits: UInt64) -> UInt64 { isSingle ? 0 : bits % rowCount(of: row) }
 
-    /// The number that the value of a clustering column follows from: the same for all rows that share it.
-    func number(_ level: Int, of seed: RequestSeed) -> UInt64 {
+    /// Appends the [value] of a clustering column: the same for all rows that share it.
+    func write(_ values: ColumnValues, level: Int, of seed: RequestSeed, to writer: inout ByteWriter) {
         var path: UInt64 = seed.place
         if level + 1 < levels.count {
             for deeper in (level + 1)..<levels.count { path /= valueCount(deeper, seed.row) }
         }
-        return scattered(seed.row) &+ path &* 31 &+ UInt64(level)
+        let start: UInt64 = scattered(origin(of: seed.row))
+        values.write(
+            start &+ path &* 31 &+ UInt64(level), position: keys.isEmpty ? nil : (start >> 1) &+ path, to: &writer)
     }
 }
 
@@ -66,14 +77,14 @@ enum MarkerSource: Sendable {
     case verified(Int, index: Int)
     case number(Number)
     case partition(ColumnValues)
-    /// Of the row itself, or of any one of its partition.
-    case clustering(ColumnValues, level: Int, PartitionShape, isOfAnyRow: Bool)
-    case row(ColumnValues)
+    /// Of the row itself if `draw` is nil. Otherwise of a random row of its partition, chosen again for each `draw`.
+    case clustering(ColumnValues, level: Int, PartitionShape, draw: Int?)
+    case row(ColumnValues, PartitionShape)
     /// As cassandra-stress generates them.
     case stressKey(StressKey)
     case stress(StressValues)
     /// From rows that were read before.
-    case sample(RowSamples, column: Int)
+    case sample(RowSamples, column: Int, offset: Int)
 
     /// Numbers take as many bytes as the type of their marker.
     enum Number: Sendable {
@@ -88,6 +99,7 @@ enum MarkerSource: Sendable {
         case group(of: UInt64)
         /// Milliseconds since 1970, now.
         case now
+        case nowMicroseconds
         /// Today, as the type `date` counts: the first of January 1970 is 2^31.
         case today
     }
@@ -101,7 +113,7 @@ final class RowSamples: Sendable {
         self.rows = rows
     }
 
-    func value(_ column: Int, of seed: RequestSeed) -> [UInt8]? { rows[Int(seed.row % UInt64(rows.count))][column] }
+    func value(_ column: Int, of row: UInt64) -> [UInt8]? { rows[Int(row % UInt64(rows.count))][column] }
 }
 
 /// A marker and what is bound to it.
@@ -137,17 +149,22 @@ struct MarkerValue: Sendable {
             VerifiedValue.write(count, index: index, row: seed.row, version: seed.carried, to: &writer)
         case .number(let number): write(value(number, seed, now), to: &writer)
         case .partition(let values): values.write(scattered(seed.row), to: &writer)
-        case .clustering(let values, let level, let shape, let isOfAnyRow):
+        case .clustering(let values, let level, let shape, let draw):
             var seed: RequestSeed = seed
-            if isOfAnyRow { seed.place = shape.place(of: seed.row, scattered(seed.noise &+ UInt64(level))) }
-            values.write(shape.number(level, of: seed), to: &writer)
-        case .row(let values): values.write(scattered(seed.row) ^ scattered(seed.place), to: &writer)
+            if let draw { seed.place = shape.place(of: seed.row, scattered(seed.noise &+ UInt64(draw << 16 + level))) }
+            shape.write(values, level: level, of: seed, to: &writer)
+        case .row(let values, let shape):
+            values.write(scattered(shape.origin(of: seed.row)) ^ scattered(seed.place), to: &writer)
         case .stressKey(let key):
             writer.write(UInt32(truncatingIfNeeded: key.byteCount))
             key.forEachByte(of: seed.row) { writer.write($0) }
         case .stress(let values): values.write(seed.row, to: &writer)
-        case .sample(let samples, let column):
-            if let value = samples.value(column, of: seed) { writer.writeValue(value) } else { writer.writeNull() }
+        case .sample(let samples, let column, let offset):
+            if let value = samples.value(column, of: seed.row &+ UInt64(offset)) {
+                writer.writeValue(value)
+            } else {
+                writer.writeNull()
+            }
         }
     }
 
@@ -166,6 +183,7 @@ struct MarkerValue: Sendable {
         case .carried(let step): seed.carried &+ step
         case .group(let count): Int64(bitPattern: seed.row % count)
         case .now: now()
+        case .nowMicroseconds: now() &* 1_000
         case .today: 1 << 31 + now() / 86_400_000
         }
     }

@@ -26,6 +26,8 @@ struct WorkloadPlan: Sendable {
     var verifiedColumns = 0
     /// What was asked for and has no effect.
     var warnings: [String] = []
+    /// The TRUNCATE statements that follow the warm-up.
+    var truncations: [String] = []
 
     /// The USE that must precede the preparation of an operation's statements, if any.
     func useStatement(for operation: OperationPlan) -> String? {
@@ -38,6 +40,13 @@ package enum Population: Sendable, Equatable {
     case drawn(ValueDistribution)
     /// One after the other, and then again from the start or no more.
     case inTurn(ClosedRange<Int64>, wraps: Bool)
+
+    var text: String {
+        switch self {
+        case .drawn(let distribution): "random \(distribution.rangeText)"
+        case .inTurn(let range, _): "seq \(range.lowerBound)..\(range.upperBound)"
+        }
+    }
 }
 
 /// A kind of request that a load consists of.
@@ -57,6 +66,18 @@ struct OperationPlan: Sendable {
         case page
         /// Whether a condition held.
         case applied
+
+        /// Classifies a user's statement by its keywords outside comments and quotes.
+        init(of statement: String) {
+            let words: [Substring] = Self.words(of: statement)
+            self = words.first == "select" ? .rows : words.contains("if") ? .applied : .done
+        }
+
+        /// Returns the keywords and unquoted names of a statement, in lower case.
+        static func words(of statement: String) -> [Substring] {
+            statement.replacing(#/'[^']*'|"[^"]*"|(?s:\$\$.*?\$\$|/\*.*?\*/)|(?:--|//).*/#, with: " ").lowercased()
+                .split { !$0.isLetter && !$0.isNumber && $0 != "_" }
+        }
 
         var isRows: Bool {
             switch self {
@@ -100,7 +121,7 @@ struct StatementPlan: Sendable {
     /// By the names of markers; the second of the same name is known as "name 2".
     var values: [String: MarkerSource]
     /// For the markers that are not among `values`; nil for values of their type that belong to the row.
-    var others: (@Sendable (ColumnSpecification) -> MarkerSource)?
+    var others: (@Sendable (ColumnSpecification, _ occurrence: Int) -> MarkerSource)?
     /// The verified columns that it writes.
     var verified: Range<Int> = 0..<0
 
@@ -115,6 +136,7 @@ struct StatementPlan: Sendable {
     /// - Parameter occurrence: how many markers have had its name so far, itself included.
     func source(of marker: ColumnSpecification, occurrence: Int) -> MarkerSource {
         if occurrence > 1, let named = values["\(marker.name) \(occurrence)"] { return named }
-        return values[marker.name] ?? others?(marker) ?? .row(ColumnValues(name: marker.name, type: marker.type))
+        return values[marker.name] ?? others?(marker, occurrence)
+            ?? .row(ColumnValues(name: marker.name, type: marker.type), .single)
     }
 }
