@@ -1,4 +1,5 @@
 import CSystemCalls
+package import Environment
 import Glibc
 import Synchronization
 
@@ -59,7 +60,7 @@ package final class Terminal: Sendable {
     /// Waits for input and returns what there is, at most `limit` bytes; empty at the end of the input. Blocks the thread.
     package static func read(limit: Int = 4_096) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: max(1, limit))
-        let count: Int = retrying { Glibc.read(Stream.input.rawValue, &bytes, bytes.count) }
+        let count: Int = blocking(.input, POLLIN) { Glibc.read(Stream.input.rawValue, &bytes, bytes.count) }
         return count > 0 ? [UInt8](bytes[..<count]) : []
     }
 
@@ -79,13 +80,29 @@ package final class Terminal: Sendable {
     /// Writes all of `bytes`; false when the other side is gone.
     @discardableResult
     package static func write(_ bytes: UnsafeRawBufferPointer, to stream: Stream = .output) -> Bool {
+        (try? writeChecked(bytes, to: stream)) == true
+    }
+
+    /// Writes all of `bytes`; false for a closed pipe. Other failures, such as a full disk, are thrown.
+    package static func writeChecked(_ bytes: UnsafeRawBufferPointer, to stream: Stream) throws(DiskError) -> Bool {
         var done = 0
         while done < bytes.count {
             let part = UnsafeRawBufferPointer(rebasing: bytes[done...])
-            let count: Int = retrying { Glibc.write(stream.rawValue, part.baseAddress, part.count) }
-            if count <= 0 { return false }
+            let count: Int = blocking(stream, POLLOUT) { Glibc.write(stream.rawValue, part.baseAddress, part.count) }
+            if count < 0, errno == EPIPE { return false }
+            if count <= 0 { throw .last(stream == .error ? "<stderr>" : "<stdout>") }
             done += count
         }
         return true
+    }
+
+    /// Waits even if another process that shares the stream has made it non-blocking.
+    private static func blocking(_ stream: Stream, _ event: Int32, _ call: () -> Int) -> Int {
+        while true {
+            let count: Int = retrying(call)
+            guard count < 0, errno == EAGAIN else { return count }
+            var wanted: pollfd = pollfd(fd: stream.rawValue, events: Int16(event), revents: 0)
+            _ = poll(&wanted, 1, -1)
+        }
     }
 }
