@@ -61,7 +61,7 @@ final class HostRotation: Sendable, RequestCarrier {
     var keyspace: String? { state.withLock { $0.keyspace } }
 
     func send(_ request: SessionRequest) async throws -> QueryResult {
-        let connection = try await nextConnection()
+        let connection = try await nextConnection(for: request)
         var result: QueryResult = try await connection.send(request)
         // The next statement may go to another host.
         if case .schemaChange = result.outcome, openConnections.contains(where: { $0.address != connection.address }) {
@@ -98,7 +98,7 @@ final class HostRotation: Sendable, RequestCarrier {
     // MARK: Choosing
 
     /// The next connection in turn that is up, in the session's keyspace.
-    private func nextConnection() async throws -> CQLConnection {
+    private func nextConnection(for request: SessionRequest? = nil) async throws -> CQLConnection {
         let count: Int = state.withLock { $0.slots.count }
         var lastError: any Error = ClientError.noHosts
         for _ in 0..<count {
@@ -110,7 +110,7 @@ final class HostRotation: Sendable, RequestCarrier {
             if isClosed { throw ClientError.connectionClosed(nil) }
             do {
                 let connection = try await upConnection(index, slot)
-                try await enterKeyspace(connection)
+                try await enterKeyspace(connection, for: request)
                 return connection
             } catch let error as ClientError {
                 lastError = error
@@ -136,8 +136,10 @@ final class HostRotation: Sendable, RequestCarrier {
         return kept
     }
 
-    private func enterKeyspace(_ connection: CQLConnection) async throws {
+    private func enterKeyspace(_ connection: CQLConnection, for request: SessionRequest?) async throws {
         guard let wanted = keyspace, connection.keyspace != wanted else { return }
+        // USE is the way out of a keyspace that has been dropped.
+        if case .text(let text, _)? = request?.content, case .use? = (try? CQLParser.parse(text))?.statement { return }
         _ = try await connection.query("USE \(Identifier.quoted(wanted))")
     }
 }
