@@ -11,14 +11,17 @@ struct ConsoleStatement: Sendable {
     init(_ input: String, level: String?) throws(AdminFailure) {
         let chosen: Consistency = try Self.consistency(named: level ?? Consistency.localOne.name)
         let keyword: Substring = Self.firstWord(of: input[...])
-        guard keyword.uppercased() == "CONSISTENCY" else {
-            (text, consistency) = (input, chosen)
-            return
+        var (rest, prefixed): (Substring, Consistency) = (input[...], chosen)
+        if keyword.uppercased() == "CONSISTENCY" {
+            let name: Substring = Self.firstWord(of: input[keyword.endIndex...])
+            prefixed = try Self.consistency(named: String(name))
+            rest = input[name.endIndex...].drop { $0.isWhitespace || $0 == ";" }
         }
-        let name: Substring = Self.firstWord(of: input[keyword.endIndex...])
-        consistency = try Self.consistency(named: String(name))
-        text = String(input[name.endIndex...].drop { $0.isWhitespace || $0 == ";" })
-        if text.isEmpty {
+        if Self.firstWord(of: rest).uppercased() == "SERIAL" {
+            throw .invalid("SERIAL CONSISTENCY cannot be set here: run the statement in martlet cql.")
+        }
+        (text, consistency) = (String(rest), prefixed)
+        if text.isEmpty, !input.isEmpty {
             throw .invalid("CONSISTENCY applies to one statement here: write the statement after the level.")
         }
     }
@@ -42,7 +45,11 @@ struct ConsoleStatement: Sendable {
     }
 
     private static func firstWord(of text: Substring) -> Substring {
-        text.drop(while: \.isWhitespace).prefix { !$0.isWhitespace && $0 != ";" }
+        // The splitter skips the blanks and comments before a statement.
+        var splitter: StatementSplitter = StatementSplitter()
+        splitter.append(String(text))
+        let start: Int = (splitter.next() ?? splitter.takeRemainder())?.range.lowerBound ?? 0
+        return Substring(text.utf8.dropFirst(start)).prefix { !$0.isWhitespace && $0 != ";" && $0 != "/" }
     }
 
     private static func consistency(named name: String) throws(AdminFailure) -> Consistency {
