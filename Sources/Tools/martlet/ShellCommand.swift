@@ -22,10 +22,10 @@ struct ShellCommand: AsyncParsableCommand {
     var port: UInt16?
 
     @Option(name: [.short, .long], help: "Execute these statements and exit.")
-    var execute: String?
+    var execute: [String] = []
 
     @Option(name: [.short, .long], help: "Execute the statements of this file and exit.")
-    var file: String?
+    var file: [String] = []
 
     @Option(name: [.short, .long], help: "The keyspace to start in.")
     var keyspace: String?
@@ -121,7 +121,7 @@ struct ShellCommand: AsyncParsableCommand {
         var options: ShellOptions = try shellOptions()
         // One for connections, one for what waits for the person.
         let system = OperatingSystem(loopCount: 2, diskThreadCount: 1, securing: TLSSecuring())
-        if !isPortGiven, options.port == ShellOptions().port {
+        if !isPortGiven, options.configuration["connection", "port"] == nil {
             let isHostGiven: Bool = host != nil || options.hostName != ShellOptions().hostName
             let near: LocalEndpoint? = await ClusterFolder.endpoints(system).first {
                 !isHostGiven || $0.address == options.hostName
@@ -151,27 +151,20 @@ struct ShellCommand: AsyncParsableCommand {
             throw ValidationError("'\(name)' is not HOST or HOST:PORT")
         }
         if let port { options.port = port }
-        if ssl { options.usesTLS = true }
-        if let name = ProcessResources.environmentVariable("SSL_CERTFILE") { options.security.trustFile = name }
-        if let word = ProcessResources.environmentVariable("SSL_VALIDATE") { options.security.readValidate(word) }
-        if let cafile {
-            guard options.usesTLS else { throw ValidationError("--cafile requires --ssl") }
-            options.security.trustFile = cafile
-        }
-        if cert != nil || key != nil {
-            guard options.usesTLS else { throw ValidationError("--cert and --key require --ssl") }
-            options.security.identify(certificate: cert, key: key)
-        }
+        try applySecurity(to: &options)
         if let encoding {
             guard let known = TextEncoding(named: encoding) else {
                 throw ValidationError("'\(encoding)' is not a supported encoding; use one of \(TextEncoding.names)")
             }
             options.encoding = known == .utf8 ? nil : known
         }
-        options.statements = execute
+        if execute.count + file.count > 1 {
+            throw ValidationError("Pass only one -e or -f. To run several files, use -e \"SOURCE 'a'; SOURCE 'b'\".")
+        }
+        options.statements = execute.first
         options.stopsOnError = stopOnError
         options.tellsElapsed = timing
-        options.file = file
+        options.file = file.first
         if let keyspace { options.keyspace = keyspace }
         options.isTerminalForced = tty
         if let color = color ?? (alwaysColored ? true : nil) { options.isColored = color }
@@ -193,6 +186,24 @@ struct ShellCommand: AsyncParsableCommand {
             throw ValidationError("protocol version \(protocolVersion) is not supported; use 3, 4 or 5")
         }
         return options
+    }
+
+    private func applySecurity(to options: inout ShellOptions) throws {
+        if ssl { options.usesTLS = true }
+        if let name = ProcessResources.environmentVariable("SSL_CERTFILE") { options.security.trust(name) }
+        if let word = ProcessResources.environmentVariable("SSL_VALIDATE") { options.security.readValidate(word) }
+        if let cafile {
+            guard options.usesTLS else { throw ValidationError("--cafile requires --ssl") }
+            options.security.trust(cafile)
+            if !options.security.validates {
+                options.warnings.append(
+                    "--cafile has no effect: SSL_VALIDATE or validate in cqlshrc is false, so any server is accepted.")
+            }
+        }
+        if cert != nil || key != nil {
+            guard options.usesTLS else { throw ValidationError("--cert and --key require --ssl") }
+            options.security.identify(certificate: cert, key: key)
+        }
     }
 
     /// Names the options and variables that have no effect.
@@ -232,15 +243,16 @@ struct ShellCommand: AsyncParsableCommand {
     /// Reads cqlshrc. Only a file that was named has to exist and be readable.
     private func configuration(_ path: String, warnings: inout [String]) throws -> ShellConfiguration? {
         do {
-            return ShellConfiguration(
-                String(decoding: try TextDecoder.decode(try SmallFiles.read(path)), as: UTF8.self))
+            return try ShellConfiguration(contents: try SmallFiles.read(path))
         } catch DiskError.notFound where cqlshrc == nil {
             return nil
-        } catch {
-            let problem: String = error is DiskError ? "\(error)" : "\(path): \(error); save the file as UTF-8"
-            guard cqlshrc == nil else { throw ValidationError(problem) }
-            warnings.append("cqlshrc is not used: \(problem).")
+        } catch let error as DiskError {
+            guard cqlshrc == nil else { throw error }
+            warnings.append("cqlshrc is not used: \(error).")
             return nil
+        } catch {
+            // Without its settings, the shell could connect to another host, or without TLS.
+            throw ValidationError("\(path): \(error); save the file as UTF-8")
         }
     }
 

@@ -1,10 +1,12 @@
 import Environment
 import Shell
+import Synchronization
 import SystemHost
 
 /// The terminal of the process.
 final class SystemTerminal: ShellTerminal {
     private let terminal = Terminal()
+    private let output: Mutex<(isClosed: Bool, failure: DiskError?)> = Mutex((false, nil))
 
     var isInputTerminal: Bool { Terminal.isTerminal(.input) }
     var isOutputTerminal: Bool { Terminal.isTerminal(.output) }
@@ -51,8 +53,21 @@ final class SystemTerminal: ShellTerminal {
     }
 
     func write(_ text: String) {
-        // A reader that has gone, such as the end of a pipe, is not missed.
-        Terminal.write(text, to: .output)
+        var text: String = text
+        text.withUTF8 { bytes in
+            do throws(DiskError) {
+                if try Terminal.writeChecked(UnsafeRawBufferPointer(bytes), to: .output) { return }
+                output.withLock { $0.isClosed = true }
+            } catch {
+                output.withLock { $0.failure = error }
+            }
+        }
+    }
+
+    var isOutputLost: Bool { output.withLock { $0.isClosed || $0.failure != nil } }
+
+    func takeOutputFailure() -> DiskError? {
+        output.withLock { $0.failure.take() }
     }
 
     func writeError(_ text: String) {

@@ -52,8 +52,11 @@ package enum ClientCommand: Equatable, Sendable {
     package static func parse(_ text: String) -> ClientCommand? {
         let command: ClientCommand? = parse(text, words: CommandWords.split(text))
         // Comments are removed only now, because an unquoted path or password may look like one.
-        guard case .improper = command else { return command }
-        return parse(text, words: CommandWords.split(TextSpans(text).withoutComments))
+        switch command {
+        case .improper, .describe, .help:
+            return parse(text, words: CommandWords.split(TextSpans(text).withoutComments))
+        default: return command
+        }
     }
 
     private static func parse(_ text: String, words: [String]) -> ClientCommand? {

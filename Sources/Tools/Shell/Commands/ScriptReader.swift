@@ -28,8 +28,12 @@ package struct ScriptReader {
     /// Whether the next line continues a string, a quoted name or a comment.
     var isInsideText: Bool { ![.nothing, .statement, .batch].contains(splitter.remainder) }
 
+    var isInsideComment: Bool { splitter.remainder == .comment }
+
     /// Where the statement starts that is not complete, or else the line that comes next.
-    package var nextLine: Int { isInsideStatement ? lineStarts.first?.line ?? lineCount : lineCount + 1 }
+    package var nextLine: Int {
+        isInsideStatement ? batch?.prefix.line ?? lineStarts.first?.line ?? lineCount : lineCount + 1
+    }
 
     /// Takes a line, without its end, and returns what is complete with it.
     package mutating func append(line: String) -> [Entry] {
@@ -45,6 +49,7 @@ package struct ScriptReader {
         if !isInsideStatement { lineStarts.removeAll() }
         let lineOffset: Int = byteCount
         lineStarts.append((offset: lineOffset, line: lineCount))
+        let wasInsideComment: Bool = isInsideComment
         splitter.append(line + lineEnd)
         byteCount += line.utf8.count + 1
         var entries: [Entry] = []
@@ -55,8 +60,11 @@ package struct ScriptReader {
             end = piece.range.upperBound
             isFresh = true
         }
+        // The earlier lines belong to complete statements.
+        if isFresh { lineStarts.removeFirst(lineStarts.count - 1) }
         // What is left of the line may be a command, which needs no semicolon.
-        if isFresh, batch == nil, splitter.remainder == .statement, startsCommand(line, from: end - lineOffset),
+        if batch == nil, splitter.remainder == .statement,
+            isFresh ? startsCommand(line, from: end - lineOffset) : wasInsideComment && isCommandPending,
             let piece = splitter.takeRemainder()
         {
             entries.append(entry(piece))
@@ -76,8 +84,14 @@ package struct ScriptReader {
             open.body.append(splitter.takeRemainder()?.text ?? "")
             return Entry(text: open.prefix.text + (open.body.takeRemainder()?.text ?? ""), line: open.prefix.line)
         }
-        guard isInsideStatement, let piece = splitter.takeRemainder(), !piece.text.isEmpty else { return nil }
-        return entry(piece)
+        if isInsideStatement, let piece = splitter.takeRemainder(), !piece.text.isEmpty { return entry(piece) }
+        // An unclosed comment hides the statements after it.
+        return isInsideComment ? Entry(text: "/*", line: nextLine) : nil
+    }
+
+    private var isCommandPending: Bool {
+        var copy: StatementSplitter = splitter
+        return startsCommand(copy.takeRemainder()?.text ?? "", from: 0)
     }
 
     /// The entry that a piece completes; nil while a batch continues.

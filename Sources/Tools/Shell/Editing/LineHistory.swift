@@ -16,20 +16,28 @@ package struct LineHistory: Equatable, Sendable {
     /// Reads a file of one entry a line.
     package init(contents: [UInt8]) {
         let lines = String(decoding: contents, as: UTF8.self).split(separator: "\n")
-        self.entries = lines.suffix(LineHistory.limit).map { String($0) }.filter { !LineHistory.hasPassword($0) }
+        self.entries = lines.suffix(LineHistory.limit).map { String($0).replacing("\r", with: "\n") }.filter {
+            !LineHistory.hasPassword($0)
+        }
     }
 
     /// The entries without passwords.
     package var shown: [String] { secrets.isEmpty ? entries : entries.filter { !secrets.contains($0) } }
 
-    /// The file, one entry a line.
+    /// The file, one entry a line. A carriage return stands for a line feed, so entries with a real one are left out.
     package var contents: [UInt8] {
-        let shown: [String] = self.shown
+        let shown: [String] = self.shown.filter { !$0.utf8.contains(0x0D) }.map {
+            String(decoding: $0.utf8.map { $0 == 0x0A ? 0x0D : $0 }, as: UTF8.self)
+        }
         return Array((shown.joined(separator: "\n") + (shown.isEmpty ? "" : "\n")).utf8)
     }
 
     /// Whether what was entered has a password in one of its statements, or is LOGIN with one.
     package static func hasPassword(_ text: String) -> Bool {
+        // LOGIN may have been typed into a statement that lacked its semicolon.
+        for line in text.split(separator: "\n").dropFirst() where line.contains("'") {
+            if case .login(let user, _?) = ClientCommand.parse(String(line)), user != "=" { return true }
+        }
         var reader = ScriptReader()
         var entries: [ScriptReader.Entry] = text.split(separator: "\n").flatMap { reader.append(line: String($0)) }
         if let rest = reader.takeRemainder() { entries.append(rest) }
@@ -40,13 +48,11 @@ package struct LineHistory: Equatable, Sendable {
         }
     }
 
-    /// Adds an entry, its lines joined to one, unless it is empty or the same as the last.
+    /// Adds an entry, its lines joined except within quotes, unless it is empty or the same as the last.
     ///
     /// - Parameter isSecret: whether it is a part of something with a password.
     package mutating func add(_ text: String, isSecret: Bool = false) {
-        // A comment at the end of a line would swallow the lines that are joined to it.
-        let code: String = text.contains("\n") ? TextSpans(text).withoutComments : text
-        let entry: String = code.split(separator: "\n").joined(separator: " ")
+        let entry: String = text.contains("\n") ? LineHistory.joined(text) : text
         guard !entry.allSatisfy({ $0.isWhitespace }), entry != entries.last,
             entry.utf8.count <= LineHistory.entryByteLimit
         else { return }
@@ -59,5 +65,16 @@ package struct LineHistory: Equatable, Sendable {
     func lastIndex(containing text: String, before end: Int) -> Int? {
         if text.isEmpty { return nil }
         return entries[..<min(end, entries.count)].lastIndex { $0.contains(text) }
+    }
+
+    private static func joined(_ text: String) -> String {
+        TextSpans(text).spans.map { span -> String in
+            switch span.kind {
+            // A comment at the end of a line would swallow the lines that are joined to it.
+            case .comment: " "
+            case .code: span.text.replacing("\n", with: " ")
+            case .string, .quotedName: span.text
+            }
+        }.joined()
     }
 }

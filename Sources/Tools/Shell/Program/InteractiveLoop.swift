@@ -27,6 +27,8 @@ struct InteractiveLoop {
     /// The previous input with its line breaks and comments, for EDIT.
     private var previousInput: String?
     private var historyPath: String?
+    /// The entries of the history file, to which other shells also add.
+    private var savedHistory: LineHistory = LineHistory()
 
     private static let continuation: String = "   ... "
 
@@ -51,12 +53,13 @@ struct InteractiveLoop {
             switch await readLine(prompt) {
             case .ended:
                 terminal.write("\n")
+                if let rest = reader.takeRemainder() { await session.complainOfRemainder(rest, source: nil) }
                 return
             case .interrupted:
                 reader = ScriptReader()
                 pendingLines = []
             case .edit(let line):
-                if await !edit(line) { editor.giveBack(pasted: Array(line.utf8)) }
+                if await !edit(line) { editor.pastedLines = [line] }
             case .line(let line):
                 if await enter(line) { return }
             }
@@ -176,12 +179,16 @@ struct InteractiveLoop {
         if !whole.allSatisfy(\.isWhitespace) { previousInput = whole }
         await session.setHistory(editor.history.shown)
         guard let historyPath, let home = terminal.environmentVariable("HOME") else { return }
+        if let contents = try? files.read(historyPath), contents != savedHistory.contents {
+            savedHistory = LineHistory(contents: contents)
+        }
+        if !isSecret { savedHistory.add(whole) }
         do {
-            try files.write(editor.history.contents, to: historyPath, isPrivate: true)
+            try files.write(savedHistory.contents, to: historyPath, isPrivate: true)
         } catch {
             // The folder is made when it is first missed; a history that cannot be kept is no reason to stop.
             try? await host.disk.createDirectory(home + "/.martlet")
-            try? files.write(editor.history.contents, to: historyPath, isPrivate: true)
+            try? files.write(savedHistory.contents, to: historyPath, isPrivate: true)
         }
     }
 
@@ -258,7 +265,7 @@ struct InteractiveLoop {
     private func readPlainLine(_ prompt: String) async -> LineEvent {
         terminal.write(prompt)
         if let line = session.inputLines.next() { return .line(line) }
-        if let fault = session.inputLines.fault { await session.complainOfInput(fault) }
+        if let fault = session.inputLines.fault { await session.complainOfInput(fault, fromLine: reader.nextLine) }
         return .ended
     }
 

@@ -103,13 +103,19 @@ package struct LoginSources {
         do throws(ShellOptions.ConfigurationFault) {
             add(try credentials(expanded(path)), path, to: &login)
         } catch {
-            // What is not there is not missed.
-            if files.isOpenToOthers(expanded(path)) { warnings.append("\(error.message); it is not used.") }
+            // Only the default file is optional.
+            if settings?["authentication", "credentials"] != nil || files.isOpenToOthers(expanded(path)) {
+                warnings.append("\(error.message); it is not used.")
+            }
         }
     }
 
-    private func add(_ file: ShellConfiguration, _ path: String, to login: inout Login) {
-        for section in ["plain_text_auth", "plaintextauthprovider", "auth_provider"] {
+    private mutating func add(_ file: ShellConfiguration, _ path: String, to login: inout Login) {
+        let sections: [String] = ["plain_text_auth", "plaintextauthprovider", "auth_provider"]
+        if credentialsFile != nil, sections.allSatisfy({ file[$0, "username"] ?? file[$0, "password"] == nil }) {
+            warnings.append("\(path) has no username or password in a [plain_text_auth] section.")
+        }
+        for section in sections {
             login.add(user: file[section, "username"], password: file[section, "password"], from: path)
         }
     }

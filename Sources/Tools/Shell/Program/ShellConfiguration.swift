@@ -1,3 +1,5 @@
+import Primitives
+
 /// The sections and settings of a `cqlshrc` file: what is the same in every session of a person.
 package struct ShellConfiguration: Equatable, Sendable {
     /// For each section the values of its settings, all names in lower case.
@@ -25,6 +27,17 @@ package struct ShellConfiguration: Equatable, Sendable {
     private static let copySections: [String: [CopyCommand.Direction]] = [
         "copy": [.from, .to], "copy-from": [.from], "copy-to": [.to],
     ]
+
+    /// Reads the bytes of the file. Comment lines may be in a legacy encoding.
+    package init(contents: [UInt8]) throws {
+        let lines: [ArraySlice<UInt8>] = contents.split(separator: 0x0A, omittingEmptySubsequences: false).map { line in
+            let isComment: Bool = ";#".utf8.contains(line.first { $0 > 0x20 } ?? 0)
+            return isComment && !line.dropLast().contains(0x0D) ? line.filter { $0 < 0x80 }[...] : line
+        }
+        let text: [UInt8] =
+            try (try? TextDecoder.decode(contents)) ?? TextDecoder.decode(Array(lines.joined(separator: [0x0A])))
+        self.init(String(decoding: text, as: UTF8.self))
+    }
 
     /// Reads the text of the file.
     package init(_ text: String) {

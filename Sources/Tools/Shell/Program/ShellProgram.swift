@@ -70,7 +70,7 @@ package enum ShellProgram {
         if let statements = options.statements {
             isSound =
                 await session.runScript(
-                    Array(statements.utf8), source: "<stdin>", takesRemainder: true) != .failed
+                    Array(statements.utf8), source: "<stdin>", isArgument: true) != .failed
         } else if let path = options.file {
             let contents: [UInt8]
             do {
@@ -79,7 +79,7 @@ package enum ShellProgram {
                 terminal.writeError("Can't open '\(path)': \(error)\n")
                 return couldNotStart
             }
-            isSound = await session.runScript(contents, source: path, takesRemainder: false) != .failed
+            isSound = await session.runScript(contents, source: path, isArgument: false) != .failed
         } else {
             isSound = await runPipe(session)
         }
@@ -107,7 +107,7 @@ package enum ShellProgram {
         await session.finishStatements()
         if await session.stops(atLine: reader.nextLine, of: "<stdin>") { return false }
         if let fault = lines.fault {
-            await session.complainOfInput(fault)
+            await session.complainOfInput(fault, fromLine: reader.nextLine)
         } else if let rest = reader.takeRemainder() {
             await session.complainOfRemainder(rest, source: "<stdin>")
         }

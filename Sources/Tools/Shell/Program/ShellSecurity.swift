@@ -3,7 +3,7 @@ import Environment
 /// How the shell speaks TLS: the section `[ssl]` of cqlshrc, and what the command line says.
 package struct ShellSecurity: Equatable, Sendable {
     /// A file with the certificates that the server's must stand on (`certfile`); nil for those that the machine trusts.
-    package var trustFile: String?
+    private var trustFile: String?
     /// The same for single hosts (section `[certfiles]`), by their names in lower case.
     private var trustFiles: [String: String] = [:]
     /// Whether the server's certificate must be good (`validate`).
@@ -19,6 +19,11 @@ package struct ShellSecurity: Equatable, Sendable {
     /// Everything but `false` means yes, as in cqlsh: a word that is misspelled must not switch the check off.
     package mutating func readValidate(_ word: String) {
         validates = word.lowercased() != "false"
+    }
+
+    /// Trusts the certificates of this file for every host, whatever cqlshrc says.
+    package mutating func trust(_ path: String) {
+        (trustFile, trustFiles) = (path, [:])
     }
 
     /// Sets the client certificate and its key. Without a key, the certificate's file contains it.

@@ -34,6 +34,10 @@ package protocol ShellTerminal: Sendable {
 
     func write(_ text: String)
     func writeError(_ text: String)
+    /// Whether output goes nowhere, because a write failed or the reader has closed the pipe.
+    var isOutputLost: Bool { get }
+    /// Why a `write` since the last call failed. A closed pipe, as after `| head`, is not a failure.
+    func takeOutputFailure() -> DiskError?
 
     /// Calls `react` when the person asks to interrupt what is running; where it returns false the process ends at once.
     func onInterrupt(_ react: @escaping @Sendable () -> Bool)

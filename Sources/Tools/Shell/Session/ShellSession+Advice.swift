@@ -27,6 +27,7 @@ extension ShellSession {
             return (place.map { $0 + "\n" } ?? "") + "SELECT requires a table, such as SELECT now() FROM system.local;"
         case CQLError.invalid(let message):
             guard let missing = StatementAdvice.Missing(message) else { return nil }
+            if errorPlace == nil { schema = SchemaNames(client) }
             return await advice(on: missing, statement)
         default: return await replicaAdvice(on: error, statement)
         }
@@ -40,7 +41,7 @@ extension ShellSession {
             try advice.lines(Array(try await client.query(AvailabilityAdvice.query, values: [statement]).rows))
         }
         guard let lines, !lines.isEmpty else { return nil }
-        return lines.joined(separator: "\n")
+        return lines.flatMap { TextLayout($0).wrapped(to: screenWidth ?? 80) }.map(\.plain).joined(separator: "\n")
     }
 
     /// Sends further requests about a failed statement, also after Ctrl-C has cancelled this task.
@@ -59,20 +60,20 @@ extension ShellSession {
 
     private func advice(on missing: StatementAdvice.Missing, _ statement: String) async -> String? {
         switch missing {
-        case .keyspace(let name): return StatementAdvice.onName(name, among: await keyspaceNames())
+        case .keyspace(let name): return StatementAdvice.onName(name, among: await schema.keyspaceNames())
         case .table(let name):
             // The keyspace stands in front of the table, or is the current one.
             let word: Substring? = statement.split { !Completion.isWordCharacter($0) && $0 != "." }
                 .first { $0.lowercased().hasSuffix("." + name.lowercased()) }
             let keyspace: String? = word.map { String($0.prefix { $0 != "." }) } ?? client?.keyspace
             guard let keyspace else { return nil }
-            return StatementAdvice.onName(name, among: await tableNames(keyspace))
+            return StatementAdvice.onName(name, among: await schema.tableNames(keyspace))
         case .column(let name, let table):
             let parts: [Substring] = table.split(separator: ".")
             guard parts.count == 2 else { return nil }
-            let kinds: [String: String] = await columnKinds(keyspace: String(parts[0]), table: String(parts[1]))
+            let kinds: [String: String] = await schema.columnKinds(keyspace: String(parts[0]), table: String(parts[1]))
             if let words = StatementAdvice.onName(name, among: kinds.keys.sorted()) { return words }
-            return "The columns are \(kinds.keys.sorted().joined(separator: ", "))."
+            return kinds.isEmpty ? nil : "The columns are \(kinds.keys.sorted().joined(separator: ", "))."
         }
     }
 }

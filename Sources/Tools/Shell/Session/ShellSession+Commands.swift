@@ -49,7 +49,7 @@ extension ShellSession {
         case .showHost: await sayHost()
         case .showSession(let text):
             guard let identifier = UUID(text: text) else { return complain("'\(text)' is not a session") }
-            await showTrace(identifier, isPartial: true)
+            _ = await showTrace(identifier, isPartial: true)
         case .source(let path): await runFile(path)
         case .capture, .captureOff, .captureStatus: changeCapture(command)
         case .help(let topics): help(topics)
@@ -143,7 +143,7 @@ extension ShellSession {
         }
         let place: String? = errorPlace
         sourceDepth += 1
-        _ = await runScript(contents, source: full, takesRemainder: false)
+        _ = await runScript(contents, source: full, isArgument: false)
         sourceDepth -= 1
         errorPlace = place
     }

@@ -21,7 +21,7 @@ extension ShellSession {
                 : PlainRows.json(page.rows)
             show(text)
             if options.form == .csv, text.utf8.contains(CSVDialect().escape) { hasBackslashes = true }
-            guard let state = page.pagingState, let client else { return }
+            guard let state = page.pagingState, let client, capturePath != nil || !terminal.isOutputLost else { return }
             next.pagingState = state
             page = try await client.query(statement, options: next)
             shown.add(page)

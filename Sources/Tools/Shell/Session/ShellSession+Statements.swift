@@ -12,7 +12,7 @@ extension ShellSession {
             let isTraced: Bool = settings.isTracing && !readsTraces(statement)
             let sent: QueryOptions = queryOptions
             let result = try await client.query(statement, options: sent, isTraced: isTraced)
-            if case .schemaChange = result.outcome { schema.forget() }
+            if case .schemaChange = result.outcome { schema = SchemaNames(client) }
             var shown = Shown(result)
             if case .rows(let rows) = result.outcome {
                 if options.form != .table {
@@ -32,7 +32,9 @@ extension ShellSession {
                 )
             }
             showWarnings(shown.warnings)
-            for identifier in shown.tracingIDs { await showTrace(identifier, isPartial: false) }
+            for identifier in shown.tracingIDs {
+                guard await showTrace(identifier, isPartial: false) else { break }
+            }
         } catch {
             await complain(error, of: statement)
         }
@@ -88,15 +90,14 @@ extension ShellSession {
         show("\n")
         while true {
             let rows: ResultRows = page.rows
-            if !rows.isEmpty || count == 0 {
+            if !rows.isEmpty || count == 0 && page.pagingState == nil {
                 let wantsMore: Bool = await show(
                     rows, hasHeader: count == 0 || isInteractive, firstNumber: count + 1, &shown)
                 count += rows.count
                 guard wantsMore else { return show("(stopped after fetching \(count) rows)\n") }
             }
-            guard let state = page.pagingState, let client else { break }
+            guard let state = page.pagingState, let client, capturePath != nil || !terminal.isOutputLost else { break }
             if isInteractive, capturePath == nil, await !asksForMore(&shown) {
-                if pager == nil { break }
                 return show("(stopped after fetching \(count) rows)\n")
             }
             next.pagingState = state
@@ -119,8 +120,9 @@ extension ShellSession {
         if Task.isCancelled { return false }
         terminal.write("---MORE---")
         guard terminal.enterRawMode() else {
-            let line: [UInt8] = terminal.read()
-            return !line.isEmpty
+            // Any other line is the next statement of a pipe.
+            if inputLines.peek()?.isEmpty == true { _ = inputLines.next() }
+            return true
         }
         let keys: [UInt8] = terminal.read()
         terminal.leaveRawMode()
@@ -173,7 +175,7 @@ extension ShellSession {
         guard let first = columns.first, !first.table.isEmpty,
             columns.allSatisfy({ $0.table == first.table && $0.keyspace == first.keyspace })
         else { return [:] }
-        return await columnKinds(keyspace: first.keyspace, table: first.table)
+        return await schema.columnKinds(keyspace: first.keyspace, table: first.table)
     }
 
     func showWarnings(_ warnings: [String]) {

@@ -5,16 +5,17 @@ import Primitives
 
 /// Tracing sessions: read from the server's tables once they are complete, and drawn as a table.
 extension ShellSession {
-    /// Draws a session.
+    /// Draws a session; false if the user wants no further ones.
     ///
     /// - Parameter isPartial: whether a session that is not complete is drawn at once.
-    func showTrace(_ identifier: UUID, isPartial: Bool) async {
-        guard let client else { return complain("not connected") }
+    func showTrace(_ identifier: UUID, isPartial: Bool) async -> Bool {
+        guard let client else { return false }
         let reader: TraceReader = TraceReader(
             client: client, time: host.time, waitLimit: options.traceWaitLimit, painter: painter)
         do {
             guard let trace = try await reader.awaitTrace(identifier, isPartial: isPartial) else {
-                return complain("Session \(identifier) wasn't found.")
+                complain("Session \(identifier) wasn't found.")
+                return true
             }
             if trace.microseconds == nil, !isPartial {
                 let words: String =
@@ -29,9 +30,10 @@ extension ShellSession {
                 table.width > width
                 ? reader.drawn(table, trace, fitting: width)
                 : "\n" + table.drawn(hasHeader: true, hasLastBlank: isInteractive) + "\n"
-            _ = show(table: "\n\(title)\(identifier)\n" + drawn, isFitted: settings.isExpandedWhenWide)
+            return show(table: "\n\(title)\(identifier)\n" + drawn, isFitted: settings.isExpandedWhenWide)
         } catch {
             complain("Unable to fetch query trace: \(ErrorText.text(error))")
+            return !Task.isCancelled
         }
     }
 }

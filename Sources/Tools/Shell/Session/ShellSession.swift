@@ -43,8 +43,8 @@ package actor ShellSession {
     let host: Host
     var settings: Settings
     var user: String?
-    var client: CQLSession?
-    var schema = SchemaNames()
+    var client: CQLSession? { didSet { schema = SchemaNames(client) } }
+    var schema: SchemaNames = SchemaNames(nil)
     var capturePath: String?
     var historyEntries: [String] = []
     /// Before the errors of an entry: where it comes from and its line; nil when a person typed it.
@@ -123,7 +123,12 @@ package actor ShellSession {
         wanted.connection.driverVersion = options.shellVersion
         let made = try await CQLSession.connect(
             toHost: options.hostName, port: options.port, options: wanted, host: host)
-        if let keyspace { _ = try await made.query("USE \(ShellSession.quotedName(keyspace))") }
+        do {
+            if let keyspace { _ = try await made.query("USE \(ShellSession.quotedName(keyspace))") }
+        } catch {
+            made.close()
+            throw error
+        }
         return made
     }
 
@@ -147,11 +152,11 @@ package actor ShellSession {
 
     /// Executes a whole text.
     ///
-    /// - Parameter takesRemainder: whether the last statement may lack its semicolon.
-    package func runScript(_ contents: [UInt8], source: String, takesRemainder: Bool) async -> Outcome {
+    /// - Parameter isArgument: whether it is the text of `-e`, which is UTF-8 and may lack its last semicolon.
+    package func runScript(_ contents: [UInt8], source: String, isArgument: Bool) async -> Outcome {
         var lines = LineSplitter()
         do throws(UnreadableText) {
-            lines.append(try ExplainingDecoder.decode(contents, options.encoding))
+            lines.append(try ExplainingDecoder.decode(contents, isArgument ? nil : options.encoding))
         } catch {
             complain(ShellSession.words(error, source) + ". No statements were executed.")
             return .failed
@@ -169,9 +174,10 @@ package actor ShellSession {
                 reader.skip(lineCount: rows.count)
             }
         }
+        let endsInComment: Bool = reader.isInsideComment
         if let rest = reader.takeRemainder() {
             if await stops(atLine: rest.line, of: source) { return .failed }
-            if takesRemainder {
+            if isArgument, !endsInComment {
                 _ = await submit(rest, source: source)
             } else {
                 await finishStatements()
@@ -213,6 +219,7 @@ package actor ShellSession {
             await run(statementOrCopy: entry.text)
         }
         await finishPager()
+        if let failure = terminal.takeOutputFailure() { complain("The output is incomplete: \(failure)") }
         return complaintCount == before ? .succeeded : .failed
     }
 
@@ -245,9 +252,9 @@ package actor ShellSession {
     }
 
     /// Says why no more of the input is executed.
-    package func complainOfInput(_ fault: UnreadableText) {
+    package func complainOfInput(_ fault: UnreadableText, fromLine line: Int) {
         errorPlace = nil
-        complain(ShellSession.words(fault, "<stdin>") + ". The rest was not executed.")
+        complain(ShellSession.words(fault, "<stdin>") + ". Nothing from line \(line) on was executed.")
     }
 
     package func complainOfRemainder(_ entry: ScriptReader.Entry, source: String?) {

@@ -19,7 +19,8 @@ package enum StatementAdvice {
         guard let shown = isEnd ? lines.last : lines.indices.contains(line - 1) ? lines[line - 1] : nil else {
             return nil
         }
-        let before = String(decoding: Array(shown.utf16.prefix(isEnd ? shown.utf16.count : column)), as: UTF16.self)
+        let before = String(
+            decoding: Array(shown.utf16.prefix(isEnd ? shown.utf16.count : max(0, column))), as: UTF16.self)
         let word = String(shown.dropFirst(before.count).prefix { Completion.isWordCharacter($0) })
         // What stands behind the place may be a password.
         let visible: String = hasPassword ? before + word : String(shown)

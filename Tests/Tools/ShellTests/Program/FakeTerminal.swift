@@ -85,6 +85,10 @@ final class FakeTerminal: ShellTerminal {
         state.withLock { $0.output += text }
     }
 
+    var isOutputLost: Bool { false }
+
+    func takeOutputFailure() -> DiskError? { nil }
+
     func writeError(_ text: String) {
         state.withLock { $0.errors += text }
     }

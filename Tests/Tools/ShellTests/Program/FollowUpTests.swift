@@ -90,4 +90,13 @@ import Testing
         let lwt = availability(["ONE": true, "QUORUM": false, "SERIAL": false], isConditional: true)
         #expect(try errors(Self.read, .error(Self.unavailable), view: lwt).last?.hasPrefix("No level") == true)
     }
+
+    @Test func aLongListOfLevelsIsWrapped() throws {
+        let view = availability([
+            "ANY": true, "ONE": true, "LOCAL_ONE": true, "TWO": true, "THREE": true, "LOCAL_QUORUM": true,
+            "EACH_QUORUM": true, "QUORUM": false,
+        ])
+        let advice = try errors(Self.read, .error(Self.unavailable), view: view).dropFirst()
+        #expect(advice.last == "EACH_QUORUM" && advice.allSatisfy { $0.count <= 80 })
+    }
 }

@@ -79,4 +79,9 @@ import Testing
         dump(options.credentials, to: &text)
         #expect(text.contains("anna") && !text.contains("s3cret"))
     }
+
+    @Test func aNamedFileWithoutCredentialsGetsAWarning() throws {
+        #expect(try find(settings: "[authentication]\ncredentials = absent").warnings.count == 1)
+        #expect(try find(credentialsFile: "a", files: FakeFiles(["a": "username = anna"])).warnings.count == 1)
+    }
 }

@@ -1,6 +1,8 @@
 import Shell
 import Testing
 
+@testable import DriverTests
+
 @Suite struct PromptTests {
     @Test(arguments: [
         ("USE\ra;\rEDIT\r", ["USE\na", "USE\nb"]), ("USE a;\u{18}\u{05}", ["USE b"]), ("USE a\r\\e\r;\r", ["USE b"]),
@@ -43,5 +45,33 @@ import Testing
     @Test func anErrorStopsAPasteButNotTheShell() throws {
         let keys: [String] = ["ON ERROR STOP\r", "\u{1B}[200~USE bad;\rUSE a;\r\u{1B}[201~", "USE b;\r"]
         #expect(try ShellRun(FakeTerminal(keys, isTerminal: true)).statements == ["USE bad", "USE b"])
+    }
+
+    @Test(arguments: ["'", "$$", "\""])
+    func lineBreaksInQuotesAreRecalledAlsoInTheNextSession(quote: String) throws {
+        let (files, text) = (FakeFiles(), "INSERT \(quote)a\n\nb\(quote)")
+        let first = try ShellRun(FakeTerminal([text + ";\r\u{1B}[A\r"], isTerminal: true), files: files)
+        let second = try ShellRun(FakeTerminal(["\u{1B}[A\r"], isTerminal: true), files: files)
+        #expect(first.statements + second.statements == [text, text, text])
+    }
+
+    @Test func theHistoryOfAnotherShellIsKept() throws {
+        let (files, path) = (FakeFiles(), "/home/.martlet/history")
+        _ = try ShellRun(
+            FakeTerminal(["USE a;\rexit\r"], isTerminal: true), files: files,
+            answer: { _ in
+                try? files.append(Array("USE b;\n".utf8), to: path)
+                return .void
+            })
+        #expect(files.text(path) == "USE a;\nUSE b;\nexit\n")
+    }
+
+    @Test func aLoginInsideAnUnfinishedStatementIsSecret() {
+        #expect(LineHistory.hasPassword("USE k\nLOGIN anna 'secret';"))
+        #expect(!LineHistory.hasPassword("SELECT * FROM t WHERE\nlogin = 'anna';"))
+    }
+
+    @Test func anUnfinishedStatementIsReportedAtTheEndOfInput() throws {
+        #expect(try ShellRun(FakeTerminal(["USE k\r"], isTerminal: true)).errors.contains("Incomplete statement"))
     }
 }

@@ -89,4 +89,44 @@ import Testing
         #expect(lines.allSatisfy { $0.count <= 80 } && advice.contains("NO-BREAK SPACE"))
         #expect(lines[0].firstIndex(of: "\u{A0}") == lines[1].firstIndex(of: "^"))
     }
+
+    @Test(arguments: [false, true])
+    func anUnclosedCommentFailsTheScript(isArgument: Bool) throws {
+        let text = "USE\na; /* note\nUSE b;\n"
+        let run = try ShellRun(FakeTerminal([text]), options: { $0.statements = isArgument ? text : nil })
+        #expect(run.status == 2 && run.statements == ["USE\na"])
+        #expect(run.errors.hasPrefix("<stdin>:2:") && run.errors.contains("A comment is not closed"))
+    }
+
+    @Test(arguments: ["LOCAL QUORUM", "LOCAL-QUORUM", "", "ALL EXIT", "ALL /* note */"])
+    func aBatchStaysWholeWhateverItsLevel(level: String) throws {
+        let batch = "BEGIN BATCH\nINSERT a;\nINSERT b;\nAPPLY BATCH"
+        let run = try ShellRun(FakeTerminal(["CONSISTENCY \(level) \(batch);\n"]))
+        let isValid: Bool = level.contains("note")
+        #expect(run.statements == (isValid ? [batch] : []) && run.status == (isValid ? 0 : 2))
+    }
+
+    @Test(arguments: ["/* a\nb */ PAGING OFF", "PAGING OFF /* a\nb */", "HELP EXIT -- a", "CONSISTENCY ALL-- use it"])
+    func commentsMaySurroundACommand(command: String) throws {
+        let run = try ShellRun(FakeTerminal([command + "\nUSE k;\n"]))
+        #expect(run.status == 0 && run.statements == ["USE k"])
+    }
+
+    @Test func anEmptyFirstPageHasNoHeaderOfItsOwn() throws {
+        let run = try ShellRun(
+            FakeTerminal(["SELECT v;\n"]),
+            answer: {
+                $0.pagingState == nil ? .rows([("v", .text)], [], pagingState: [1]) : .rows([("v", .text)], [[[0x61]]])
+            })
+        #expect(run.output == "\n v\n---\n a\n\n(1 rows)\n")
+    }
+
+    @Test func useLeavesADroppedKeyspaceAfterReconnecting() throws {
+        let run = try ShellRun(
+            FakeTerminal(["USE a; SELECT 1; USE b;\n"]),
+            answer: {
+                $0.text == "SELECT 1" ? .hangUp : .keyspace($0.text == "USE a" ? "bad" : "b")
+            })
+        #expect(run.statements.last == "USE b")
+    }
 }

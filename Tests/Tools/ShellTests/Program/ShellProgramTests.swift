@@ -318,7 +318,14 @@ import Testing
         let terminal = FakeTerminal(["SELECT * FROM pages;\r", "q", "\u{04}"], isTerminal: true)
         let run = try run(terminal) { $0.isColored = false }
         #expect(run.output.contains("---MORE---"))
-        #expect(run.output.contains("(1 rows)\n"))
+        #expect(run.output.contains("(stopped after fetching 1 rows)\n"))
+    }
+
+    @Test func pagingDoesNotConsumeTheStatementsOfAPipe() throws {
+        let run = try run(FakeTerminal(["SELECT * FROM pages;\n", "SELECT * FROM pages;\n"])) {
+            $0.isTerminalForced = true
+        }
+        #expect(run.output.ranges(of: "(2 rows)").count == 2)
     }
 
     @Test func theLevelsOfTheSessionAreShown() throws {

@@ -1,28 +1,24 @@
 import CQL
 import DataModel
 import Driver
-import Environment
 
-/// Names of the schema, fetched when a completion or a colour first needs them.
-struct SchemaNames {
-    var keyspaces: [String]?
-    var tables: [String: [String]] = [:]
+/// Names of the schema, fetched when a completion, a suggestion or a colour first needs them.
+actor SchemaNames {
+    private let client: CQLSession?
+    private var keyspaces: [String]?
+    private var tables: [String: [String]] = [:]
     /// For each table, the kind of each column.
-    var columns: [String: [String: String]] = [:]
+    private var columns: [String: [String: String]] = [:]
 
-    /// After a change of the schema everything is fetched anew.
-    mutating func forget() {
-        self = SchemaNames()
+    init(_ client: CQLSession?) {
+        self.client = client
     }
-}
 
-extension ShellSession {
-    /// What could stand at the cursor.
-    package func candidates(for subject: Completion.Subject, startingWith prefix: String = "") async -> [String] {
+    func candidates(for subject: Completion.Subject) async -> [String] {
         switch subject {
         case .keywords(let words): return words
         case .keyspaces: return quoted(await keyspaceNames())
-        case .files: return await filePaths(prefix)
+        case .files: return []
         case .roles: return quoted(await names("LIST ROLES", []))
         case .tables(let keyspace?): return quoted(await tableNames(keyspace))
         case .tables(nil):
@@ -46,43 +42,30 @@ extension ShellSession {
         return quoted(await names("SELECT \(selection) WHERE keyspace_name = ?", [keyspace]))
     }
 
-    /// The files and folders in the folder of a path; folders end with a slash.
-    private func filePaths(_ prefix: String) async -> [String] {
-        let folder = String(prefix.reversed().drop { $0 != "/" }.reversed())
-        let place: String = folder.isEmpty ? "." : expanded(folder)
-        guard let names = try? await host.disk.list(place) else { return [] }
-        var paths: [String] = []
-        for name in names where (folder + name).hasPrefix(prefix) && (!name.hasPrefix(".") || prefix.hasSuffix(".")) {
-            let isFolder: Bool = (try? await host.disk.kind(of: place + "/" + name)) == .directory
-            paths.append(folder + name + (isFolder ? "/" : ""))
-        }
-        return paths
-    }
-
     func keyspaceNames() async -> [String] {
-        if let known = schema.keyspaces { return known }
+        if let known = keyspaces { return known }
         let stored: [String] = await names("SELECT keyspace_name FROM system_schema.keyspaces", [])
         let virtual: [String] = await names("SELECT keyspace_name FROM system_virtual_schema.keyspaces", [])
         let all: [String] = stored + virtual
-        schema.keyspaces = all
+        keyspaces = all
         return all
     }
 
     func tableNames(_ keyspace: String) async -> [String] {
-        if let known = schema.tables[keyspace] { return known }
+        if let known = tables[keyspace] { return known }
         var all: [String] = []
         for source in ["system_schema.tables", "system_virtual_schema.tables"] {
             all += await names("SELECT table_name FROM \(source) WHERE keyspace_name = ?", [keyspace])
         }
         all += await names("SELECT view_name FROM system_schema.views WHERE keyspace_name = ?", [keyspace])
-        schema.tables[keyspace] = all
+        tables[keyspace] = all
         return all
     }
 
     /// The kind of each column of a table, by its name.
     func columnKinds(keyspace: String, table: String) async -> [String: String] {
         let key: String = "\(keyspace).\(table)"
-        if let known = schema.columns[key] { return known }
+        if let known = columns[key] { return known }
         let source: String = keyspace.hasPrefix("system_v") ? "system_virtual_schema" : "system_schema"
         let text: String = "SELECT column_name, kind FROM \(source).columns WHERE keyspace_name = ? AND table_name = ?"
         var kinds: [String: String] = [:]
@@ -93,7 +76,7 @@ extension ShellSession {
                 kinds[name] = kind
             }
         }
-        schema.columns[key] = kinds
+        columns[key] = kinds
         return kinds
     }
 

@@ -1,0 +1,23 @@
+import Environment
+
+extension ShellSession {
+    /// What could stand at the cursor.
+    package func candidates(for subject: Completion.Subject, startingWith prefix: String = "") async -> [String] {
+        if subject == .files { return await filePaths(prefix) }
+        // Other clients change the schema, so nothing is cached. Ctrl-C cannot end this wait, so it is short.
+        return await followUp { await SchemaNames($0).candidates(for: subject) } ?? []
+    }
+
+    /// The files and folders in the folder of a path; folders end with a slash.
+    private func filePaths(_ prefix: String) async -> [String] {
+        let folder = String(prefix.reversed().drop { $0 != "/" }.reversed())
+        let place: String = folder.isEmpty ? "." : expanded(folder)
+        guard let names = try? await host.disk.list(place) else { return [] }
+        var paths: [String] = []
+        for name in names where (folder + name).hasPrefix(prefix) && (!name.hasPrefix(".") || prefix.hasSuffix(".")) {
+            let isFolder: Bool = (try? await host.disk.kind(of: place + "/" + name)) == .directory
+            paths.append(folder + name + (isFolder ? "/" : ""))
+        }
+        return paths
+    }
+}
