@@ -25,6 +25,7 @@ struct CopyDryRun {
     let client: CQLSession
     let table: CopyTable
     let header: CopyHeader
+    let prefix: LevelPrefix?
 
     func run(_ given: CopyCommand, in session: isolated ShellSession) async throws {
         var command: CopyCommand = given
@@ -159,7 +160,9 @@ struct CopyDryRun {
         let columns: String = command.columns.map(Identifier.quotedIfNeeded).joined(separator: ", ")
         let source: String = command.path.map(Identifier.stringLiteral) ?? "STDIN"
         let clause: String = CopySetting.clause(command.options.stated.filter { $0.name != "dryrun" })
-        return "COPY \(name)\(columns.isEmpty ? "" : " (\(columns))") FROM \(source)"
+        var level: String = ""
+        for case .consistency(let given?) in prefix?.commands ?? [] { level = "CONSISTENCY \(given.name) " }
+        return "\(level)COPY \(name)\(columns.isEmpty ? "" : " (\(columns))") FROM \(source)"
             + (clause.isEmpty ? ";" : " WITH \(clause);")
     }
 }

@@ -157,7 +157,7 @@ struct CopyInput {
             reader.append(try decoder.decode(bytes, isLast: bytes.isEmpty))
             isFinished = bytes.isEmpty
         case .lines(let lines):
-            if let line = lines.nextRow() { return reader.append(Array((line + "\n").utf8)) }
+            if let line = lines.nextRow() { return reader.append(Array((line + lines.lineEnd).utf8)) }
             if let fault = lines.fault {
                 throw CopyCommand.Fault(
                     message: "Can't read the input: \(fault.words { "--encoding \($0.rawValue)" })")

@@ -14,12 +14,17 @@ struct InputRows {
             inputLines.isInsideRows = wasInsideRows
         }
         inputLines.isInsideRows = false
-        inputLines.put(Array((rows.joined(separator: "\n") + "\n").utf8))
+        inputLines.put(Array(rows.joined().utf8))
         return await session.submit(entry, source: source)
     }
 
-    func begin() {
-        inputLines.discardRows(waits: true)
+    func begin(in session: isolated ShellSession) {
+        if inputLines.isInsideRows {
+            inputLines.discardRows(waits: true)
+            if inputLines.peek() == nil {
+                session.complain("No input is left after the rows of the previous COPY. End those with a line \\.")
+            }
+        }
         inputLines.isInsideRows = true
     }
 
@@ -31,8 +36,9 @@ struct InputRows {
             || hasFailed && session.settings.stopsOnError
         {
             // The input may be endless, so it is skipped only if another COPY needs what follows.
-            inputLines.isInsideRows = hasFailed
-        } else if !hasFailed, isStatementNext() {
+            return
+        }
+        if !hasFailed, isStatementNext() {
             discardRowsIfTerminated()
         } else {
             inputLines.discardRows(waits: true)
@@ -73,13 +79,14 @@ struct InputRows {
 }
 
 extension LineSplitter {
-    /// Takes the lines after a COPY FROM STDIN up to and including `\.`; none if the script has no such line.
+    /// Takes the lines after a COPY FROM STDIN up to and including `\.`, with their ends; none if the script has no such line.
     mutating func takeRows(of entry: ScriptReader.Entry) -> [String] {
         guard CopyCommand.readsInput(LevelPrefix(entry.text)?.statement ?? entry.text) else { return [] }
         var (rest, rows): (LineSplitter, [String]) = (self, [])
-        while rows.last != "\\." {
+        while true {
             guard let line = rest.next() else { return [] }
-            rows.append(line)
+            rows.append(line + rest.lineEnd)
+            if line == "\\." { break }
         }
         self = rest
         return rows

@@ -5,7 +5,7 @@ import Environment
 
 /// COPY: finds the table and its columns, and starts the export, import or dry run.
 extension ShellSession {
-    func copy(_ command: CopyCommand) async {
+    func copy(_ command: CopyCommand, prefix: LevelPrefix?) async {
         guard let client else { return complain("not connected") }
         guard let keyspace = command.keyspace ?? client.keyspace else {
             return complain("No keyspace specified and no current keyspace")
@@ -35,7 +35,7 @@ extension ShellSession {
                 let header = CopyHeader(
                     table: table.shownName, known: known, listed: columns, skipped: command.options.skippedColumns)
                 if command.options.isDryRun {
-                    let dryRun: CopyDryRun = CopyDryRun(client: client, table: table, header: header)
+                    let dryRun: CopyDryRun = CopyDryRun(client: client, table: table, header: header, prefix: prefix)
                     return try await dryRun.run(command, in: self)
                 }
                 var input: CopyInput = try await copyInput(command, header, &table)

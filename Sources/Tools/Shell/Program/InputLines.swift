@@ -21,6 +21,9 @@ package final class InputLines: Sendable {
     /// Why the input has ended before its end: what came next is no text.
     package var fault: UnreadableText? { state.withLock { $0.fault } }
 
+    /// How the last line ended. Inside a quoted CSV field, that is part of the value.
+    var lineEnd: String { state.withLock { $0.lines.lineEnd } }
+
     /// A line that has come already.
     func buffered() -> String? {
         state.withLock { $0.lines.next() }
@@ -102,6 +105,8 @@ struct LineSplitter {
     private var bytes: [UInt8] = []
     private var start = 0
     private var isFinished = false
+    /// How the last line ended.
+    private(set) var lineEnd: String = "\n"
 
     mutating func append(_ more: [UInt8]) {
         if start > 0 {
@@ -132,6 +137,7 @@ struct LineSplitter {
         guard let end = found ?? (isFinished ? bytes.count : nil) else { return nil }
         var line: ArraySlice<UInt8> = bytes[start..<end]
         if line.last == UInt8(ascii: "\r") { line = line.dropLast() }
+        lineEnd = line.endIndex < end ? "\r\n" : "\n"
         start = min(end + 1, bytes.count)
         return String(decoding: line, as: UTF8.self)
     }

@@ -208,7 +208,7 @@ package actor ShellSession {
         startPager(isWanted: isInteractive && source == nil && settings.isPaging && options.form == .table)
         let prefix: LevelPrefix? = LevelPrefix(entry.text)
         let readsRows: Bool = CopyCommand.readsInput(prefix?.statement ?? entry.text)
-        if readsRows { inputRows.begin() }
+        if readsRows { inputRows.begin(in: self) }
         defer { if readsRows { inputRows.end(hasFailed: complaintCount != before, in: self) } }
         if let prefix {
             await run(prefix)
@@ -233,14 +233,14 @@ package actor ShellSession {
             default: return await run(command)
             }
         }
-        await run(statementOrCopy: prefix.statement)
+        await run(statementOrCopy: prefix.statement, prefix: prefix)
     }
 
-    private func run(statementOrCopy text: String) async {
+    private func run(statementOrCopy text: String, prefix: LevelPrefix? = nil) async {
         switch CopyCommand.parse(text, defaults: options.configuration, keyspace: client?.keyspace) {
         case .success(let command):
             await finishPager()
-            await copy(command)
+            await copy(command, prefix: prefix)
         case .failure(let fault): complain(fault.message)
         case nil: await run(statement: text)
         }

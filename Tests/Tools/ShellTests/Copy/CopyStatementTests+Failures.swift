@@ -87,4 +87,22 @@ extension CopyStatementTests {
             ["COPY ks.t TO '/a' WITH MAXOUTPUTSIZE = 1;"], files: ["/a.2": "old"], rows: [[[0, 0, 0, 1], nil]])
         #expect(run.errors.contains("'/a.2' and files with higher numbers"))
     }
+
+    @Test func theRowsAfterMaxRowsDoNotGoToTheNextCopy() throws {
+        let statements: String = "COPY ks.t FROM STDIN WITH MAXROWS = 1; COPY ks.t FROM STDIN;"
+        let ended = try run(["1,a\n2,b\n\\.\n3,c\n"], statements: statements)
+        #expect(ended.status == 0 && keysAndTexts(ended.log) == ["1 a", "3 c"])
+        #expect(try run(["1,a\n2,b\n"], statements: statements).errors.contains("No input is left"))
+    }
+
+    @Test func aLineBreakInAFieldOfStandardInputIsKept() throws {
+        let script: String = "COPY ks.t FROM STDIN;\r\n1,\"a\r\nb\nc\"\r\n\\.\r\n"
+        #expect(try keysAndTexts(run([script]).log) == ["1 a\r\nb\nc"])
+        #expect(try keysAndTexts(run([], statements: script).log) == ["1 a\r\nb\nc"])
+    }
+
+    @Test func aDryRunRepeatsTheConsistencyLevel() throws {
+        let run = try run(["CONSISTENCY ALL COPY ks.t FROM '/a' WITH DRYRUN = true;"], files: ["/a": "1,a\n"])
+        #expect(run.output.hasSuffix("  CONSISTENCY ALL COPY ks.t FROM '/a';\n"))
+    }
 }

@@ -19,7 +19,7 @@ import Testing
         _ script: [String], files: [String: String] = [:], bytes: [String: [UInt8]] = [:],
         stored: FakeFiles = FakeFiles(), rows: [[[UInt8]?]] = [], interruptedAt interruption: Int? = nil,
         isTerminal: Bool = false,
-        isEndless: Bool = false, keyType: CQLType = .int,
+        isEndless: Bool = false, keyType: CQLType = .int, statements: String? = nil,
         refusing: @escaping @Sendable ([[UInt8]?]) -> Bool = { _ in false }
     ) throws -> (status: Int32, output: String, errors: String, files: FakeFiles, log: Log) {
         let log = Log()
@@ -59,6 +59,7 @@ import Testing
         let fake = try FakeWorld(behaviour)
         var options = ShellOptions()
         options.hostName = fake.address.hostText
+        options.statements = statements
         let chosen: ShellOptions = options
         let status = try fake.run { host in
             try await host.disk.createDirectory("/d")
