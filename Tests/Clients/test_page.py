@@ -126,6 +126,26 @@ def test_the_page_shows_a_killed_node_and_notices_that_its_own_hangs(three_nodes
     page.wait_for("#age", "Live")
 
 
+def test_a_node_that_refuses_clients_or_is_drained_is_not_healthy(make_node, page):
+    node = make_node().start()
+    open_dashboard(page, node.admin_port)
+    page.wait_for("#health", "The node is healthy.")
+    ask(node, "/binary/disable", {})
+    page.wait_for("#health.bad", "is not accepting clients")
+    page.wait_for("#nodes .badge", "impaired")
+    ask(node, "/drain", {})
+    page.wait_for("#health.bad", "The node is drained.")
+    page.wait_for("#nodes .badge", "unknown")
+    assert ask(node, "/history")[0] == 503
+
+
+def test_the_page_says_how_many_tables_it_leaves_out(node, session, new_table, page):
+    for _ in range(21):
+        session.execute(f"INSERT INTO {new_table('k int PRIMARY KEY')} (k) VALUES (1)")
+    open_dashboard(page, node.admin_port)
+    page.wait_for("#tables", "The top 20 of")
+
+
 def test_a_running_node_is_not_drawn_as_an_outage(node, page):
     open_dashboard(page, node.admin_port)
     # Node a has not begun the newest interval. Node b saw it down, and restarted before it saw it up.
@@ -139,6 +159,8 @@ def test_a_running_node_is_not_drawn_as_an_outage(node, page):
     page.evaluate(f"var given = new ClusterHistory({json.dumps(answer)}, 3000)")
     assert page.evaluate("given.outages(given.nodes[0], given.slots())") == [[610, 620]]
     assert page.evaluate("[2400, 2700].map((start) => given.nodes[0].samples.get(start).duration_ms)") == [300_000, 200_000]
+    answer["nodes"][0]["samples"] = [[2400, 600_000], [2700, 5000]]
+    assert page.evaluate(f"new ClusterHistory({json.dumps(answer)}, 3000).nodes[0].samples.get(2400).duration_ms") == 600_000
 
 
 def test_a_repair_is_one_task(node, page):

@@ -74,11 +74,11 @@ final class LiveAdministration: NodeAdministration {
                 lifecycle, time: time, uptime: uptime, memory: memory, stalls: stalls, certificates: certificates,
                 statistics: statistics
             ).routes,
-            NetworkRoutes(lifecycle).routes, HistoryRoutes(lifecycle).routes,
+            NetworkRoutes(lifecycle).routes, HistoryRoutes(lifecycle, draining: draining).routes,
             DashboardRoutes(
                 lifecycle, time: time, uptime: uptime, memory: memory, operations: operations,
                 slowRequests: slowRequests, statistics: statistics, cluster: cluster, membership: membership,
-                repairs: repairs
+                repairs: repairs, draining: draining
             ).routes,
         ]
         self.routes = Array(groups.joined())

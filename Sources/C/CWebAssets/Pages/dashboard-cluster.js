@@ -14,6 +14,10 @@ function absence(node) {
   return recorded?.status === "ok" && Math.min(recorded.age ?? Infinity, recorded.uptime) >= staleSeconds ? "stalled" : null;
 }
 
+// What is wrong with a node that is running; null if nothing is.
+const impairment = (node) => node.condition ??
+  (!absence(node) && past?.node(node.host_id)?.refuses_clients ? "is not accepting clients (nodetool enablebinary)" : null);
+
 function healthFindings() {
   if (problems.overview) {
     return [problems.overview, ...(overview ? [`The figures are from ${moment(overview.now_ms / 1000)}.`] : [])];
@@ -27,7 +31,7 @@ function healthFindings() {
   const errors = errorKinds.map((kind) => [kind[1], combined(currentSamples(), perSecond([kind]), sum)])
     .filter(([, value]) => value > 0).map(([label, value]) => `${label} ${rate(value)}/s`);
   if (errors.length > 0) findings.push(`Requests are failing: ${errors.join(", ")}.`);
-  findings.push(...overview.nodes.filter((node) => node.condition).map((node) => `${node.address} ${node.condition}.`));
+  findings.push(...overview.nodes.filter(impairment).map((node) => `${node.address} ${impairment(node)}.`));
   if (overview.slowed_shards > 0) findings.push("Writes are throttled because compaction is falling behind.");
   if (problems.history) findings.push(`The metrics cannot be updated. ${problems.history}`);
   return findings;
@@ -65,7 +69,7 @@ function showFigures() {
 }
 
 function nodeState(node) {
-  const recorded = past?.node(node.host_id), fault = absence(node) ?? (node.condition ? "impaired" : null);
+  const recorded = past?.node(node.host_id), fault = absence(node) ?? (impairment(node) ? "impaired" : null);
   const words = [fault, node.state === "normal" ? null : node.state].filter(isKnown).join(", ") || "up";
   const isLive = !problems.overview && !absence(node) && past?.isCurrent(recorded);
   const note = isLive ? `for ${span(recorded.uptime + past.elapsed)}`

@@ -26,10 +26,10 @@ class ClusterHistory {
   constructor(answer, range, earlier) {
     const named = (row) => Object.fromEntries(answer.columns.map((name, index) => [name, row[index]]));
     // A long interval that has ended counts in full, or the load that failed over from a node would be in the total twice.
-    // A node whose clock differs may still be filling it.
+    // A node whose clock differs may still be filling it, and one whose clock was set back has filled it twice.
     const point = (row, node) => answer.step > sampleSeconds && row[0] + answer.step + sampleSeconds <= answer.now &&
       !(this.isCurrent(node) && row === node.samples.at(-1))
-      ? { ...named(row), duration_ms: answer.step * 1000 } : named(row);
+      ? { ...named(row), duration_ms: Math.max(named(row).duration_ms, answer.step * 1000) } : named(row);
     Object.assign(this, { range, step: answer.step, asOf: answer.now, events: answer.events, receivedAt: Date.now() });
     this.loadedAt = earlier?.loadedAt ?? answer.now;
     this.nodes = answer.nodes.map((node) => {

@@ -46,7 +46,8 @@ async function showTables() {
     ["data", (each) => bytes(each.size + each.memtable_size)], ["in memtables", (each) => bytes(each.memtable_size)],
     ["SSTables", (each) => count(each.files)], ["reads", (each) => count(each.reads)],
     ["reads/s", growth("reads")], ["writes", (each) => count(each.writes)], ["writes/s", growth("writes")],
-    ["tombstones per read", (each) => count(each.tombstones)]], answer.tables, "There are no tables."));
+    ["tombstones per read", (each) => count(each.tombstones)]], answer.tables, "No table has data on this node."),
+    answer.in_use > answer.tables.length ? make("small", {}, `The top ${answer.tables.length} of ${answer.in_use} tables in use.`) : "");
 }
 
 function showSlow() {

@@ -33,7 +33,9 @@ function showCluster() {
 async function refreshOverview() {
   const wasLive = Boolean(overview) && !problems.overview;
   try {
-    overview = await ask("/overview");
+    const answer = await ask("/overview");
+    if (answer.drain) throw new Error(`The node is ${answer.drain}. Restart it, or open another node's dashboard.`);
+    overview = answer;
     overviewAt = Date.now();
     problems.overview = null;
   } catch (error) { problems.overview = error.message; }

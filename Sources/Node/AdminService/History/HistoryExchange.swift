@@ -1,5 +1,6 @@
 import Cluster
 import Environment
+import Logging
 import Primitives
 
 /// Sends samples to other nodes and fetches their histories.
@@ -10,6 +11,8 @@ struct HistoryExchange: Sendable {
     let messenger: any Messenger
     let liveness: Liveness
     let members: [Member]
+    let failures: HistoryFailures
+    let log: Logger
     /// The clock that the times of queries and answers refer to; nil for that of the node that recorded them.
     var clock: (any TimeSource)?
 
@@ -53,10 +56,16 @@ struct HistoryExchange: Sendable {
     /// The most complete excerpt that a mirror has; nil if none has any.
     func fetchMirrored(_ query: HistoryQuery) async -> HistoryExcerpt? {
         var found: [HistoryExcerpt] = []
-        for mirror in mirrors(of: query.node) {
-            // A mirror may be down too, or run an earlier release. The result is a gap in the charts.
-            guard let excerpt: HistoryExcerpt = try? await fetch(query, from: mirror) else { continue }
-            if excerpt.latest != nil { found.append(excerpt) }
+        for mirror in mirrors(of: query.node) where liveness.isAlive(mirror) {
+            let excerpt: HistoryExcerpt? = await failures.attempt(.fetch(mirror: mirror), log) {
+                do {
+                    return try await fetch(query, from: mirror)
+                } catch MessageFailure.refused(_, TransportFailure.noHandler, _) {
+                    // A node that is starting, or runs an earlier release, has mirrored nothing.
+                    return nil
+                }
+            }
+            if let excerpt, excerpt.latest != nil { found.append(excerpt) }
         }
         return found.max { $0.samples.count < $1.samples.count }
     }

@@ -20,7 +20,7 @@ struct HistoryRecorder: Sendable {
     private let local: NodeID
     private var sampler: MetricSampler
     private var members: [Member]
-    private var isSaveFailing: Bool = false
+    private let failures: HistoryFailures = HistoryFailures()
 
     private static let magic: UInt32 = 0x4D4C_4D48
     private static let samplesPerSave: Int = 12
@@ -51,7 +51,9 @@ struct HistoryRecorder: Sendable {
     }
 
     private var exchange: HistoryExchange {
-        HistoryExchange(messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members)
+        HistoryExchange(
+            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members, failures: failures,
+            log: parts.log)
     }
 
     private mutating func run() async {
@@ -61,8 +63,7 @@ struct HistoryRecorder: Sendable {
         var count: Int = 0
         while await waitForEndOfInterval() {
             followRing()
-            // Sampling fails only while the node stops.
-            guard let sample: MetricSample = try? await sampler.sample(parts) else { continue }
+            guard let sample: MetricSample = await sampler.sample(parts, failures) else { continue }
             if count == 0 { await recoverUnsavedSamples() }
             store.add(sample)
             exchange.publish(sample, of: local)
@@ -118,17 +119,7 @@ struct HistoryRecorder: Sendable {
         }
     }
 
-    private mutating func save() async {
-        do {
-            try await file.write(store.own.bytes)
-            isSaveFailing = false
-        } catch {
-            if !isSaveFailing {
-                parts.log.warning(
-                    "Cannot save the dashboard's history; a restart loses it unless a retry succeeds",
-                    metadata: ["path": "\(file.path)", "reason": "\(StorageFailure.words(error))"])
-            }
-            isSaveFailing = true
-        }
+    private func save() async {
+        await failures.attempt(.save(path: file.path), parts.log) { try await file.write(store.own.bytes) }
     }
 }

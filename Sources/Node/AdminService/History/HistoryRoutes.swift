@@ -2,6 +2,7 @@ import Administration
 import Cluster
 import DataModel
 import Environment
+import Logging
 import NodeCore
 import Primitives
 
@@ -20,9 +21,12 @@ struct HistoryRoutes: Sendable {
     }
 
     private let source: PartsSource<any HistoryParts>
+    private let draining: DrainState
+    private let failures: HistoryFailures = HistoryFailures()
 
-    init(_ lifecycle: NodeLifecycle) {
+    init(_ lifecycle: NodeLifecycle, draining: DrainState) {
         self.source = PartsSource(lifecycle) { $0 }
+        self.draining = draining
     }
 
     var routes: [AdminRoute] {
@@ -31,13 +35,16 @@ struct HistoryRoutes: Sendable {
 
     private func history(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let (parts, metadata): (any HistoryParts, ClusterMetadata) = try source.current()
+        // Without internode messages, every node would seem unresponsive.
+        if let phase = draining.phase { throw .unavailable("The node is \(phase.rawValue).") }
         let range: Int = try request.number("range", usual: 900, in: 1...Int(MetricHistory.spanSeconds))
         let start: UInt64 = UInt64(clamping: parts.host.time.wallSeconds - Int64(range))
         let since: UInt64 = max(start, UInt64(try request.number("since", usual: 0, in: 0...Int.max)))
         let step: UInt64 = MetricHistory.tiers.first { $0.spanSeconds >= range }?.stepSeconds ?? 0
         let members: [Member] = metadata.members.filter { $0.state != .left }
         let exchange: HistoryExchange = HistoryExchange(
-            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members, clock: parts.host.time
+            messenger: parts.messages.service, liveness: parts.gossip.liveness, members: members, failures: failures,
+            log: parts.log, clock: parts.host.time
         )
         let pending: [LoopWork<Answer, AdminFailure>] = members.map { member in
             LoopWork<Answer, AdminFailure>(
@@ -52,7 +59,7 @@ struct HistoryRoutes: Sendable {
         var events: [(observer: String, event: HistoryEvent)] = []
         for (member, work) in zip(members, pending) {
             let answer: Answer = try await work.value()
-            nodes.append(Self.json(answer, member, release: endpoints.first { $0.id == member.id }?[.martletRelease]))
+            nodes.append(Self.json(answer, member, endpoints.first { $0.id == member.id }))
             for event in answer.excerpt?.events ?? [] { events.append((member.id.description, event)) }
         }
         return .record([
@@ -72,13 +79,15 @@ struct HistoryRoutes: Sendable {
         }
     }
 
-    private static func json(_ answer: Answer, _ member: Member, release: String?) -> JSONValue {
+    private static func json(_ answer: Answer, _ member: Member, _ endpoint: EndpointState?) -> JSONValue {
         let latest: JSONValue? = answer.excerpt?.latest.map { json($0) }
         let samples: [JSONValue] = (answer.excerpt?.samples ?? []).map { json($0) }
         return .record([
             "host_id": .string(member.id.description), "address": .string(member.internode.hostText),
             "status": .string(answer.status.rawValue), "error": .optional(answer.failure?.description),
-            "release": .optional(release), "uptime": number(answer.status == .ok ? answer.excerpt?.uptimeSeconds : nil),
+            "release": .optional(endpoint?[.martletRelease]),
+            "refuses_clients": .boolean(endpoint?[.nativeReady] == "false"),
+            "uptime": number(answer.status == .ok ? answer.excerpt?.uptimeSeconds : nil),
             "age": number(answer.excerpt?.ageSeconds), "latest": latest ?? .null, "samples": .array(samples),
         ])
     }
@@ -101,6 +110,7 @@ struct HistoryRoutes: Sendable {
 /// The parts of a node that `HistoryRoutes` uses.
 protocol HistoryParts: Sendable {
     var host: Host { get }
+    var log: Logger { get }
     var messages: NodeMessages { get }
     var gossip: GossipLoop { get }
 }

@@ -55,14 +55,12 @@ struct MetricHistory: Sendable, Equatable {
         for (index, tier) in Self.tiers.enumerated() {
             var aligned: MetricSample = sample
             aligned.seconds -= sample.seconds % tier.stepSeconds
-            if series[index].last?.seconds == aligned.seconds {
-                series[index][series[index].count - 1].add(aligned)
-            } else {
-                // A clock that was set back passes through the same intervals again.
-                series[index].removeAll { $0.seconds == aligned.seconds }
-                if series[index].count == tier.capacity { series[index].removeFirst() }
-                series[index].append(aligned)
+            // Usually the newest interval, but a clock that was set back passes through earlier ones again.
+            if let place: Int = series[index].lastIndex(where: { $0.seconds == aligned.seconds }) {
+                aligned.add(series[index].remove(at: place))
             }
+            if series[index].count == tier.capacity { series[index].removeFirst() }
+            series[index].append(aligned)
         }
     }
 

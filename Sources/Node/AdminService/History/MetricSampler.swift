@@ -42,10 +42,11 @@ struct MetricSampler: Sendable {
         cpuNanoseconds = cpu?() ?? 0
     }
 
-    /// Ends the interval and begins the next.
-    mutating func sample(_ parts: Node.Parts) async throws(AdminFailure) -> MetricSample {
+    /// Ends the interval and begins the next. Nil if the request counters cannot be read.
+    mutating func sample(_ parts: Node.Parts, _ failures: HistoryFailures) async -> MetricSample? {
         let time: any TimeSource = parts.host.time
-        let current: RequestStatistics = try await statistics.requests()
+        let current: RequestStatistics? = await failures.attempt(.sample, parts.log) { try await statistics.requests() }
+        guard let current else { return nil }
         // The middle of the interval decides its place, so the timer may be early or late.
         var sample: MetricSample = MetricSample(
             seconds: UInt64(clamping: time.wallSeconds - Int64(MetricHistory.sampleSeconds / 2)))
@@ -59,12 +60,12 @@ struct MetricSampler: Sendable {
         sample[.memory] = memory.map { UInt64(clamping: $0().resident) }
         sample[.hints] = UInt64(clamping: await parts.hints.backlog().reduce(0) { $0 + $1.byteCount })
         sample[.repairCoverage] = repairCoverage(time)
-        // Storage reports its own failures. Here they leave a gap in one chart.
-        if let pending: [UUID: Int] = try? await parts.engine.pendingCompactions() {
-            sample[.pendingCompactions] = UInt64(clamping: pending.values.reduce(0, +))
+        sample[.pendingCompactions] = await failures.attempt(.compactionBacklog, parts.log) {
+            UInt64(clamping: try await parts.engine.pendingCompactions().values.reduce(0, +))
         }
-        if let free: Int = try? await parts.host.disk.freeByteCount(parts.configuration.dataDirectory) {
-            sample[.freeDisk] = UInt64(clamping: free)
+        let directory: String = parts.configuration.dataDirectory
+        sample[.freeDisk] = await failures.attempt(.freeDisk(path: directory), parts.log) {
+            UInt64(clamping: try await parts.host.disk.freeByteCount(directory))
         }
         return sample
     }

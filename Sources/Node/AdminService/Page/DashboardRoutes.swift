@@ -22,6 +22,7 @@ struct DashboardRoutes: Sendable {
     private let cluster: ClusterStatus
     private let membership: MembershipRoutes
     private let repairs: RepairRoutes
+    private let draining: DrainState
     /// Tables that the page shows, and rows of an answer to a statement.
     private static let shownTables = 20
     private static let shownRows = 100
@@ -30,7 +31,7 @@ struct DashboardRoutes: Sendable {
     init(
         _ lifecycle: NodeLifecycle, time: any TimeSource, uptime: Uptime, memory: MemoryProbe?, operations: Operations,
         slowRequests: SlowRequests, statistics: NodeStatistics, cluster: ClusterStatus, membership: MembershipRoutes,
-        repairs: RepairRoutes
+        repairs: RepairRoutes, draining: DrainState
     ) {
         self.source = PartsSource(lifecycle) { $0 }
         self.time = time
@@ -42,6 +43,7 @@ struct DashboardRoutes: Sendable {
         self.cluster = cluster
         self.membership = membership
         self.repairs = repairs
+        self.draining = draining
     }
 
     var routes: [AdminRoute] {
@@ -93,6 +95,7 @@ struct DashboardRoutes: Sendable {
             "repairs": .array(parts.repair.current == nil ? [] : try repairs.repairReports()),
             "slow": .array(try slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
             "continuous_repair": .boolean(parts.repair.current?.continuous.isEnabled ?? false),
+            "drain": .optional(draining.phase?.rawValue),
         ])
     }
 
@@ -168,7 +171,7 @@ struct DashboardRoutes: Sendable {
                 "tombstones": .decimal(meters.tombstonesPerRead.isEmpty ? 0 : meters.tombstonesPerRead.mean),
             ])
         }
-        return .record(["count": .integer(tables.count), "tables": .array(rows)])
+        return .record(["count": .integer(tables.count), "in_use": .integer(inUse.count), "tables": .array(rows)])
     }
 
     // MARK: Statements

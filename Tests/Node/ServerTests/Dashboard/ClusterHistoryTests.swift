@@ -128,6 +128,30 @@ import Testing
         }
     }
 
+    @Test func aFailingReadingIsLoggedOnceUntilItRecovers() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            for (probability, count) in [(1.0, 1), (0, 1), (1, 2)] {
+                nodes[0].machine.disk.faults.failureProbability = probability
+                try await nodes.wait(11)
+                let lines = nodes[0].logLines.filter { $0.contains("Cannot read the free disk space") }
+                #expect(lines.count == count && lines.allSatisfy { $0.contains("Input/output error") })
+            }
+        }
+    }
+
+    @Test func aFailingMirrorIsLoggedOnceAndAnEarlierReleaseIsNot() throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            try await nodes.kill(2)
+            for (code, count) in [(TransportFailure.noHandler, 0), (1, 1), (1, 1)] {
+                nodes[1].running?.parts.messages.service.handle(.metricHistory) { _ in
+                    throw Refusal(code: code, reason: "out of order")
+                }
+                _ = try await History(nodes)
+                #expect(nodes[0].logLines.count { $0.contains("a mirror") && $0.contains("out of order") } == count)
+            }
+        }
+    }
+
     @Test func aCorruptOrUnwritableFileCostsOnlyTheHistory() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             await nodes[0].stop()

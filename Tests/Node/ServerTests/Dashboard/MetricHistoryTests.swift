@@ -46,6 +46,12 @@ import Testing
         }
     }
 
+    @Test func anIntervalThatTheClockRepeatsKeepsItsCounts() {
+        var history = MetricHistory()
+        for each in [sample(10, 500), sample(300, 20), sample(295), sample(300)] { history.add(each) }
+        #expect(history.samples(stepSeconds: 300, since: 0).map { $0[.reads] } == [501, 21])
+    }
+
     @Test func schemaChangesDoNotDisplaceFailures() {
         var history = MetricHistory()
         history.add(event(0, .down))
