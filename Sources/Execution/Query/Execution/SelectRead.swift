@@ -211,6 +211,9 @@ final class SelectRead: @unchecked Sendable {
     ) async throws -> Bool {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
         while true {
+            #if PLANTS
+            if Plant.isOn(.indexCountsDuplicates), cancellation?.isCancelled == true { return false }
+            #endif
             try cancellation?.check()
             let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)
             switch progress {

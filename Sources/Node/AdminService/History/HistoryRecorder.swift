@@ -110,6 +110,9 @@ struct HistoryRecorder: Sendable {
     }
 
     private func load() async {
+        #if PLANTS
+        if Plant.isOn(.ignoreRemoteSources) { return }
+        #endif
         do {
             if let bytes: [UInt8] = try await file.read() { store.restore(try MetricHistory(bytes: bytes)) }
         } catch {

@@ -43,6 +43,12 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
     package func cancel() {
         guard let cancellation else { return }
         cancellation.cancel()
+        #if PLANTS
+        if Plant.isOn(.indexCountsDuplicates) {
+            self.cancellation = nil
+            return
+        }
+        #endif
         if let (connection, stream) = recipient.take() { connection.answerCancelled(stream) }
     }
 }

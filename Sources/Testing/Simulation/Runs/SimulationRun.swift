@@ -138,6 +138,8 @@ package final class SimulationRun: @unchecked Sendable {
         case .indexes: return ScanWorkload(clock, .indexed, settlingMilliseconds: settling)
         case .columns: return ColumnWorkload(clock, learningMilliseconds: settling)
         case .access: return AccessWorkload(clock, cluster, settlingMilliseconds: settling + 3_000)
+        case .cancels: return CancelWorkload(clock, cluster)
+        case .metrics: return MetricHistoryWorkload(clock, cluster, driver)
         }
     }
 

@@ -3,7 +3,10 @@ package import Primitives
 /// The kinds of work that a run can have.
 package enum WorkloadKind: String, Sendable, CaseIterable {
     case rows, registers, counters, schema, statics, batches, expiry, scans, truncation, columns, times, access, queues,
-        indexes
+        indexes, cancels, metrics
+
+    /// Kinds that accompany the others in a few runs, and never take their place.
+    private static let occasional: [WorkloadKind] = [.cancels, .metrics]
 
     /// How many of the lots a client draws from are of this kind; the schema is changed by one client, beside its work.
     var lotCount: Int {
@@ -11,16 +14,17 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
         case .rows: 5
         case .registers, .statics, .expiry, .scans, .columns, .times, .access, .indexes: 3
         case .counters, .batches, .truncation, .queues: 2
+        case .cancels, .metrics: 1
         case .schema: 0
         }
     }
 
     /// Draws what a run is about: a few kinds, so that each is worked at.
     package static func drawn(_ generator: inout SeededGenerator) -> [WorkloadKind] {
-        var kinds: [WorkloadKind] = allCases
+        var kinds: [WorkloadKind] = allCases.filter { !occasional.contains($0) }
         kinds.shuffle(using: &generator)
         let chosen = kinds.prefix(2 + generator.below(3))
-        return allCases.filter { chosen.contains($0) }
+        return allCases.filter { chosen.contains($0) } + occasional.filter { _ in generator.oneIn(16) }
     }
 }
 

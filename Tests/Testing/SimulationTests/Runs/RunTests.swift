@@ -53,6 +53,18 @@ import Testing
         #expect(report.operationCount > 100)
     }
 
+    @Test func cancellingAndMetricHistoryHoldTheirRulesUnderFaults() throws {
+        let report: RunReport = try Self.report(43) { options in
+            options.nodeCount = 3
+            options.workloads = [.cancels, .metrics]
+            options.keepsLines = true
+        }
+        #expect(report.isGood, "\(report.text)")
+        for outcome in ["cancellation confirmed, read cancelled", "read returned"] {
+            #expect(report.lines.contains { $0.contains(outcome) })
+        }
+    }
+
     /// Most of what is read is dead, and some of it comes back to life.
     @Test(arguments: [UInt64(91), 92]) func queuesHoldTheirRulesUnderFaults(seed: UInt64) throws {
         let report: RunReport = try Self.report(seed) { $0.workloads = [.queues] }
