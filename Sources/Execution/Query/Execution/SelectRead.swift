@@ -212,7 +212,7 @@ final class SelectRead: @unchecked Sendable {
         let (rowCount, tombstoneCount): (Int, Int) = (run.rowCount, run.tombstoneCount)
         while true {
             #if PLANTS
-            if Plant.isOn(.indexCountsDuplicates), cancellation?.isCancelled == true { return false }
+            if Plant.isOn(.cancelReturnsPartialResult), cancellation?.isCancelled == true { return false }
             #endif
             try cancellation?.check()
             let progress: SelectRun.Progress = try run.drive(cursor, endsInside: endsInside)

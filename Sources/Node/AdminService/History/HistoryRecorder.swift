@@ -111,7 +111,7 @@ struct HistoryRecorder: Sendable {
 
     private func load() async {
         #if PLANTS
-        if Plant.isOn(.ignoreRemoteSources) { return }
+        if Plant.isOn(.historyLostOnRestart) { return }
         #endif
         do {
             if let bytes: [UInt8] = try await file.read() { store.restore(try MetricHistory(bytes: bytes)) }

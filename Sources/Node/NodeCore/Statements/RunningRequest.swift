@@ -44,7 +44,7 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
         guard let cancellation else { return }
         cancellation.cancel()
         #if PLANTS
-        if Plant.isOn(.indexCountsDuplicates) {
+        if Plant.isOn(.cancelReturnsPartialResult) {
             self.cancellation = nil
             return
         }

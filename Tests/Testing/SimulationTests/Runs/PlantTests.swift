@@ -115,12 +115,12 @@ extension RunTests {
                 "default_compaction": "UnifiedCompactionStrategy; min_sstable_size=0B; base_shard_count=16"
             ]),
         Planted(
-            plant: .indexCountsDuplicates, work: [.cancels],
+            plant: .cancelReturnsPartialResult, work: [.cancels],
             // Reads wait for replicas much longer than a cancellation takes.
             faults: [(0, 1), (1, 2), (0, 2)].map { event(0, 2_000, .slowLink($0, $1, milliseconds: 20)) },
             rules: [.readIsWholeOrFails, .cancellingIsExact], lengthMilliseconds: 2_000),
         Planted(
-            plant: .ignoreRemoteSources, work: [.metrics], faults: [], rules: [.metricHistorySurvives],
+            plant: .historyLostOnRestart, work: [.metrics], faults: [], rules: [.metricHistorySurvives],
             lengthMilliseconds: 1_000),
     ]
 
