@@ -74,12 +74,11 @@ extension PaxosCoordinator {
     }
 
     /// Begins one ballot, reading with it.
-    ///
-    /// Participants that will own the partition read too, though they miss what is older: one of them may be the only one
-    /// of those that promise that has applied the last decision already.
     func ask(_ ballot: Ballot, _ read: PageRequest, _ targets: UInt64, _ run: PaxosRun) async -> PrepareRound {
-        let gather = PaxosGather(PrepareRound(ballot, run.rule, asked: targets), on: loop)
         let plan: ReplicaPlan = run.plan
+        // A keyspace that had no replicas has no owners to read from.
+        let gaining: UInt64 = plan.set.isHandedOver || plan.readers == 0 ? 0 : ~plan.readers
+        let gather = PaxosGather(PrepareRound(ballot, run.rule, asked: targets, gaining: gaining), on: loop)
         let limit: Duration = run.left(host.time)
         run.trace?.add("Preparing ballot \(ballot.uuid)")
         for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount)

@@ -19,6 +19,9 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     package let rule: AnswerRule
     /// Who was sent the ballot.
     package let asked: UInt64
+    /// Pending replicas that are gaining the partition. They may still have deleted rows from an earlier ownership, so only
+    /// the owners say what was written and decided. Every quorum includes a quorum of the owners.
+    private let gaining: UInt64
     package private(set) var promised: UInt64 = 0
     package private(set) var pages: [Int: ReadPage] = [:]
     package private(set) var failures: [NodeID: ReplicaFailure] = [:]
@@ -32,10 +35,11 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     private var refused: UInt64 = 0
     private var failedPositions: UInt64 = 0
 
-    package init(_ ballot: Ballot, _ rule: AnswerRule, asked: UInt64) {
+    package init(_ ballot: Ballot, _ rule: AnswerRule, asked: UInt64, gaining: UInt64 = 0) {
         self.ballot = ballot
         self.rule = rule
         self.asked = asked
+        self.gaining = gaining
         self.highest = ballot
     }
 
@@ -70,11 +74,12 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
             highest = max(highest, other)
         case .promised(let accepted, let committed):
             promised |= bit
+            if let accepted, !accepted.isEmpty { acceptedWrites.append(accepted) }
+            commitBallots[position] = committed?.ballot
+            guard gaining & bit == 0 else { return }
             if let page { pages[position] = page }
             if let accepted, accepted.ballot > lastAccepted?.ballot ?? .none { lastAccepted = accepted }
-            if let accepted, !accepted.isEmpty { acceptedWrites.append(accepted) }
             if let committed {
-                commitBallots[position] = committed.ballot
                 let latest: Ballot = latestCommit?.ballot ?? .none
                 if committed.ballot > latest || committed.ballot == latest && committed.isEmpty {
                     latestCommit = committed

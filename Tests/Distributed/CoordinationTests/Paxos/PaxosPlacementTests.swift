@@ -100,6 +100,17 @@ import Testing
         }
     }
 
+    @Test func rowsThatAPendingReplicaKeptFromAnEarlierOwnershipAreNotRead() throws {
+        try Self.run(seed: 6) { test in
+            let key: String = try Self.key(test.replicas, from: 2)
+            try await test.node(3)?.replica.apply(ReplicaWorld.mutation(key, "deleted since", at: 1))
+            try await Self.tell(test, .joining, epoch: 2, [0, 1, 2, 3])
+            test.replicas.kill(1)
+            let node = try #require(test.node(0))
+            #expect(try await test.look(key, through: node) == nil)
+        }
+    }
+
     @Test func aCoordinatorThatIsBehindIsRefusedUntilItKnowsTheReplicas() throws {
         try Self.run(seed: 3) { test in
             let key: String = try Self.key(test.replicas, from: 2)

@@ -36,6 +36,13 @@ import Testing
         #expect(round.isLost && !round.isPromised)
     }
 
+    @Test func aDecisionThatOnlyAPendingReplicaHasCommittedIsFinishedOnTheOwners() {
+        var round = PrepareRound(ballot(9), rule, asked: 7, gaining: 4)
+        round.answered(0, .promised(accepted: value(1), committed: nil), nil)
+        round.answered(2, .promised(accepted: value(2, ancestors: [1, 0]), committed: value(1)), nil)
+        #expect(round.step(attempts: []) == .finish(value(1)))
+    }
+
     @Test func whatWasNotAskedDoesNotAnswer() {
         var round = PrepareRound(ballot(9), rule, asked: 3)
         round.answered(2, .promised(accepted: nil, committed: nil), nil)
