@@ -125,9 +125,8 @@ package enum HintReceiver {
 
     /// Names the handler of hints.
     ///
-    /// - Parameter apply: applies one hint and returns once that is as durable as a write. When it throws, the rest of the
-    ///   batch is not applied and the whole batch comes again later; for what can never be applied, such as a mutation of
-    ///   a table that is gone, it returns.
+    /// - Parameter apply: applies one hint and returns once that is as durable as a write. When it throws, the whole batch
+    ///   comes again later; for what can never be applied, such as a mutation of a table that is gone, it returns.
     /// - Parameter succession: keeps hints for other nodes; without it they are refused.
     package static func register(
         on messenger: any Messenger, local: NodeID, succession: HintSuccession? = nil,
@@ -146,12 +145,10 @@ package enum HintReceiver {
             let sound: [Hint] = batch.hints.filter(isWellFormed)
             do {
                 if batch.target == local {
-                    func applyAll() async throws { for hint in sound { try await apply(incoming.sender, hint) } }
-                    // Some may be kept for other owners, and the sender deletes its copy once it is answered.
                     if let succession {
-                        try await succession.store.syncing(after: applyAll)
+                        try await succession.apply(sound) { try await apply(incoming.sender, $0) }
                     } else {
-                        try await applyAll()
+                        for hint in sound { try await apply(incoming.sender, hint) }
                     }
                 } else {
                     try await succession?.take(sound, for: batch.target)

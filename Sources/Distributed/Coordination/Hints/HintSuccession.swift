@@ -1,9 +1,9 @@
 package import Cluster
 package import Environment
 
-/// Takes over the hints that a node which is about to leave has for replicas that are down.
+/// Takes over hints from another node: those for this one, and those that a leaving node has for replicas that are down.
 package struct HintSuccession: Sendable {
-    let store: HintStore
+    private let store: HintStore
     private let missed: MissedWrites?
     /// Where hints are taken: loop 0.
     private let host: Host
@@ -20,15 +20,28 @@ package struct HintSuccession: Sendable {
         self.isMember = isMember
     }
 
+    /// Applies hints for this node, and returns once they and those that were kept for other owners are durable.
+    func apply(_ hints: [Hint], by apply: @escaping @Sendable (Hint) async throws -> Void) async throws {
+        try await store.syncing { try await forAll(hints, apply) }
+    }
+
     /// Keeps hints for another node, and returns once they are as durable as the options ask.
     ///
     /// - Throws: when they cannot be kept now: they come again.
     func take(_ hints: [Hint], for target: NodeID) async throws {
+        try await forAll(hints) { try await take($0, for: target) }
+    }
+
+    /// Handles all hints at once, so that they share a sync. With one sync each, a batch can outlast its timeout every time.
+    private func forAll(_ hints: [Hint], _ body: @escaping @Sendable (Hint) async throws -> Void) async throws {
         let works: [LoopWork<Void, any Error>] = hints.map { hint in
-            // All of them share one write.
-            LoopWork("take over a hint", on: host.loops[0], of: host) { try await take(hint, for: target) }
+            LoopWork("take over a hint", on: host.loops[0], of: host) { try await body(hint) }
         }
-        for work in works { try await work.value() }
+        var failure: (any Error)?
+        for work in works {
+            do { try await work.value() } catch { failure = failure ?? error }
+        }
+        if let failure { throw failure }
     }
 
     private func take(_ hint: Hint, for target: NodeID) async throws(HintRefusal) {

@@ -143,8 +143,9 @@ public final class ReplicaShard: @unchecked Sendable {
     private func startTicking() {
         isTicking = true
         _ = store.loop.schedule(after: ReplicaShard.tick) { [self] in
-            self.isTicking = false
+            // A waiter that queues again during the tick must not start a second timer.
             self.durability.passTick()
+            self.isTicking = false
             if !self.durability.isEmpty { self.startTicking() }
         }
     }

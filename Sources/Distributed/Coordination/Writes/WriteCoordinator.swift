@@ -384,7 +384,6 @@ public final class WriteCoordinator: @unchecked Sendable {
     private func startSweep() {
         isSweeping = true
         _ = replica.store.loop.schedule(after: WriteCoordinator.sweep) { [self] in
-            isSweeping = false
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
             // Those that end leave the pool's list, so this goes through a copy of the late ones.
             let late: [WriteOperation] = self.operations.inUse.filter {
@@ -393,6 +392,8 @@ public final class WriteCoordinator: @unchecked Sendable {
             for operation in late where operation.isActive && operation.deadlineNanoseconds < now {
                 operation.timeIsUp()
             }
+            // A write that an observer has begun above must not start a second timer.
+            isSweeping = false
             self.sweepCount &+= 1
             if self.sweepCount % WriteCoordinator.sweepsPerTrim == 0 { self.operations.trim() }
             if self.operations.usedCount > 0 || self.operations.isLarge { self.startSweep() }
