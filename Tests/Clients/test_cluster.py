@@ -2,13 +2,14 @@
 
 import collections
 import concurrent.futures
+import os
 import signal
 import threading
 import time
 
 import pytest
 from cassandra import ConsistencyLevel as Level
-from cassandra import InvalidRequest, Unavailable
+from cassandra import InvalidRequest, ReadTimeout, Unavailable
 from cassandra.policies import FallthroughRetryPolicy
 from cassandra.query import QueryTrace, SimpleStatement
 
@@ -344,3 +345,29 @@ def test_the_shell_shows_a_trace_of_all_nodes(cluster):
     assert "Current consistency level is ALL." in output and "Current serial consistency level is SERIAL." in output
     for source in ("127.0.0.1", "127.0.0.2", "127.0.0.3"):
         assert f"| {source} |" in output
+
+
+@pytest.mark.parametrize(("count", "size"), [(10, 4_000_000), (32, 700_000)])
+def test_an_in_over_large_rows_is_read_and_repaired(make_cluster, count, size):
+    cluster = make_cluster("--dc", "a:2,b:1", "--set", "shards=2", "--set", "hinted_handoff_enabled=false",
+                           "--set", "continuous_repair=false")
+    with cluster.session(3, timeout=90, retry_policy=FallthroughRetryPolicy()) as session:
+        session.execute("CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'a': 2}")
+        session.execute("CREATE TABLE k.t (id int PRIMARY KEY, v blob)")
+        insert = session.prepare("INSERT INTO k.t (id, v) VALUES (?, ?) USING TIMEOUT 60s")
+        insert.consistency_level = Level.ONE
+        select = session.prepare("SELECT id FROM k.t WHERE id IN ? USING TIMEOUT 60s")
+        select.consistency_level = Level.ALL
+        cluster.run("stop", 2)
+        for key in range(count):
+            session.execute(insert, (key, os.urandom(size)))
+        cluster.run("start", 2)
+
+        def reaches_both():
+            try:
+                return not session.execute(select, (range(-32, 0),)).all()
+            except (Unavailable, ReadTimeout):
+                return False
+
+        until(reaches_both)
+        assert len(session.execute(select, (range(count),)).all()) == count

@@ -101,6 +101,13 @@ final class ReplicaReading: @unchecked Sendable {
                 {
                     // The tombstones may lie beyond the rows that are still wanted.
                     return try await self.firstPage(part, byteLimit, passed: self.run.pageTombstoneCount)
+                } catch let failure as CQLError where ReplicaReading.mayBeCongestion(failure) {
+                    // The others report their errors in their turn.
+                    for other in works { _ = try? await other.value() }
+                    self.trace?.add("A concurrent read has failed: reading its partition or range alone")
+                    do {
+                        return try await self.firstPage(part, byteLimit, passed: self.run.pageTombstoneCount)
+                    } catch let again as CQLError where ReplicaReading.mayBeCongestion(again) { throw failure }
                 }
             }
             switch progress {
@@ -110,6 +117,14 @@ final class ReplicaReading: @unchecked Sendable {
             }
         }
         return .goesOn
+    }
+
+    /// A page has at least one row whatever its byte limit, so concurrent pages of large rows can overflow a send queue.
+    private static func mayBeCongestion(_ error: CQLError) -> Bool {
+        switch error {
+        case .readFailure, .readTimeout: !TombstoneReport.isCause(of: error)
+        default: false
+        }
     }
 
     private func firstPage(_ part: PlacedRead, _ byteLimit: Int, passed: Int) async throws -> SizedPage {

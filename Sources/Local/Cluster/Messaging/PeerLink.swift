@@ -129,9 +129,21 @@ public final class PeerLink: @unchecked Sendable {
 
     /// Begins the answer to a request; false when it cannot be sent.
     func beginAnswer(_ place: ReplyPlace, _ flags: UInt8) -> Bool {
-        guard admit() == .ready else { return false }
+        let outcome: SendOutcome = admit()
+        guard outcome == .ready else {
+            if outcome == .overloaded, place.verbNumber == Verb.readRange.rawValue { refuseAsFull(place) }
+            return false
+        }
         start(place.verbNumber, flags, place.id, 0, place.deadlineNanoseconds)
         return true
+    }
+
+    /// Tells a reader to ask again, in a few bytes beyond the limit. A congested connection takes no further requests.
+    @inline(never)
+    private func refuseAsFull(_ place: ReplyPlace) {
+        start(place.verbNumber, MessageHeader.response | MessageHeader.failure, place.id, 0, place.deadlineNanoseconds)
+        FailureBody.write(code: TransportFailure.overloaded, reason: "The send queue is full", into: &output)
+        end()
     }
 
     /// Cold: says of the request that was begun that it is part of a trace.
