@@ -19,7 +19,8 @@ package struct WatermarkScope: Sendable {
     }
 
     /// The tokens whose watermarks on this node no longer hold: those it does not replicate, and those with another replica that
-    /// it has not seen streaming them.
+    /// it has not seen streaming them. A node that is being removed or replaced still counts as a replica: an abort brings it back,
+    /// and no watermark rises meanwhile.
     ///
     /// - Parameter earlier: nil at the node's start.
     package func voided(since earlier: WatermarkScope?) -> TokenRanges {
@@ -28,7 +29,7 @@ package struct WatermarkScope: Sendable {
         for placed in ranges {
             guard let tokens = placed.range.tokens else { continue }
             let natural: [NodeID] = placed.replicas.natural
-            guard natural.contains(local) || placed.replicas.pending.contains(local) else {
+            guard natural.contains(local) || placed.replicas.pending.contains(local) || placed.replicas.omitsDead else {
                 voided.append(placed.range)
                 continue
             }
@@ -39,7 +40,9 @@ package struct WatermarkScope: Sendable {
             {
                 let set: ReplicaSet = earlier.ranges[index].replicas
                 let filled: [NodeID] = set.natural + (earlier.isStreaming ? set.pending : [])
-                if old.overlaps(tokens), natural.contains(where: { $0 != local && !filled.contains($0) }) {
+                let mayBeAborted: Bool = set.omitsDead && earlier.isStreaming
+                if old.overlaps(tokens), !mayBeAborted, natural.contains(where: { $0 != local && !filled.contains($0) })
+                {
                     voided.append(RingRange(old.clamped(to: tokens)))
                 }
                 if old.upperBound > tokens.upperBound { break }

@@ -344,6 +344,12 @@ package final class DamageMender: Sendable {
 
     private func plan(_ id: UUID, _ lost: TokenRanges) throws -> HealingPlan {
         guard let topology = parts.repair.topology() else { throw HealingPlan.Obstacle.onlyReplica }
+        // No placement lists this node then, so nothing would seem to be missing.
+        if topology.changes.contains(where: { $0.dead == parts.local }) {
+            throw Interruption(
+                description: "this node is being removed or replaced, and heals only if that is aborted; "
+                    + "see nodetool ringchanges")
+        }
         // Paxos state is of keys of any keyspace.
         let tables: [RepairTable] = parts.repair.tables().filter { id == SystemTables.paxos.id || $0.id == id }
         guard !tables.isEmpty || id == SystemTables.paxos.id else { throw HealingPlan.Obstacle.onlyReplica }
