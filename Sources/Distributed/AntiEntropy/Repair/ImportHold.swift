@@ -58,6 +58,14 @@ package final class ImportHold: Sendable {
         renewal.withLock { $0 = work }
     }
 
+    /// Releases the tables of an import. Repairs and rows are dated in whole seconds, so it waits until a repair's cut cannot
+    /// share a second with the last row.
+    package static func end(_ holds: [ImportHold]) async {
+        // A cancelled import must release its tables too.
+        try? await holds.first?.host.time.sleep(for: .seconds(1))
+        for hold in holds { await hold.end() }
+    }
+
     /// Releases the table. The lease of a peer that does not hear of it expires.
     package func end() async {
         let work: (any BackgroundWork)? = renewal.withLock { $0 }

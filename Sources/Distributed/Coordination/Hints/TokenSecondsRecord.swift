@@ -64,7 +64,8 @@ package final class TokenSecondsRecord: Sendable {
 
     /// Makes durable what has changed. On loop 0.
     ///
-    /// - Parameter omitted: tokens that are saved as unknown, by table. Called with the record locked.
+    /// - Parameter omitted: tokens that are saved as unknown, by table. The value 0 is a mark, not a time, and is kept.
+    ///   Called with the record locked.
     package func save(omitting omitted: @Sendable () -> [UUID: [ClosedRange<Token>]] = { [:] })
         async throws(MetadataError)
     {
@@ -75,7 +76,7 @@ package final class TokenSecondsRecord: Sendable {
             state.isChanged = false
             var saved: [UUID: TokenSeconds] = state.tables
             for (table, runs) in omitted() {
-                for tokens in runs { saved[table]?.set(tokens, to: TokenSeconds.never) }
+                for tokens in runs { saved[table]?.change(tokens) { $0 > 0 ? TokenSeconds.never : $0 } }
             }
             return TokenSecondsRecord.payload(saved.filter { !$0.value.isEmpty })
         }

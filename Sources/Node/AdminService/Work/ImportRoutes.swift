@@ -87,10 +87,10 @@ struct ImportRoutes: Sendable {
                 files.map(\.path), tokens: files.map(\.tokens), into: table.id, verifies: verifies
             ).requireLive()
         } catch {
-            await hold.end()
+            await ImportHold.end([hold])
             throw error
         }
-        await hold.end()
+        await ImportHold.end([hold])
     }
 
     /// - Throws: when something was not taken in: what, why, and what was.
@@ -250,7 +250,7 @@ private final class LiveImportTarget: ImportTarget {
     }
 
     func end() async {
-        for hold in begun.withLock({ $0.map(\.hold) }) { await hold.end() }
+        await ImportHold.end(begun.withLock { $0.map(\.hold) })
         begun.withLock { $0 = [] }
     }
 

@@ -1,0 +1,76 @@
+import Administration
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+@testable import AntiEntropy
+@testable import NodeCore
+
+/// What self-healing relies on survives aborted removals, imports and restarts.
+@Suite struct HealingProofTests {
+    private func table(_ nodes: OperatedCluster) throws -> UUID {
+        try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+    }
+
+    private func watermarks(_ nodes: OperatedCluster, _ index: Int) throws -> RepairWatermarks {
+        try #require(nodes[index].running).parts.repair.watermarks
+    }
+
+    @Test func anAbortedRemovalKeepsLossesAndWatermarks() throws {
+        let slow = ["stream_throughput_outbound": "16KiB/s"]
+        try OperatedCluster.run(["a", "a", "a"], replication: "3", settings: slow) { nodes in
+            let (table, dead) = (try table(nodes), try nodes.id(2))
+            try await nodes.fill(.all)
+            try await nodes[2].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+            let files = nodes[2].machine.disk.files().filter { $0.hasSuffix(".sst") }
+            try await nodes.fillLarge()
+            for index in 0..<3 { try watermarks(nodes, index).note(table, .minimum ... .maximum, repairedAtSeconds: 7) }
+            try await nodes.wait(10)
+            try await nodes.kill(2)
+            for path in files { nodes[2].machine.disk.vanish(path) }
+            let change = try await nodes.ring { try await $0.remove(dead) }
+            try await nodes.restart(2)
+            #expect(try nodes.isIncomplete(2))
+            try await nodes.ring { try await $0.abort(change) }
+            try await nodes.settle()
+            try await nodes.wait(60)
+            #expect(try await nodes.count(at: 2, .nodeLocal) == OperatedCluster.rowCount)
+            for index in 0..<3 {
+                #expect(try watermarks(nodes, index).watermark(table: table, tokens: Token(1)...Token(1)) == 7)
+            }
+        }
+    }
+
+    @Test func anImportIntoUnstreamedRangesIsRememberedAfterARestart() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            let table = try table(nodes)
+            try watermarks(nodes, 0).setProvisional([table: .all], mayHaveReturned: false)
+            try watermarks(nodes, 0).noteImport(table)
+            try await nodes.wait(10)
+            try await nodes.kill(0)
+            try await nodes.restart(0)
+            #expect(try watermarks(nodes, 0).unrepairedImports(of: table).contains(Token(1)))
+        }
+    }
+
+    @Test(arguments: [false, true]) func aRepairRightAfterAnImportIsDatedLater(isLinked: Bool) throws {
+        try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
+            let table = try table(nodes)
+            try await nodes.fill(.all)
+            try await nodes[0].carryOut { try await $0.parts.engine.snapshot(named: "s", tables: [table]) }
+            let time = nodes[0].machine.host.time
+            try await nodes.cluster.clients.sleep(for: .microseconds(1_001_000 - time.wallMicroseconds % 1_000_000))
+            let start: Int64 = time.wallSeconds
+            let query = [("directory", "/data/snapshots/s")] + (isLinked ? [("keyspace", "k"), ("table", "t")] : [])
+            try await nodes[0].command(.work, "/import", query, from: nodes.cluster.clients)
+            try await nodes[0].command(.work, "/repair", [("keyspace", "k")], from: nodes.cluster.clients)
+            let watermark: Int64 = try watermarks(nodes, 0).watermark(table: table, tokens: Token(1)...Token(1))
+            #expect(watermark + TombstonePurge.standardPropagationDelaySeconds > start)
+        }
+    }
+}
