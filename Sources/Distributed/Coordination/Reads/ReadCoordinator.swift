@@ -375,10 +375,12 @@ package final class ReadCoordinator: @unchecked Sendable {
         switch end {
         case .met: break
         case .timedOut,
-            .failed where gather.failures.isSilence:
-            throw CoordinationFailure.readTimedOut(
+            .failed where gather.isStale || gather.failures.isSilence:
+            let timeout: CoordinationFailure = .readTimedOut(
                 round.level, received: min(rule.needed - 1, known + gather.pages.count), required: rule.needed,
                 hasData: true)
+            if gather.isStale { throw StalePlan(failure: timeout) }
+            throw timeout
         case .failed:
             throw CoordinationFailure.readFailed(
                 round.level, received: min(rule.needed - 1, known + gather.pages.count), required: rule.needed,
