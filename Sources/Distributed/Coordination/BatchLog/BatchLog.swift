@@ -220,7 +220,7 @@ package final class BatchLog: Sendable {
                 ($0.value, $0.key.high, $0.key.low) < ($1.value, $1.key.high, $1.key.low)
             }.map { ($0.key, $0.value) }
         }
-        for (batch, _) in stale {
+        for (batch, _) in stale where !Task.isCancelled {
             do throws(CancellationError) {
                 guard try await replay(batch) else { continue }
             } catch { return }
