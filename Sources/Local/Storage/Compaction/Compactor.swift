@@ -117,6 +117,7 @@ final class Compactor: @unchecked Sendable {
         guard let output = part.output else { return nil }
         let firstWrite: Int64 = merge.inputs.map(\.entry.firstWriteSeconds).min() ?? .min
         return try await shard.directory.open(output, tokens: merge.tokens(of: part), firstWriteSeconds: firstWrite)
+            .succeeding(merge.inputs)
     }
 
     /// Makes a finished piece live, and takes its tokens away from the inputs.

@@ -30,7 +30,8 @@ struct CutoffRewrite {
         }
         guard let description else { return nil }
         let copy: LiveSSTable = try await shard.directory.open(
-            description, tokens: file.entry.tokens, firstWriteSeconds: file.entry.firstWriteSeconds)
+            description, tokens: file.entry.tokens, firstWriteSeconds: file.entry.firstWriteSeconds
+        ).succeeding([file])
         await shard.maintenance.indexBuilder.index([copy], of: table)
         return copy
     }

@@ -14,7 +14,9 @@ struct LiveSSTable: Sendable {
     init(_ table: SSTable, entry: ShardManifest.File) {
         var entry: ShardManifest.File = entry
         // The statistics of a salvaged file describe only what is left of it.
-        if table.flaw == nil, entry.deletions != .tainted { entry.deletions = DeletionSummary(table.statistics) }
+        if table.flaw == nil, entry.deletions != .tainted {
+            entry.deletions = DeletionSummary(table.statistics).merged(with: entry.deletions.measured)
+        }
         self.table = table
         self.entry = entry
         self.maximumTimestamp = table.statistics.maxTimestamp
@@ -27,6 +29,14 @@ struct LiveSSTable: Sendable {
     func arriving(at seconds: Int64) -> LiveSSTable {
         var entry: ShardManifest.File = entry
         entry.firstWriteSeconds = seconds
+        return LiveSSTable(table, entry: entry)
+    }
+
+    /// The same SSTable as the successor of others. A newer write in it may have replaced one of their tombstones, and then
+    /// shadows what that one did.
+    func succeeding(_ inputs: [LiveSSTable]) -> LiveSSTable {
+        var entry: ShardManifest.File = entry
+        for input in inputs { entry.deletions = entry.deletions.merged(with: input.entry.deletions.measured) }
         return LiveSSTable(table, entry: entry)
     }
 

@@ -26,6 +26,9 @@ package struct DeletionSummary: Equatable, Sendable {
         self.init(maxTimestamp: statistics.maxTimestamp, firstDeletionSeconds: statistics.minLocalDeletionSeconds)
     }
 
+    /// The summary if it comes from the statistics of SSTables, and `none` if it is an assumption.
+    var measured: DeletionSummary { self == .unknown || self == .tainted ? .none : self }
+
     func merged(with other: DeletionSummary) -> DeletionSummary {
         DeletionSummary(
             maxTimestamp: max(maxTimestamp, other.maxTimestamp),

@@ -46,6 +46,36 @@ import Testing
         }
     }
 
+    @Test func aLostWriteThatReplacedAPurgedTombstoneUncoversNothing() throws {
+        try OperatedCluster.run(["a", "a"], replication: "2") { nodes in
+            let (table, disk) = (try table(nodes), nodes[0].machine.disk)
+            func flushed(_ text: String) async throws -> [String] {
+                let before = disk.files()
+                try await nodes.query(text)
+                try await nodes[0].carryOut { try await $0.parts.engine.flush(tables: [table]) }
+                return disk.files().filter { $0.hasSuffix(".sst") && !before.contains($0) }
+            }
+            try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
+            // The other replica stays empty, as after a purge.
+            try await nodes.kill(1)
+            _ = try await flushed("UPDATE k.t SET v = 1 WHERE id = 1")
+            let deletion = try await flushed("DELETE v FROM k.t WHERE id = 1")
+            try await nodes.wait(5)
+            let repaired = nodes[0].machine.host.time.wallSeconds
+            let update = try await flushed("UPDATE k.t SET v = 2 WHERE id = 1")
+            let healthy = disk.files()
+            _ = try await nodes[0].carryOut { try await $0.parts.engine.compact(files: deletion + update) }
+            let merged = disk.files().filter { $0.hasSuffix(".sst") && !healthy.contains($0) }
+            try await nodes.restart(1)
+            try watermarks(nodes, 1).note(table, .minimum ... .maximum, repairedAtSeconds: repaired)
+            await nodes[0].stop()
+            for path in merged { disk.vanish(path) }
+            try await nodes.restart(0)
+            try await nodes.wait(30)
+            #expect(try await nodes.count(.all) == 0)
+        }
+    }
+
     @Test func anImportIntoUnstreamedRangesIsRememberedAfterARestart() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             let table = try table(nodes)
