@@ -36,9 +36,12 @@ package struct FileProgram: Sendable {
             if let schemaPath {
                 schema = try SchemaText(try await disk.text(of: schemaPath), path: schemaPath)
             }
-            for file in try await FolderSearch.folders(paths, on: disk).flatMap(\.single) {
+            let folders: [FileFolder] = try await FolderSearch.folders(paths, on: disk)
+            let types: [String: [CQLType]] = schema == nil ? await columnTypes(in: folders) : [:]
+            for file in folders.flatMap(\.single) {
                 do {
-                    for table in try await FolderTable.tables(in: file, schema: schema, on: disk) {
+                    let known: [CQLType] = types[file.path] ?? []
+                    for table in try await FolderTable.tables(in: file, schema: schema, types: known, on: disk) {
                         for file in table.files {
                             do { try await run(action, file, of: table) } catch {
                                 await file.close()
@@ -57,6 +60,21 @@ package struct FileProgram: Sendable {
             return 2
         }
         return status
+    }
+
+    /// By folder. A `schema.cql` of Cassandra 3 may need a type that only some of the folder's SSTables describe.
+    private func columnTypes(in folders: [FileFolder]) async -> [String: [CQLType]] {
+        var types: [String: [CQLType]] = [:]
+        for folder in folders where folder.schemaPath != nil {
+            for path in folder.cassandra {
+                // An unreadable file is reported in its turn.
+                guard let file = try? await CassandraSSTable(path, disk: disk) else { continue }
+                for type in file.header.types where !types[folder.path, default: []].contains(type) {
+                    types[folder.path, default: []].append(type)
+                }
+            }
+        }
+        return types
     }
 
     private static func sentence(_ error: any Error) -> String {

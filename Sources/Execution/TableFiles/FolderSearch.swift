@@ -21,6 +21,24 @@ package struct FileFolder: Sendable {
     package var schemaPath: String?
 
     var isEmpty: Bool { cassandra.isEmpty && own.isEmpty }
+
+    /// Adds the SSTables among the folder's entries, and returns the other entries.
+    fileprivate mutating func addSSTables(among names: [String], except leftovers: Set<String>) -> [String] {
+        var others: [String] = []
+        for name in names where !name.hasPrefix(".") {
+            let file = CassandraFileName(name)
+            // A legacy file is refused later. Skipping it would import a part of the table.
+            if file?.isData ?? CassandraFileName.isLegacyData(name) {
+                let prefix = String(name.dropLast(CassandraFileName.data.count))
+                if !leftovers.contains(prefix) { cassandra.append("\(path)/\(name)") }
+            } else if name.hasSuffix(".sst") {
+                own.append(OwnFile(path: "\(path)/\(name)", tokens: CopyName.tokens(of: name)))
+            } else if file == nil {
+                others.append(name)
+            }
+        }
+        return others
+    }
 }
 
 /// Finds files of tables below what somebody names: a file, a snapshot, the folder of a table, a keyspace or a node.
@@ -105,6 +123,8 @@ package struct FolderSearch {
         var found = FileFolder(path: folder.isEmpty ? "." : folder.count > 1 ? String(folder.dropLast()) : folder)
         if let file = CassandraFileName(name) {
             found.cassandra = [folder + file.other(CassandraFileName.data)]
+        } else if CassandraFileName.isLegacyData(name) {
+            found.cassandra = [path]
         } else if name.hasSuffix(".sst") {
             found.own = [FileFolder.OwnFile(path: path, tokens: CopyName.tokens(of: path))]
         } else {
@@ -127,16 +147,7 @@ package struct FolderSearch {
         var folder = FileFolder(path: path, schemaPath: schemaPath)
         if names.contains(FolderSearch.schemaName) { folder.schemaPath = "\(path)/\(FolderSearch.schemaName)" }
         let leftovers: Set<String> = try await Transactions.leftovers(names, in: path, on: disk)
-        var others: [String] = []
-        for name in names where !name.hasPrefix(".") {
-            if let file = CassandraFileName(name) {
-                if file.isData, !leftovers.contains(file.other("")) { folder.cassandra.append("\(path)/\(name)") }
-            } else if name.hasSuffix(".sst") {
-                folder.own.append(FileFolder.OwnFile(path: "\(path)/\(name)", tokens: CopyName.tokens(of: name)))
-            } else {
-                others.append(name)
-            }
-        }
+        let others: [String] = folder.addSSTables(among: names, except: leftovers)
         if others.contains("manifest") { folder.own = try await live(in: path) }
         let isSnapshot: Bool = withEmptyTables && names.contains("manifest.json")
         if isSnapshot { try await requireListedFiles(in: path, names) }
@@ -236,7 +247,9 @@ private enum Transactions {
             let isCommitted: Bool = lines.contains { $0.hasPrefix("COMMIT:") }
             for line in lines where line.hasPrefix(isCommitted ? "REMOVE:[" : "ADD:[") {
                 let file: Substring = line.drop { $0 != "[" }.dropFirst().prefix { $0 != "," }
-                leftovers.insert(String(file.split(separator: "/").last ?? ""))
+                let prefix = String(file.split(separator: "/").last ?? "")
+                // Early releases of Cassandra 3 omit the last dash (CASSANDRA-13294).
+                leftovers.insert(prefix.hasSuffix("-") ? prefix : prefix + "-")
             }
         }
         return leftovers

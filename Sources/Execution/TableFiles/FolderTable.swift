@@ -71,17 +71,23 @@ package struct FolderTable: Sendable {
     /// - Parameters:
     ///   - schema: statements to be taken instead of those beside the files.
     ///   - fallback: the definition for files with its id, if nothing around them has one.
+    ///   - types: column types from elsewhere, for user-defined types that the statements beside the files omit.
     /// - Returns: a table, or for a folder of a shard's files all that are in it.
     package static func tables(
-        in folder: FileFolder, schema: SchemaText? = nil, fallback: TableDefinition? = nil, on disk: any Disk
+        in folder: FileFolder, schema: SchemaText? = nil, fallback: TableDefinition? = nil, types: [CQLType] = [],
+        on disk: any Disk
     ) async throws -> [FolderTable] {
         let place = CassandraFolderName(folder.path)
+        var files: [CassandraSSTable] = []
+        for path in folder.cassandra { files.append(try await CassandraSSTable(path, disk: disk)) }
         var text: SchemaText? = schema
         if text == nil, let path = folder.schemaPath {
-            text = try SchemaText(try await disk.text(of: path), path: path, keyspace: place?.keyspace)
+            text = try SchemaText(
+                try await disk.text(of: path), path: path, keyspace: place?.keyspace,
+                columnTypes: folder.own.isEmpty ? types + files.flatMap(\.header.types) : [])
         }
         var tables: [FolderTable] = []
-        if !folder.cassandra.isEmpty { tables.append(try await cassandra(folder, place, text, disk)) }
+        if !folder.cassandra.isEmpty { tables.append(try cassandra(folder, place, text, files)) }
         if !folder.own.isEmpty { tables += try await own(folder, text, fallback, disk) }
         // A table without rows, if the statements make one: those of a materialized view do not.
         if folder.isEmpty, let definition = text?.table(of: place), !FolderSearch.isSystem(definition.keyspace) {
@@ -91,10 +97,8 @@ package struct FolderTable: Sendable {
     }
 
     private static func cassandra(
-        _ folder: FileFolder, _ place: CassandraFolderName?, _ text: SchemaText?, _ disk: any Disk
-    ) async throws -> FolderTable {
-        var files: [CassandraSSTable] = []
-        for path in folder.cassandra { files.append(try await CassandraSSTable(path, disk: disk)) }
+        _ folder: FileFolder, _ place: CassandraFolderName?, _ text: SchemaText?, _ files: [CassandraSSTable]
+    ) throws -> FolderTable {
         let known: TableDefinition? = text?.table(of: place)
         let id: UUID = place.flatMap { UUID(text: $0.id.dashed) } ?? UUID(high: 0, low: 0)
         let definition: TableDefinition? =

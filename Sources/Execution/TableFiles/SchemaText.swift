@@ -13,6 +13,12 @@ package struct SchemaText {
     package private(set) var hasView = false
     private var schema = Schema()
     private let path: String
+    /// The user-defined types that are known apart from the text, by name, each with the most fields that were seen.
+    private var knownTypes: [String: UserDefinedType] = [:]
+    /// Cassandra 3 may create a type after another one that has a collection of it.
+    private var declaredTypes: [QualifiedName: CreateTypeStatement] = [:]
+    /// How many types are being created, each for a field of the one before.
+    private var typeDepth: Int = 0
 
     /// Where tables are made that the text gives no keyspace.
     private static let unnamed = "unnamed"
@@ -20,31 +26,42 @@ package struct SchemaText {
     /// - Parameters:
     ///   - path: where the text is from, for errors.
     ///   - keyspace: of names without one.
-    package init(_ text: String, path: String, keyspace: String? = nil) throws(FileProblem) {
+    ///   - columnTypes: they supply user-defined types. Snapshots of Cassandra 3 omit those inside collections and tuples.
+    package init(_ text: String, path: String, keyspace: String? = nil, columnTypes: [CQLType] = []) throws(FileProblem)
+    {
         self.path = path
+        for type in columnTypes { learn(type) }
         // The last statement may have no semicolon.
         let (pieces, remainder) = StatementSplitter.split(text + "\n;")
         guard remainder == .nothing else {
             throw FileProblem("\(path) ends in the middle of a statement.")
         }
+        let isCassandra3: Bool = SnapshotStatement.isFromCassandra3(text)
+        var statements: [Statement] = []
         for piece in pieces.map(\.text) {
-            let statement: Statement
-            do throws(CQLSyntaxError) { statement = try CQLParser.parse(piece).statement } catch {
-                throw FileProblem("\(path) has a statement that cannot be read: \(error).")
-            }
-            try apply(statement, keyspace ?? SchemaText.unnamed)
+            statements.append(try parse(isCassandra3 ? SnapshotStatement.corrected(piece) : piece))
         }
+        for case .createType(let create) in statements where isCassandra3 { declaredTypes[create.type] = create }
+        for statement in statements { try apply(statement, keyspace ?? SchemaText.unnamed) }
         tables = schema.sortedKeyspaces.flatMap(\.sortedTables)
+    }
+
+    private func parse(_ text: String) throws(FileProblem) -> Statement {
+        do throws(CQLSyntaxError) { return try CQLParser.parse(text).statement } catch {
+            throw FileProblem("\(path) has a statement that cannot be read: \(error).")
+        }
+    }
+
+    private mutating func learn(_ type: CQLType) {
+        for part in type.parts { learn(part) }
+        guard case .userDefined(let found, _) = type else { return }
+        if found.fieldNames.count > knownTypes[found.name]?.fieldNames.count ?? 0 { knownTypes[found.name] = found }
     }
 
     private mutating func apply(_ statement: Statement, _ keyspace: String) throws(FileProblem) {
         switch statement {
-        case .createType(let create): makeKeyspace(create.type.keyspace ?? keyspace)
-        case .createTable(let create):
-            makeKeyspace(create.table.keyspace ?? keyspace)
-            // Old tables may have options that there are no longer; what they say of files is not needed to read these.
-            if (try? change(.createTable(create.reduced { _ in true }), keyspace)) != nil { return }
-            return try change(.createTable(create.reduced { $0.name == "id" }), keyspace)
+        case .createType(let create): return try createType(create, in: create.type.keyspace ?? keyspace)
+        case .createTable(let create): return try createTable(create, in: create.table.keyspace ?? keyspace)
         case .alterTable(let alter):
             if case .dropCompactStorage = alter.change { return }
         case .alterType: break
@@ -59,6 +76,62 @@ package struct SchemaText {
         default: return
         }
         try change(statement, keyspace)
+    }
+
+    private mutating func createType(_ create: CreateTypeStatement, in keyspace: String) throws(FileProblem) {
+        makeKeyspace(keyspace)
+        // Cassandra 3 repeats a type that is used both frozen and unfrozen.
+        guard schema.keyspaces[keyspace]?.types[create.type.name]?.fieldNames != create.fields.map(\.name) else {
+            return
+        }
+        typeDepth += 1
+        defer { typeDepth -= 1 }
+        guard typeDepth <= MarshalClassName.maximumDepth else {
+            throw FileProblem("\(path) nests its types too deeply.")
+        }
+        for field in create.fields { try supplyTypes(of: field.type, in: keyspace) }
+        try change(.createType(create), keyspace)
+    }
+
+    private mutating func createTable(_ create: CreateTableStatement, in keyspace: String) throws(FileProblem) {
+        makeKeyspace(keyspace)
+        for column in create.columns { try supplyTypes(of: column.type, in: keyspace) }
+        if (try? change(.createTable(create.reduced { _ in true }), keyspace)) != nil { return }
+        // Old tables have options that no longer exist. The others, such as the default TTL, must be kept.
+        var kept: Set<String> = ["id"]
+        for name in create.properties.map(\.name) {
+            var trial: SchemaText = self
+            let reduced: CreateTableStatement = create.reduced { $0.name == name || kept.contains($0.name) }
+            if (try? trial.change(.createTable(reduced), keyspace)) != nil { kept.insert(name) }
+        }
+        try change(.createTable(create.reduced { kept.contains($0.name) }), keyspace)
+    }
+
+    /// Creates the user-defined types that a declaration uses and the text has not created.
+    private mutating func supplyTypes(of type: TypeName, in keyspace: String) throws(FileProblem) {
+        switch type {
+        case .native, .custom: return
+        case .list(let part), .set(let part), .frozen(let part), .vector(let part, _):
+            try supplyTypes(of: part, in: keyspace)
+        case .map(let key, let value): try supplyTypes(of: .tuple([key, value]), in: keyspace)
+        case .tuple(let parts): for part in parts { try supplyTypes(of: part, in: keyspace) }
+        case .userDefined(let name):
+            guard schema.keyspaces[keyspace]?.types[name.name] == nil else { return }
+            if let later = declaredTypes.removeValue(forKey: QualifiedName(keyspace: keyspace, name: name.name)) {
+                return try createType(later, in: keyspace)
+            }
+            guard let known = knownTypes.removeValue(forKey: name.name) else {
+                throw FileProblem(
+                    "\(path) uses the type \(name.name) without creating it. Add the output of Cassandra's "
+                        + "DESCRIBE TYPE \(keyspace).\(name.name) at the top of that file.")
+            }
+            let fields: [String] = zip(known.fieldNames, known.fieldTypes).map {
+                "\(CQLIdentifier.quotedIfNeeded($0)) \($1.cqlName)"
+            }
+            let text: String =
+                "CREATE TYPE \(CQLIdentifier.quotedIfNeeded(known.name)) (\(fields.joined(separator: ", ")))"
+            try apply(try parse(text), keyspace)
+        }
     }
 
     private mutating func makeKeyspace(_ name: String) {

@@ -89,7 +89,7 @@ package struct TableImport: Sendable {
         var begun: [String: UUID] = [:]
         for folder in folders {
             var tables: [FolderTable] = []
-            do { tables = try await FolderTable.tables(in: folder, fallback: wanted, on: disk) } catch {
+            do { tables = try await open(folder) } catch {
                 outcomes.append(Outcome(folder: folder.path, failure: "\(error)"))
             }
             for table in tables where !table.isView || wanted != nil {
@@ -104,6 +104,15 @@ package struct TableImport: Sendable {
             }
         }
         return outcomes
+    }
+
+    private func open(_ folder: FileFolder) async throws -> [FolderTable] {
+        var existing: TableDefinition? = wanted
+        if existing == nil, let place = CassandraFolderName(folder.path), let keyspace = place.keyspace {
+            existing = try target.table(keyspace, place.table)
+        }
+        return try await FolderTable.tables(
+            in: folder, fallback: wanted, types: existing?.columns.map(\.type) ?? [], on: disk)
     }
 
     /// - Parameter begun: the ids of the tables that earlier folders were imported into, by name.

@@ -48,6 +48,18 @@ extension CassandraFileError {
     }
 }
 
+/// Something valid in a file that cannot be imported exactly.
+struct UnsupportedContents: Error {
+    /// Completes "it has …".
+    let what: String
+    let advice: String
+
+    init(_ what: String, advice: String = "Export this table with COPY TO instead.") {
+        self.what = what
+        self.advice = advice
+    }
+}
+
 /// Runs disk work, whose errors become those of this target.
 func onDisk<Result>(_ work: () async throws(DiskError) -> Result) async throws(CassandraFileError) -> Result {
     do throws(DiskError) { return try await work() } catch { throw .disk(error) }

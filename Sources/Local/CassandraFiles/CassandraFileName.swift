@@ -26,10 +26,20 @@ package struct CassandraFileName: Hashable, Sendable {
 
     package var isData: Bool { component == CassandraFileName.data }
 
+    /// Whether this is a table's data file as Cassandra 2.1 and earlier name it: `shop-orders-ka-12-Data.db`.
+    ///
+    /// Cassandra 3 keeps such files until they are compacted. Temporary files have one more part, and indexes a dot.
+    package static func isLegacyData(_ name: String) -> Bool {
+        let parts: [Substring] = name.split(separator: "-")
+        return parts.count == 5 && !parts[1].contains(".") && parts[2].utf8.count == 2 && Int(parts[3]) != nil
+            && parts[4] == data
+    }
+
     /// What the version says of the encoding; nil for one that is not read here.
     var form: CassandraForm? {
         switch (version, format) {
-        case ("nb", "big"): CassandraForm(hasUnsignedSeconds: false)
+        case ("ma"..."me", "big"): CassandraForm(hasUnsignedSeconds: false, isCassandra3: true)
+        case ("na", "big"), ("nb", "big"): CassandraForm(hasUnsignedSeconds: false)
         case ("oa", "big"), ("da", "bti"): CassandraForm(hasUnsignedSeconds: true)
         default: nil
         }
@@ -40,6 +50,12 @@ package struct CassandraFileName: Hashable, Sendable {
 struct CassandraForm: Sendable {
     /// Since `oa` the seconds of deletions have no sign, and partitions without a deletion say so in one byte.
     let hasUnsignedSeconds: Bool
+    /// `ma` to `me`. They differ from each other only in statistics that are not read here (`BigFormat` in Cassandra).
+    var isCassandra3: Bool = false
+
+    var hasStatisticsChecksums: Bool { !isCassandra3 }
+    /// Whether chunks that compress poorly may be stored uncompressed.
+    var hasLargestCompressedLength: Bool { !isCassandra3 }
 
     /// When something was deleted or expires, from its 32 bits; `.max` for never.
     func seconds(_ stored: UInt32) -> Int64 {

@@ -7,19 +7,24 @@ package struct CassandraSSTable: Sendable {
     package let path: String
     package let name: CassandraFileName
     package let statistics: CassandraStatistics
-    package let header: SerializationHeader
-    let form: CassandraForm
+    package private(set) var header: SerializationHeader
     private let folder: String
     private let disk: any Disk
 
     /// `Statistics.db` is read as a whole; it takes some kilobytes.
     private static let largestStatisticsByteCount = 64 << 20
+    private static let upgradeAdvice: String =
+        "Run nodetool upgradesstables on Cassandra 3.0 or 3.11, and take another snapshot."
 
     /// Reads what an SSTable says of itself.
     ///
     /// - Parameter path: of its data file.
     package init(_ path: String, disk: any Disk) async throws(CassandraFileError) {
         let folder: String = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
+        if CassandraFileName.isLegacyData(String(path.dropFirst(folder.count))) {
+            throw .unreadable(
+                path: path, what: "its format is that of Cassandra 2.1 or earlier. " + CassandraSSTable.upgradeAdvice)
+        }
         guard let name = CassandraFileName(String(path.dropFirst(folder.count))), name.isData else {
             throw .unreadable(path: path, what: "its name is not that of a data file, such as nb-1-big-Data.db.")
         }
@@ -27,11 +32,12 @@ package struct CassandraSSTable: Sendable {
             let way: String =
                 name.version > (name.format == "bti" ? "da" : "oa")
                 ? "The format is too new: have Cassandra write the older format (storage_compatibility_mode)."
-                : "Load it into a Cassandra 4 node and run nodetool upgradesstables there first."
+                : name.format == "big" && name.version < "ma"
+                    ? CassandraSSTable.upgradeAdvice : "Export this table with COPY TO instead."
             throw .unreadable(
                 path: path,
                 what:
-                    "its format is \(name.version)-\(name.format), and only the formats of Cassandra 4 and 5 are supported. "
+                    "its format is \(name.version)-\(name.format), and only the formats of Cassandra 3.0 to 5.0 are supported. "
                     + way)
         }
         let statisticsPath: String = folder + name.other("Statistics.db")
@@ -45,9 +51,9 @@ package struct CassandraSSTable: Sendable {
         } catch { throw CassandraFileError(error, path: statisticsPath, from: 0, .file) }
         self.path = path
         self.name = name
-        self.form = form
         self.folder = folder
         self.disk = disk
+        self.header = try await UserTypeProbe.header(of: self)
     }
 
     private static func whole(_ path: String, _ disk: any Disk) async throws(CassandraFileError) -> [UInt8] {
@@ -62,10 +68,14 @@ package struct CassandraSSTable: Sendable {
 
     /// Begins to read the rows.
     package func reader() async throws(CassandraFileError) -> CassandraReader {
-        let blocks = try await DataBlocks(path: path, disk: disk, isCompressed: statistics.compressionRatio >= 0) {
-            folder + name.other($0)
-        }
-        return CassandraReader(blocks, ItemDecoder(header: header, form: form))
+        try await reader(header)
+    }
+
+    func reader(_ header: SerializationHeader) async throws(CassandraFileError) -> CassandraReader {
+        let blocks = try await DataBlocks(
+            path: path, disk: disk, version: header.form, isCompressed: statistics.compressionRatio >= 0
+        ) { folder + name.other($0) }
+        return CassandraReader(blocks, ItemDecoder(header: header), partitionCount: statistics.partitionCount)
     }
 
     /// Compares the data file with the checksum of all of it, in `Digest.crc32`; does nothing where that is missing.
@@ -106,11 +116,14 @@ package final class CassandraReader {
     /// Where the window begins in the contents.
     private var windowStart = 0
     private var isInPartition = false
+    /// By the statistics. No checksum shows that a file was cut off between two blocks.
+    private var unreadPartitionCount: Int64
 
     /// No row is larger; neither are those that are written here.
     private static let largestItemByteCount = 1 << 28
 
-    init(_ blocks: DataBlocks, _ decoder: ItemDecoder) {
+    init(_ blocks: DataBlocks, _ decoder: ItemDecoder, partitionCount: Int64) {
+        self.unreadPartitionCount = max(0, partitionCount)
         self.blocks = blocks
         self.decoder = decoder
     }
@@ -128,6 +141,12 @@ package final class CassandraReader {
                 if offset >= byteCount {
                     guard !isInPartition else {
                         throw .invalid(offset: 0, what: "the end of the file inside a partition")
+                    }
+                    guard unreadPartitionCount <= 0 else {
+                        throw .invalid(
+                            offset: 0,
+                            what:
+                                "the end of the file, but Statistics.db counts more partitions")
                     }
                     return nil
                 }
@@ -149,7 +168,9 @@ package final class CassandraReader {
         let (item, byteCount) = try decoder.next(window, from: position, isInPartition: isInPartition)
         position += byteCount
         switch item {
-        case .partition: isInPartition = true
+        case .partition:
+            isInPartition = true
+            unreadPartitionCount -= 1
         case .partitionEnd: isInPartition = false
         default: break
         }

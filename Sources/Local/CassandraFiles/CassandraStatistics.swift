@@ -62,7 +62,7 @@ package struct CassandraStatistics: Sendable, Equatable {
 ///
 ///     count i32 · crc · (kind i32 · offset i32)* · crc · (component · crc)*       each crc is a CRC-32
 ///
-/// The second checksum goes on from the first one.
+/// The second checksum goes on from the first one. Before `na` there are no checksums.
 enum StatisticsFile {
     private static let statsKind: Int32 = 2
     private static let headerKind: Int32 = 3
@@ -77,29 +77,28 @@ enum StatisticsFile {
         guard (0...largestCount).contains(count) else {
             throw .invalid(offset: 0, what: "a table of contents without a proper size")
         }
-        let sizeChecksum: UInt32 = try check(&reader, bytes, from: 0, seed: 0)
+        let isChecked: Bool = form.hasStatisticsChecksums
+        let sizeChecksum: UInt32 = isChecked ? try check(&reader, bytes, from: 0, seed: 0) : 0
         let start: Int = reader.offset
         var offsets: [(kind: Int32, offset: Int)] = []
         for _ in 0..<count { offsets.append((try reader.readInt32(), Int(try reader.readInt32()))) }
-        _ = try check(&reader, bytes, from: start, seed: sizeChecksum)
+        if isChecked { _ = try check(&reader, bytes, from: start, seed: sizeChecksum) }
+        // ScyllaDB lists the components in any order.
+        offsets.sort { $0.offset < $1.offset }
         var statistics: CassandraStatistics?
         var header: SerializationHeader?
         for (place, entry) in offsets.enumerated() {
-            let end: Int = place + 1 < count ? offsets[place + 1].offset : bytes.count
-            guard entry.offset >= reader.offset, end >= entry.offset + 4, end <= bytes.count else {
-                throw .invalid(offset: start + place * 8, what: "a component outside of the file")
+            let next: Int = place + 1 < count ? offsets[place + 1].offset : bytes.count
+            let end: Int = isChecked ? next - 4 : next
+            guard entry.offset >= reader.offset, end >= entry.offset, next <= bytes.count else {
+                throw .invalid(offset: start, what: "a component outside of the file")
             }
-            let span: RawSpan = bytes.span.bytes.extracting(entry.offset..<end)
-            var checksum = ByteReader(span.extracting((span.byteCount - 4)..<span.byteCount))
-            let stored: UInt32 = try checksum.readUInt32()
-            let computed: UInt32 = Checksum.crc32(span.extracting(0..<(span.byteCount - 4)))
-            guard stored == computed else {
-                throw .checksumMismatch(offset: end - 4, stored: stored, computed: computed)
-            }
-            var component = ByteReader(span.extracting(0..<(span.byteCount - 4)))
+            try reader.skip(end - reader.offset)
+            if isChecked { _ = try check(&reader, bytes, from: entry.offset, seed: 0) }
+            var component = ByteReader(bytes.span.bytes.extracting(entry.offset..<end))
             do throws(DecodingError) {
                 if entry.kind == statsKind { statistics = try CassandraStatistics(&component, form) }
-                if entry.kind == headerKind { header = try SerializationHeader(&component) }
+                if entry.kind == headerKind { header = try SerializationHeader(&component, form) }
             } catch { throw error.moved(by: entry.offset) }
         }
         guard let statistics, let header else {

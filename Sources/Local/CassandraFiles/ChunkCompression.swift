@@ -55,6 +55,8 @@ enum ChunkCompression: String, Sendable {
 ///
 ///     name (u16 length · bytes) · option count i32 · (key · value)* · chunk length i32 · largest compressed length i32
 ///     · data length i64 · chunk count i32 · (offset i64)*
+///
+/// The largest compressed length exists since `na`.
 struct ChunkIndex: Sendable {
     let compression: ChunkCompression
     /// How many bytes each chunk but the last holds.
@@ -71,7 +73,7 @@ struct ChunkIndex: Sendable {
     private static let largestChunkByteCount = 256 << 20
 
     /// - Throws: `.truncated` when more of the file is needed.
-    init(_ bytes: RawSpan, unknown: inout String?) throws(DecodingError) {
+    init(_ bytes: RawSpan, _ form: CassandraForm, unknown: inout String?) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let name: String = try ChunkIndex.text(&reader)
         for _ in 0..<max(0, try reader.readInt32()) {
@@ -80,7 +82,7 @@ struct ChunkIndex: Sendable {
         }
         let start: Int = reader.offset
         let chunk = Int(try reader.readInt32())
-        self.largestCompressedByteCount = Int(try reader.readInt32())
+        self.largestCompressedByteCount = form.hasLargestCompressedLength ? Int(try reader.readInt32()) : .max
         let content = Int(try reader.readInt64())
         self.offsetCount = Int(try reader.readInt32())
         guard (1...ChunkIndex.largestChunkByteCount).contains(chunk), (0...(Int.max / 2)).contains(content),

@@ -78,24 +78,3 @@ struct ColumnTarget: Sendable {
         return writer.array()
     }
 }
-
-/// Counter cells of Cassandra: they hold the parts of all nodes, as ours do, behind a list of the global ones.
-///
-///     count i16 · (place i16)* · (node (16) · clock i64 · count i64)*        a place below 0 is that of a global part
-enum CassandraCounter {
-    static func context(_ bytes: RawSpan) throws(InvalidValue) -> [UInt8] {
-        do throws(DecodingError) {
-            var reader = ByteReader(bytes)
-            for _ in 0..<abs(Int(Int16(bitPattern: try reader.readUInt16()))) {
-                guard Int16(bitPattern: try reader.readUInt16()) < 0 else {
-                    throw .invalid(offset: reader.offset, what: "a counter shard written by Cassandra 2.0 or earlier")
-                }
-            }
-            let shards: RawSpan = reader.rest
-            // Merging with nothing checks the form; the parts are in our order already.
-            var merged = ByteWriter(capacity: shards.byteCount)
-            try CounterContext.merge(shards, RawSpan(), to: &merged)
-            return merged.array()
-        } catch { throw InvalidValue("a counter cannot be imported: \(error)") }
-    }
-}

@@ -27,7 +27,7 @@ final class DataBlocks {
     ///   - isCompressed: what the statistics say.
     ///   - sibling: the path of another component of the SSTable.
     init(
-        path: String, disk: any Disk, isCompressed: Bool, sibling: (String) -> String
+        path: String, disk: any Disk, version: CassandraForm, isCompressed: Bool, sibling: (String) -> String
     ) async throws(CassandraFileError) {
         self.path = path
         let file: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(path, .read) }
@@ -39,7 +39,7 @@ final class DataBlocks {
         if try await exists(infoPath) {
             let offsets: any DiskFile = try await onDisk { () throws(DiskError) in try await disk.open(infoPath, .read)
             }
-            let info: ChunkIndex = try await DataBlocks.info(offsets, infoPath)
+            let info: ChunkIndex = try await DataBlocks.info(offsets, infoPath, version)
             self.form = .compressed(info)
             self.contentByteCount = info.contentByteCount
             self.numbers = NumberPages(offsets, infoPath, from: info.offsetsStart, width: 8, count: info.offsetCount)
@@ -65,12 +65,14 @@ final class DataBlocks {
         self.numbers = NumberPages(sums, sumsPath, from: 4, width: 4, count: (file.byteCount - 1) / blockByteCount + 1)
     }
 
-    private static func info(_ file: any DiskFile, _ path: String) async throws(CassandraFileError) -> ChunkIndex {
+    private static func info(_ file: any DiskFile, _ path: String, _ version: CassandraForm)
+        async throws(CassandraFileError) -> ChunkIndex
+    {
         // Names and options take some hundred bytes; what follows them is read as it is needed.
         let front: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(65_536, at: 0) }
         var unknown: String?
         do throws(DecodingError) {
-            let info = try ChunkIndex(front.span.bytes, unknown: &unknown)
+            let info = try ChunkIndex(front.span.bytes, version, unknown: &unknown)
             guard info.offsetsStart + info.offsetCount * 8 <= file.byteCount else {
                 throw .truncated(
                     offset: file.byteCount, missing: info.offsetsStart + info.offsetCount * 8 - file.byteCount)

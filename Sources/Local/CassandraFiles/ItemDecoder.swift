@@ -11,7 +11,7 @@ import Primitives
 /// does: clients may write at any time.
 struct ItemDecoder: Sendable {
     let header: SerializationHeader
-    let form: CassandraForm
+    private var form: CassandraForm { header.form }
     private let allStatics: [Int]
     private let allRegulars: [Int]
 
@@ -39,9 +39,8 @@ struct ItemDecoder: Sendable {
         static let all: UInt8 = 0x1F
     }
 
-    init(header: SerializationHeader, form: CassandraForm) {
+    init(header: SerializationHeader) {
         self.header = header
-        self.form = form
         self.allStatics = Array(header.statics.indices)
         self.allRegulars = Array(header.regulars.indices)
     }
@@ -209,6 +208,11 @@ struct ItemDecoder: Sendable {
         let present: [Int] =
             flags & Flag.allColumns != 0
             ? (row.isStatic ? allStatics : allRegulars) : try subset(&reader, of: columns.count)
+        if form.isCassandra3, flags & Flag.columnDeletion != 0,
+            !present.contains(where: { columns[$0].type.isMultiCell })
+        {
+            throw .invalid(offset: reader.offset, what: "a collection tombstone in a row without collections")
+        }
         for index in present {
             let column: SerializationHeader.Column = columns[index]
             guard column.type.isMultiCell else {
@@ -282,6 +286,12 @@ struct ItemDecoder: Sendable {
         }
         if hasPath { cell.path = try run(&reader, nil) }
         if flags & CellFlag.empty == 0 { cell.value = try run(&reader, column.valueByteCount) }
+        if form.isCassandra3, case .userDefined = column.type {
+            // The path of a field is its position as an i16, and an empty value is always flagged.
+            guard cell.path?.count ?? 2 == 2, cell.value.isEmpty == (flags & CellFlag.empty != 0) else {
+                throw .invalid(offset: start, what: "an invalid cell of a user-defined type")
+            }
+        }
         row.cells.append(cell)
     }
 

@@ -16,6 +16,8 @@ package final class MutationSource: PieceSource {
     private let path: String
     private let reader: CassandraReader
     private let translation: TableTranslation
+    /// The timestamps that the statistics allow, where no checksum protects the header's base timestamp.
+    private let timestamps: (minimum: Int64, maximum: Int64)?
     private var writer: PieceWriter
     /// The range that has begun and not ended.
     private var open: (start: [UInt8], deletion: Deletion)?
@@ -28,6 +30,9 @@ package final class MutationSource: PieceSource {
         self.path = table.path
         self.reader = try await table.reader()
         self.translation = translation
+        self.timestamps =
+            table.header.form.hasStatisticsChecksums
+            ? nil : (table.statistics.minimumTimestamp, table.statistics.maximumTimestamp)
         self.writer = PieceWriter(table: translation.table.id, importedSeconds: importedSeconds)
     }
 
@@ -41,17 +46,19 @@ package final class MutationSource: PieceSource {
         while true {
             let start: Int = reader.offset
             guard let item = try await reader.next() else { return nil }
-            if case .marker(let marker) = item { try checkOrder(marker) }
-            do throws(InvalidValue) {
+            do {
                 if let piece = try take(item) { return piece }
+            } catch let error as UnsupportedContents {
+                throw .unreadable(path: path, what: "it has \(error.what). \(error.advice)")
             } catch {
-                throw .damaged(path: path, offset: start, part: .contents, what: "there is \(error.message)")
+                let what: String = (error as? InvalidValue)?.message ?? "\(error)"
+                throw .damaged(path: path, offset: start, part: .contents, what: "there is \(what)")
             }
         }
     }
 
     /// Refuses a range that would delete other rows here than in Cassandra.
-    private func checkOrder(_ marker: CassandraMarker) throws(CassandraFileError) {
+    private func checkOrder(_ marker: CassandraMarker) throws(UnsupportedContents) {
         let (start, end): ([[UInt8]?], [[UInt8]?]) = (lastBound, marker.bound.clustering)
         lastBound = end
         guard open != nil else { return }
@@ -59,13 +66,11 @@ package final class MutationSource: PieceSource {
         let compared: ArraySlice<ColumnDefinition> =
             translation.table.clustering.prefix(max(start.count, end.count)).dropFirst(equalCount)
         guard let column = compared.first(where: \.type.hasCompositeOrder) else { return }
-        throw .unreadable(
-            path: path,
-            what: "It has a range tombstone on \(column.name), a composite type, whose order differs from Cassandra's. "
-                + "Export this table with COPY TO instead.")
+        throw UnsupportedContents(
+            "a range tombstone on \(column.name), a composite type, whose order differs from Cassandra's")
     }
 
-    private func take(_ item: CassandraItem) throws(InvalidValue) -> PartitionPiece? {
+    private func take(_ item: CassandraItem) throws -> PartitionPiece? {
         switch item {
         case .partition(let key, let deletion): writer.begin(key: try translation.partitionKey(key), deletion)
         case .row(let row): try add(row)
@@ -77,7 +82,12 @@ package final class MutationSource: PieceSource {
         return writer.full()
     }
 
-    private func add(_ row: CassandraRow) throws(InvalidValue) {
+    private func add(_ row: CassandraRow) throws {
+        if let (minimum, maximum) = timestamps,
+            row.cells.contains(where: { $0.kind == .live && ($0.timestamp < minimum || $0.timestamp > maximum) })
+        {
+            throw InvalidValue("a timestamp outside the range in Statistics.db, which may be corrupt itself")
+        }
         var body = ByteWriter()
         guard try translation.write(row, to: &body) else { return }
         let isRow: Bool = translation.isRow(row)
@@ -92,9 +102,10 @@ package final class MutationSource: PieceSource {
     }
 
     /// Ranges are half open here, so one that ends where another one begins shares its bound.
-    private func add(_ marker: CassandraMarker) throws(InvalidValue) {
+    private func add(_ marker: CassandraMarker) throws {
+        try checkOrder(marker)
         let bound: [UInt8] = try translation.bound(marker.bound)
-        guard (marker.ending != nil) == (open != nil) else {
+        guard marker.ending?.timestamp == open?.deletion.timestamp else {
             throw InvalidValue("a range tombstone bound that does not match the previous one")
         }
         if let open { writer.range(RangeDeletion(start: open.start, end: bound, deletion: open.deletion)) }

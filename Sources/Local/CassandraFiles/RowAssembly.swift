@@ -27,7 +27,8 @@ struct RowAssembly {
         self.hasDeletions = !deletion.isNone
     }
 
-    mutating func add(_ cell: CassandraCell, of row: CassandraRow, _ target: ColumnTarget) throws(InvalidValue) {
+    /// - Throws: `InvalidValue` or `UnsupportedContents`.
+    mutating func add(_ cell: CassandraCell, of row: CassandraRow, _ target: ColumnTarget) throws {
         var piece = Piece(
             column: target.id, kind: cell.kind, timestamp: cell.timestamp, ttl: cell.ttl, seconds: cell.seconds,
             value: [])
@@ -39,7 +40,12 @@ struct RowAssembly {
             piece.value = try ColumnTarget.normal(value, form) ?? [UInt8](copying: value)
         case .counter:
             if cell.kind == .live {
-                piece.value = try CassandraCounter.context(value)
+                let counter = try CassandraCounter(value)
+                guard counter.mergesByClock else {
+                    throw UnsupportedContents(
+                        "a legacy counter shard, which cannot be merged with those of other replicas")
+                }
+                piece.value = counter.context
                 piece.isCounter = true
             }
         case .list, .set, .map, .fields:

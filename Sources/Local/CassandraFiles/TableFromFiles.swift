@@ -26,7 +26,7 @@ package enum TableFromFiles {
         var nextID: UInt16 = 1
         for (kind, found) in [(ColumnKind.static, \SerializationHeader.statics), (.regular, \.regulars)] {
             var types: [String: CQLType] = [:]
-            for column in headers.flatMap({ $0[keyPath: found] }) where !column.isEmptyType {
+            for column in headers.flatMap({ $0[keyPath: found] }) where !column.isEmptyType && !column.isUnused {
                 // Later files may know more fields of a type.
                 guard let known = types[column.name], !column.type.canTake(known) else {
                     types[column.name] = column.type

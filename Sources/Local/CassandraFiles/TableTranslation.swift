@@ -12,6 +12,11 @@ package struct TableTranslation: Sendable {
     private let regulars: [ColumnTarget]
     /// Compact tables without clustering columns keep their one row as static columns.
     private let isStaticRowTheRow: Bool
+    private let unsignedTimePositions: [Int]
+
+    private static let dynamicColumns: UnsupportedContents = UnsupportedContents(
+        "rows with a clustering key, such as Thrift's dynamic columns, and the table has no clustering column",
+        advice: "Import it into a table with the columns that Cassandra shows after DROP COMPACT STORAGE.")
 
     /// - Parameter droppedAt: when columns were dropped, in microseconds, beside what the table knows itself.
     /// - Throws: a sentence that says what does not fit.
@@ -21,8 +26,14 @@ package struct TableTranslation: Sendable {
         self.table = table
         self.keyForms = table.partitionKey.map { ComparableForm($0.type) }
         self.clusteringForms = table.clustering.map { (ComparableForm($0.type), $0.isDescending) }
+        self.unsignedTimePositions = header.form.isCassandra3 ? header.unsignedTimePositions : []
+        guard !header.regulars.contains(where: { $0.name.isEmpty && $0.type.isCollection }) else {
+            throw InvalidValue("it has Thrift super columns. Export this table with COPY TO instead.")
+        }
+        // A file with nothing but partition deletions lists no columns.
+        let hasOnlyDeletions: Bool = header.regulars.isEmpty && header.clustering.map(\.type) == [.text]
         let isStaticRowTheRow: Bool =
-            table.clustering.isEmpty && !header.clustering.isEmpty && !header.statics.isEmpty
+            table.clustering.isEmpty && !header.clustering.isEmpty && (!header.statics.isEmpty || hasOnlyDeletions)
         self.isStaticRowTheRow = isStaticRowTheRow
         try TableTranslation.checkKeys(table, header, isStaticRowTheRow)
         var dropped: [String: Int64] = droppedAt
@@ -32,32 +43,36 @@ package struct TableTranslation: Sendable {
         func targets(
             _ columns: [SerializationHeader.Column], _ own: [ColumnDefinition]
         ) throws(InvalidValue) -> [ColumnTarget] {
-            var targets: [ColumnTarget] = []
-            for column in columns {
-                let droppedAt: Int64? = dropped[column.name]
-                if let match = own.first(where: { $0.name == column.name }),
-                    match.type.canTake(column.type) || droppedAt == nil
-                {
-                    guard match.type.canTake(column.type) else {
-                        throw InvalidValue(
-                            "its column \(column.name) is \(column.type.cqlName), and that of \(table.name) is "
-                                + "\(match.type.cqlName).")
-                    }
-                    targets.append(ColumnTarget(match, droppedAt: droppedAt ?? .min))
-                } else if column.isEmptyType {
-                    targets.append(ColumnTarget(.row))
-                } else if droppedAt != nil {
-                    targets.append(ColumnTarget(.nothing))
-                } else {
-                    throw InvalidValue(
-                        "it has a column \(column.name) \(column.type.cqlName), which \(table.keyspace).\(table.name) "
-                            + "does not have. Add it to the table; you can drop it after the import.")
-                }
+            try columns.map { column throws(InvalidValue) in
+                try TableTranslation.target(of: column, among: own, table, header.form, droppedAt: dropped[column.name])
             }
-            return targets
         }
         self.statics = try targets(header.statics, isStaticRowTheRow ? table.regulars : table.statics)
-        self.regulars = try targets(header.regulars, table.regulars)
+        // Files that were upgraded from Cassandra 2 list the hidden value column, even without cells.
+        self.regulars =
+            isStaticRowTheRow && header.regulars.count == 1 ? [] : try targets(header.regulars, table.regulars)
+    }
+
+    private static func target(
+        of column: SerializationHeader.Column, among own: [ColumnDefinition], _ table: TableDefinition,
+        _ form: CassandraForm, droppedAt: Int64?
+    ) throws(InvalidValue) -> ColumnTarget {
+        if column.isUnused { return ColumnTarget(.nothing) }
+        if let match = own.first(where: { $0.name == column.name }) {
+            if match.type.canTake(column.type) || form.isCassandra3 && match.type.canBeAltered(from: column.type) {
+                return ColumnTarget(match, droppedAt: droppedAt ?? .min)
+            }
+            guard droppedAt != nil else {
+                throw InvalidValue(
+                    "its column \(column.name) is \(column.type.cqlName), and that of \(table.name) is "
+                        + "\(match.type.cqlName).")
+            }
+        }
+        if column.isEmptyType { return ColumnTarget(.row) }
+        if droppedAt != nil { return ColumnTarget(.nothing) }
+        throw InvalidValue(
+            "it has a column \(column.name) \(column.type.cqlName), which \(table.keyspace).\(table.name) "
+                + "does not have. Add it to the table; you can drop it after the import.")
     }
 
     private static func checkKeys(
@@ -106,8 +121,13 @@ package struct TableTranslation: Sendable {
         return writer.array()
     }
 
-    package func clustering(_ values: [[UInt8]?]) throws(InvalidValue) -> [UInt8] {
-        if isStaticRowTheRow { throw InvalidValue("a row with a clustering key, which \(table.name) does not have") }
+    /// - Throws: `InvalidValue` or `UnsupportedContents`, as do `bound` and `write`.
+    package func clustering(_ values: [[UInt8]?]) throws -> [UInt8] {
+        if isStaticRowTheRow { throw TableTranslation.dynamicColumns }
+        // Range tombstones, in this file or another, would cover other rows here.
+        if unsignedTimePositions.contains(where: { $0 < values.count && values[$0]?.first ?? 0 >= 0x80 }) {
+            throw UnsupportedContents("a DateType clustering key before 1970, whose order differs from Cassandra's")
+        }
         var writer = ByteWriter(capacity: 32)
         for (value, column) in zip(values, clusteringForms) {
             guard let value else {
@@ -121,7 +141,7 @@ package struct TableTranslation: Sendable {
         return writer.array()
     }
 
-    package func bound(_ bound: CassandraMarker.Bound) throws(InvalidValue) -> [UInt8] {
+    package func bound(_ bound: CassandraMarker.Bound) throws -> [UInt8] {
         let prefix: [UInt8] = try clustering(bound.clustering)
         return bound.isAfter ? ClusteringBound.after(prefix) : prefix
     }
@@ -134,7 +154,8 @@ package struct TableTranslation: Sendable {
     /// Appends a row without its key.
     ///
     /// - Returns: false, and appends nothing, when nothing is left of it.
-    package func write(_ row: CassandraRow, to writer: inout ByteWriter) throws(InvalidValue) -> Bool {
+    package func write(_ row: CassandraRow, to writer: inout ByteWriter) throws -> Bool {
+        if isStaticRowTheRow, !row.isStatic { throw TableTranslation.dynamicColumns }
         let targets: [ColumnTarget] = row.isStatic ? statics : regulars
         var output = RowAssembly(marker: row.marker, deletion: row.deletion)
         for cell in row.cells {
@@ -148,6 +169,15 @@ package struct TableTranslation: Sendable {
 }
 
 extension CQLType {
+    /// Whether early releases of Cassandra 3 let `ALTER … TYPE` give a column this type: the bytes stay valid, not their order.
+    fileprivate func canBeAltered(from other: CQLType) -> Bool {
+        switch (self, other) {
+        case (.varint, .int), (.varint, .bigint), (.varint, .timestamp), (.uuid, .timeuuid), (.date, .int): true
+        case (.blob, _): !other.isMultiCell && other != .counter
+        default: false
+        }
+    }
+
     /// Whether values of another type are values of this one, with the same bytes in the same order.
     func canTake(_ other: CQLType) -> Bool {
         switch (self, other) {
@@ -157,7 +187,7 @@ extension CQLType {
         case (.userDefined, .userDefined), (.tuple, .tuple), (.tuple, .userDefined):
             // Types only ever get more fields.
             isMultiCell == other.isMultiCell && parts.count >= other.parts.count
-                && zip(parts, other.parts).allSatisfy { $0.canTake($1) }
+                && zip(parts, other.parts).allSatisfy { $0.frozen.canTake($1.frozen) }
         default:
             kind == other.kind && isMultiCell == other.isMultiCell && parts.count == other.parts.count
                 && zip(parts, other.parts).allSatisfy { $0.canTake($1) }

@@ -100,7 +100,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("me-1-big", "upgradesstables"), ("pa-1-big", "storage_compatibility_mode"),
+        ("lb-1-big", "upgradesstables"), ("shop-orders-ka-1", "upgradesstables"), ("ms-1-big", "COPY TO"),
+        ("pa-1-big", "storage_compatibility_mode"),
         ("db-1-bti", "storage_compatibility_mode"),
     ])
     func otherFormatsAreNamedWithWhatToDo(name: String, way: String) async throws {
