@@ -7,7 +7,7 @@ import TableFiles
 struct SSTableCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "sstable",
-        abstract: "Dump, verify and import SSTables of Martlet and of Cassandra 4 and 5.",
+        abstract: "Dump, verify and import SSTables of Martlet and of Cassandra 3 to 5.",
         discussion: """
             A path is an SSTable, a snapshot, or the directory of a table, keyspace or node; nested snapshots are \
             skipped. The schema comes from the schema.cql next to the SSTables, or from the SSTables themselves.

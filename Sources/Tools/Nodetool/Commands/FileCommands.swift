@@ -67,7 +67,7 @@ enum FileCommands {
             return NodetoolOutput(try await call.operate("/upgradesstables", .tables(call.operands) + all), "")
         },
         NodetoolCommand(
-            "import", "Import SSTables from a snapshot or from Cassandra 4 or 5",
+            "import", "Import SSTables from a snapshot or from Cassandra 3 to 5",
             operands: "[KEYSPACE TABLE] DIRECTORY…", 1...1_000,
             options: [.init(["-v", "--no-verify"], "Do not verify the SSTables first.")]
                 + NodetoolCall.workOptions
