@@ -142,16 +142,17 @@ struct ImportRoutes: Sendable {
 
 extension ImportParts {
     /// The replicas of each range of a table; nil while they are changing, or if they cannot be determined.
-    fileprivate func settledReplicas(of table: TableDefinition) -> [[NodeID]]? {
+    fileprivate func settledReplicas(of table: TableDefinition) -> [RingRange: [NodeID]]? {
         guard let replication = metadata.current?.schema.keyspace(table.keyspace)?.replication,
             let topology = repair.topology()
-        else { return [] }
+        else { return [:] }
         // The import then goes row by row, and reports the error.
         guard let placement = try? topology.placement(forKeyspace: table.keyspace, replication: replication) else {
             return nil
         }
-        let sets: [ReplicaSet] = placement.scanRanges.map(\.replicas)
-        return sets.allSatisfy(\.isSettled) ? sets.map(\.natural) : nil
+        let ranges: [PlacedRange] = placement.scanRanges
+        guard ranges.allSatisfy(\.replicas.isSettled) else { return nil }
+        return ranges.reduce(into: [:]) { $0[$1.range] = $1.replicas.natural }
     }
 
     /// Other replicas take part even if they receive no row: their watermarks would claim that they have the imported ones.

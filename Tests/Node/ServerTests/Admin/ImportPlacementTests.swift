@@ -1,4 +1,5 @@
 import Administration
+import AntiEntropy
 import Cluster
 import DataModel
 import Environment
@@ -44,6 +45,28 @@ import Testing
             #expect(report.reason == nil)
             #expect(report.result["tables"].elements.count == 2)
             #expect(try await nodes.count(at: 2, .quorum) == OperatedCluster.rowCount)
+        }
+    }
+
+    @Test func anImportFailsIfAMoveShiftsOnlyTheBoundsOfRanges() throws {
+        try OperatedCluster.run(["a", "a"], replication: "1") { nodes in
+            try await backUpAndTruncate([0], of: nodes)
+            let disk = nodes[0].machine.disk
+            let bytes = try #require(disk.files(under: "/restore").first.flatMap(disk.contents))
+            for number in 100..<300 { disk.plant(bytes, at: "/restore/0/\(number).sst") }
+            disk.faults.latency = SimulatedLatency(minimum: .milliseconds(10), maximum: .milliseconds(11))
+            let parts = try #require(nodes[0].running).parts
+            let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
+            let tokens = try #require(parts.metadata.current?.member(nodes.id(1))).tokens
+            let host = nodes.cluster.clients.host
+            let move = LoopWork<Bool, any Error>("move", on: host.loops[0], of: host) {
+                while !parts.repair.watermarks.holds.isHeld(table, nowSeconds: host.time.wallSeconds) {
+                    try await nodes.wait(1)
+                }
+                return try await nodes[1].carryOut { try await $0.move(to: tokens.map { Token($0.value + 1) }) }
+            }
+            #expect(try await restore(nodes).reason?.contains("The ring changed") == true)
+            #expect(try await move.value())
         }
     }
 
