@@ -113,6 +113,9 @@ package actor RingOperations {
     var steward: (any BackgroundWork)?
     /// Why the last attempt to begin a change of replication failed, by keyspace.
     var stewardFailures: [String: String] = [:]
+    /// The changes in the metadata that was followed last.
+    private var followedChanges: Set<UUID> = []
+    private var sealing: (any BackgroundWork)?
     private var goneNodes: Set<NodeID> = []
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
 
@@ -181,7 +184,7 @@ package actor RingOperations {
 
     package func stop() async {
         isStopped = true
-        let works: [any BackgroundWork] = Array(drives.values) + [steward].compactMap(\.self)
+        let works: [any BackgroundWork] = Array(drives.values) + [steward, sealing].compactMap(\.self)
         drives = [:]
         for work in works { work.cancel() }
         await receptions.stop()
@@ -200,6 +203,8 @@ package actor RingOperations {
     package func follow(_ metadata: ClusterMetadata) async {
         guard !isStopped else { return }
         aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
+        if followedChanges.contains(where: { metadata.change($0) == nil }) { sealLater(metadata.placementEpoch) }
+        followedChanges = Set(metadata.changes.map(\.id))
         await receptions.keepOnly(metadata.changes)
         for id in progress.keys where metadata.change(id)?.driver != local && waitingToBegin[id] == nil {
             progress[id] = nil
@@ -216,6 +221,17 @@ package actor RingOperations {
         if metadata.member(local)?.state == .left, let body = whenGoneBody.take() { return await body() }
         stewardReplications()
         await cleaner.cleanUpLater()
+    }
+
+    /// Refuses older placements once the requests in flight have ended. No barrier follows the end of a change, and a
+    /// coordinator that has missed it would still read, and repair from, former replicas that get no deletions.
+    private func sealLater(_ epoch: UInt64) {
+        // The barrier of each change seals the end of the one before.
+        sealing?.cancel()
+        sealing = host.background.run("seal the placement", on: host.loops[0]) { [parts, settings] in
+            do { try await parts.host.time.sleep(for: settings.cleanupDelay) } catch { return }
+            await parts.keeper.seal(epoch)
+        }
     }
 
     func plan(_ change: RingChange, in metadata: ClusterMetadata) -> ChangePlan {

@@ -184,6 +184,17 @@ import Testing
         #expect(outcome.owners.count == 4)
     }
 
+    @Test func theLastStepOfAChangeIsRefusedSomeTimeAfterItsEnd() throws {
+        _ = try run(seed: 5, machines: 4, start: 3) { world in
+            let node = try await world.start(3, joins: false)
+            try await expect(.done, of: { try await node.bootstrap() })
+            let epoch = try #require(node.metadata).placementEpoch
+            #expect(world.nodes.allSatisfy { $0?.requiredEpoch != epoch })
+            await world.pause(6_000)
+            #expect(world.nodes.allSatisfy { $0?.requiredEpoch == epoch })
+        }
+    }
+
     @Test func severalJoinsAtOnceWaitForEachOther() throws {
         let outcome = try run(seed: 9, machines: 6, start: 3) { world in
             for index in 3..<6 {
