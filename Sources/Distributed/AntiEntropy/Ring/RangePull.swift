@@ -30,8 +30,8 @@ package struct RangePull: Sendable, Hashable {
     package var parts: [Part]
     /// Whether the rows of `system.paxos` come along whose tokens are in the ranges.
     package var includesPaxos: Bool
-    /// The keyspaces whose tombstones stay until the pull has ended, because a source has missed their deletions. The
-    /// metadata protects them only until the first of their owners has finished a rebuild.
+    /// The keyspaces whose tombstones stay until the pull has ended, because a source may miss their deletions: it is a
+    /// former replica, or becomes one before all tables are fetched.
     package var heldKeyspaces: [String] = []
 
     package init(id: UUID, title: String, parts: [Part], includesPaxos: Bool = true) {

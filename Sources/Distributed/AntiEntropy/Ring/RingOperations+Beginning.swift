@@ -89,7 +89,7 @@ extension RingOperations {
             if time.monotonicNanoseconds > deadline { throw RingFailure.noBarrier(missing) }
             let names: String = missing.map(\.description).joined(separator: ", ")
             await self.note(change, "Waiting for \(names) to answer before the change begins")
-            try await self.lookAround(since: present)
+            try await self.lookAround(for: change, since: present)
         }
         if let replaced = change.replaced { try await waitUntilUnheard(replaced) }
         let uncleared: [NodeID] = try await clearGainers(of: change, in: begun, since: present)
@@ -98,7 +98,11 @@ extension RingOperations {
                 throw RingChangeRefused.superseded
             }
             var (change, begun): (RingChange, ClusterMetadata) = try propose(before)
-            change.uncleared = uncleared
+            // A gainer has kept its unstreamed rows. If a rebuild has recovered them since, they may have missed deletions.
+            let released: [NodeID] = present.retained.entries.filter { key, entry in
+                !before.retained[key.keyspace, key.node].unstreamed.contains(entry.unstreamed)
+            }.map(\.key.node)
+            change.uncleared = Set(uncleared + released).sorted()
             begun.set(change)
             begun.keepLiveVoters(of: before, isAlive: self.isAlive)
             return begun
@@ -106,12 +110,16 @@ extension RingOperations {
     }
 
     /// While the first barrier is waited for: nobody gossips with a node that is no member yet, nor tells it of changes.
-    private func lookAround(since known: ClusterMetadata) async throws {
+    private func lookAround(for change: RingChange, since known: ClusterMetadata) async throws {
         if known.member(local) == nil {
             await parts.log.refresh()
             await findReachable(known.members)
         }
         guard !isStopped, parts.log.current?.placementEpoch == known.placementEpoch else {
+            throw RingChangeRefused.superseded
+        }
+        // Altering or dropping the keyspace of a queued change leaves the placement as it is.
+        if let target = change.target, parts.log.current?.queuedReplications.contains(target) != true {
             throw RingChangeRefused.superseded
         }
     }
@@ -140,7 +148,7 @@ extension RingOperations {
             // A corrupt SSTable is not cleaned up until it is healed, and healing may be waiting for the dead node.
             if let dead = change.dead { try await declareLost(dead) }
             try await host.time.sleep(for: settings.interval)
-            try await lookAround(since: present)
+            try await lookAround(for: change, since: present)
         }
         return clearing.deferred.union(open).sorted()
     }

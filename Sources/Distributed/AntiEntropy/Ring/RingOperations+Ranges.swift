@@ -15,11 +15,12 @@ extension RingOperations {
         from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void = { _ in },
         omitted: @Sendable ([NodeID]) -> Void = { _ in }
     ) async throws {
-        let recovered: [RebuildPlan.Recovery] = try await fetchOwnedRanges(
+        let (recovered, epoch): ([RebuildPlan.Recovery], UInt64) = try await fetchOwnedRanges(
             from: datacenter, keyspaces: keyspaces, tell, omitted)
         if recovered.isEmpty { return }
         // An owner has them now, so `cleanup` may delete them. Other owners may not, so nothing does by itself.
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
+            guard before.placementEpoch == epoch else { return nil }
             var after: ClusterMetadata = before
             for (keyspace, node, ranges) in recovered {
                 let kept: RangeSet = after.retained[keyspace, node].unstreamed.intersection(ranges)
@@ -36,19 +37,21 @@ extension RingOperations {
     private func fetchOwnedRanges(
         from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void,
         _ omitted: @Sendable ([NodeID]) -> Void
-    ) async throws -> [RebuildPlan.Recovery] {
+    ) async throws -> (recovered: [RebuildPlan.Recovery], placementEpoch: UInt64) {
         var fetched: (plan: RebuildPlan, epoch: UInt64)?
         while true {
-            if let fetched, parts.log.current?.placementEpoch == fetched.epoch { return fetched.plan.recovered }
+            if let fetched, parts.log.current?.placementEpoch == fetched.epoch {
+                return (fetched.plan.recovered, fetched.epoch)
+            }
             try await waitForReplication(of: keyspaces, tell)
             guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
             let plan = try RebuildPlan(
                 of: local, from: datacenter, keyspaces: keyspaces, in: metadata, isAlive: isAlive)
-            if let fetched, Set(fetched.plan.parts).isSuperset(of: plan.parts) { return [] }
+            if let fetched, Set(fetched.plan.parts).isSuperset(of: plan.parts) { return ([], fetched.epoch) }
             omitted(plan.missing.sorted())
             let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
             var pull: RangePull = RangePull(id: id, title: "Rebuild", parts: plan.parts)
-            pull.heldKeyspaces = plan.retainedKeyspaces.sorted()
+            pull.heldKeyspaces = Set(plan.parts.flatMap(\.keyspaces)).sorted()
             do {
                 try await parts.receiver.pull(pull) { _, _ in }
                 fetched = (plan, metadata.placementEpoch)
@@ -119,7 +122,7 @@ struct RebuildPlan: Sendable {
     /// have streamed them already.
     private(set) var recovered: [Recovery] = []
     /// The keyspaces of which it fetches anything from such former owners.
-    private(set) var retainedKeyspaces: Set<String> = []
+    private var retainedKeyspaces: Set<String> = []
     /// The replicas that are down, and without which the sources do not intersect every quorum.
     private(set) var missing: Set<NodeID> = []
 

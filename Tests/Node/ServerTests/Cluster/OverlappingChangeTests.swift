@@ -1,0 +1,97 @@
+import AntiEntropy
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+@testable import NodeCore
+
+/// Ring changes during which a rebuild runs or another ALTER comes.
+@Suite struct OverlappingChangeTests {
+    private func beginSlowRebuild(_ nodes: OperatedCluster) async throws -> LoopWork<Void, any Error> {
+        try await nodes[0].carryOut {
+            await $0.parts.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: 65_536)
+        }
+        let host = nodes.cluster.clients.host
+        let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
+            try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+        }
+        try await nodes.wait(2)
+        return rebuild
+    }
+
+    private func deleteRows(_ nodes: OperatedCluster) async throws {
+        try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
+        for id in 0..<OperatedCluster.rowCount { try await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
+        try await nodes.wait(2)
+    }
+
+    private func compact(_ nodes: OperatedCluster) async throws {
+        let table = try #require(nodes[1].running?.parts.metadata.current?.schema.table("k", "t")).id
+        try await nodes[1].carryOut {
+            try await $0.parts.engine.flush()
+            try await $0.parts.engine.compact(table: table)
+        }
+    }
+
+    /// Leaves node 2 with rows that it does not own and cannot clean up.
+    private func blockClearing(_ nodes: OperatedCluster) async throws {
+        try await nodes.query(
+            "CREATE KEYSPACE j WITH replication = \(OperatedCluster.options("'c': 1"))",
+            "CREATE TABLE j.t (id int PRIMARY KEY)", "INSERT INTO j.t (id) VALUES (1)",
+            "ALTER KEYSPACE j WITH replication = \(OperatedCluster.options("'a': 1"))")
+        try await nodes.settle()
+        nodes[2].machine.disk.faults.failingPathPart = "shards-"
+        nodes[2].machine.disk.faults.failureProbability = 1
+    }
+
+    @Test func aRebuildFromPresentReplicasKeepsTheTombstonesOfAllTables() throws {
+        try OperatedCluster.run(["a", "b"], replication: "'a': 1, 'b': 1") { nodes in
+            try await nodes.fill(.all)
+            try await nodes.fillLarge()
+            let rebuild = try await beginSlowRebuild(nodes)
+            let parts = try #require(nodes[1].running).parts
+            let table = try #require(parts.metadata.current?.schema.table("k", "t")).id
+            #expect(parts.repair.watermarks.holds.isHeld(table, nowSeconds: 0))
+            try await rebuild.value()
+        }
+    }
+
+    @Test func rowsThatARebuildRecoversWhileAChangeWaitsToBeginAreCleared() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
+            try await nodes.fill(.one)
+            try await nodes.fillLarge()
+            for replication in ["0", "'b': 1"] {
+                try await nodes.alter(replication)
+                try await nodes.settle()
+            }
+            try await deleteRows(nodes)
+            try await blockClearing(nodes)
+            let rebuild = try await beginSlowRebuild(nodes)
+            try await nodes.alter("'a': 1, 'b': 1, 'c': 1")
+            try await rebuild.value()
+            try await compact(nodes)
+            #expect(try await nodes.ring { await $0.reports.map(\.isQueued) } == [true])
+            nodes[2].machine.disk.faults = DiskFaults()
+            try await nodes.settle()
+            #expect(try await nodes.count(.all) == 0)
+            #expect(try await nodes.count("k.large", .localOne) == 40)
+        }
+    }
+
+    @Test func anotherAlterReplacesAChangeThatCannotBegin() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
+            try await nodes.fill(.one)
+            try await blockClearing(nodes)
+            try await nodes.alter("'c': 1")
+            #expect(try await nodes.ring { await $0.reports.map(\.isQueued) } == [true])
+            try await nodes.alter("'b': 1")
+            try await nodes.settle()
+            #expect(try await nodes.count(.one) == OperatedCluster.rowCount)
+        }
+    }
+}
