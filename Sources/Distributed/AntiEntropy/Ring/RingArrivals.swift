@@ -48,7 +48,8 @@ struct RingArrivals: Sendable {
     func outlastWrites(during id: UUID, isAlive: @Sendable (NodeID) -> Bool) async throws {
         guard let metadata = log.current, let change = metadata.change(id) else { return }
         let alive: [NodeID] = metadata.members.filter { $0.state != .left }.map(\.id).filter(isAlive)
-        if await missing(of: change, in: metadata, among: alive).isEmpty { return }
+        _ = await missing(of: change, in: metadata, among: alive)
+        // Even if all have answered: coordinators do not track their Paxos commits.
         try await host.time.sleep(for: RingArrivals.patience)
     }
 
