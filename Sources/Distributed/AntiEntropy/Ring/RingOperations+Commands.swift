@@ -164,8 +164,13 @@ extension RingOperations {
     package func end(
         of id: UUID, _ tell: @Sendable (Progress) -> Void = { _ in }
     ) async throws -> RingChangeEnd {
-        while !isStopped {
-            guard let change = parts.log.current?.change(id) else { return aborted.contains(id) ? .aborted : .done }
+        var last: RingChange?
+        while !isStopped, let metadata = parts.log.current {
+            guard let change = metadata.change(id) else {
+                // A node that was paused or cut off may not have seen the abort.
+                return aborted.contains(id) || last.map(metadata.lacksEffect) == true ? .aborted : .done
+            }
+            last = change
             if change.isAborting { aborted.insert(id) }
             if let progress = progress[id] { tell(progress) }
             try await host.time.sleep(for: .milliseconds(50))
@@ -241,6 +246,12 @@ extension RingOperations {
 }
 
 extension ClusterMetadata {
+    /// Whether the node of a change that is over has other tokens than the change was to give it.
+    fileprivate func lacksEffect(of change: RingChange) -> Bool {
+        guard change.kind != .replication, let member = member(change.node) else { return false }
+        return Set(member.tokens) != Set(change.tokens)
+    }
+
     /// The keyspaces of which a node keeps ranges that their owners never got.
     func keyspaces(unstreamedAt node: NodeID) -> [String] {
         schema.keyspaces.keys.filter { !retained[$0, node].unstreamed.isEmpty }.sorted()

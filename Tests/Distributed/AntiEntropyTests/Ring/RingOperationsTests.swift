@@ -195,6 +195,24 @@ import Testing
         }
     }
 
+    @Test func aDecommissionIsNotDoneIfItsNodeHasMissedTheAbort() throws {
+        _ = try run(seed: 7, machines: 4, start: 4) { world in
+            let (node, other) = (try world.live(2), try world.live(0))
+            node.leave.words = "hints"
+            let id: UUID = try await node.operations.decommission(isForced: false)
+            let end = LoopWork<RingChangeEnd, any Error>("wait", on: node.host.loops[0], of: node.host) {
+                try await node.operations.end(of: id)
+            }
+            while !node.leave.hasBegun { await world.pause(50) }
+            // One edit stands for a snapshot that skips the steps of the abort.
+            _ = try await other.log.change(timeout: .seconds(10)) { before in
+                try before.aborting(id)?.givingBack(id, after: before.changes[0].stepEpoch)
+                    .dropping(id, after: before.epoch + 1)
+            }
+            try await expect(.aborted, of: { try await end.value() })
+        }
+    }
+
     @Test func severalJoinsAtOnceWaitForEachOther() throws {
         let outcome = try run(seed: 9, machines: 6, start: 3) { world in
             for index in 3..<6 {
