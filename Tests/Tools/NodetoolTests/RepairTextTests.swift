@@ -29,6 +29,11 @@ import Testing
         #expect(!shown.contains("id 500"))
     }
 
+    @Test func theRangesThatACancelledRepairLeftAreNotRepaired() throws {
+        let json = try JSONValue(parsing: #"{"state":"cancelled","ranges":9,"ranges_done":2,"ranges_failed":0}"#)
+        #expect(RepairText.summary(json).contains("Ranges not repaired 7"))
+    }
+
     @Test func durationsAreShort() {
         #expect(RepairText.duration(0) == "0 s")
         #expect(RepairText.duration(59_999) == "59 s")

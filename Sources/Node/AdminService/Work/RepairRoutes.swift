@@ -48,6 +48,7 @@ struct RepairRoutes: Sendable {
             },
             .change("/repair/continuous") { (request) throws(AdminFailure) in
                 let isEnabled: Bool? = try request.boolean("enabled")
+                if isEnabled == nil { try request.refuseParameters(except: "enabled") }
                 _ = try await self.settings.change("continuous_repair", String(isEnabled ?? true))
             },
         ]
@@ -282,7 +283,11 @@ struct RepairRoutes: Sendable {
             case .completed:
                 row["status"] = .text("success")
                 row["state_success_timestamp"] = .timestamp(updated)
-                row["success_message"] = .text("\(report.doneRangeCount) ranges are in sync")
+                let (differences, mismatches): (Int, Int) = (report.counts.differences, report.counts.wrongLeaves)
+                let outcome: String =
+                    options.manner.isPreview && differences + mismatches > 0
+                    ? "were compared: \(differences) differences, \(mismatches) hash mismatches" : "are in sync"
+                row["success_message"] = .text("\(report.doneRangeCount) ranges \(outcome)")
             case .failed, .cancelled:
                 row["status"] = .text("failure")
                 row["state_failure_timestamp"] = .timestamp(updated)

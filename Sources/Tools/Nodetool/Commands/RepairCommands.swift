@@ -93,7 +93,10 @@ enum RepairCommands {
                 throw .invalid("\(local) cannot be combined with \(other).\(scope)")
             }
         }
-        if let empty = call.arguments.values.first(where: { list([$0.value]).isEmpty }) {
+        // An empty token leaves that end of the range open.
+        if let empty = call.arguments.values.first(where: {
+            !["-st", "-et"].contains($0.name) && list([$0.value]).isEmpty
+        }) {
             throw .invalid("The option \(empty.name) needs a value.")
         }
         let showsPreview: Bool = isPreview(call.arguments) && local == nil && !call.has("--background")

@@ -67,7 +67,10 @@ enum RepairText {
         table.add("Repair", json["id"].plainText)
         table.add("State", json["state"].plainText)
         table.add("Ranges", json["ranges"].plainText)
-        table.add("Ranges not repaired", json["ranges_failed"].plainText)
+        // Ranges that a repair has not reached do not count as failed.
+        let isUnfinished: Bool = ["running", "cancelled"].contains(json["state"].plainText)
+        let restCount: Int = json["ranges"].integerValue &- json["ranges_done"].integerValue
+        table.add("Ranges not repaired", isUnfinished ? String(restCount) : json["ranges_failed"].plainText)
         table.add("Rows compared", json["rows_compared"].plainText)
         table.add("Differences", json["differences"].plainText)
         table.add("Rows streamed", json["rows_streamed"].plainText)

@@ -62,6 +62,8 @@ import Testing
             let preview = try await cluster.operate("/repair/cluster", ["keyspace": "k", "kind": "preview"])
             let table: JSONValue = try #require(preview.result["differing_tables"].elements.first)
             #expect(table["table"] == .string("t") && table["differences"] == .integer(20))
+            let messages: [String] = try await cluster.cql("SELECT success_message FROM system_views.repairs")
+            #expect(messages.contains { $0.contains("20 differences") })
             let node: JSONValue = .string(cluster.nodes[3].address.hostText)
             #expect(
                 table["nodes"].elements == [.record(["node": node, "absent": .integer(10), "different": .integer(10)])])
