@@ -61,7 +61,8 @@ package enum SmallFiles {
     private static func write(
         _ bytes: [UInt8], to path: String, flags: Int32, mode: mode_t = 0o644
     ) throws(DiskError) {
-        let descriptor: Int32 = retrying { open(path, O_WRONLY | O_CREAT | O_CLOEXEC | flags, mode) }
+        // A named pipe cannot be written at an offset, so its reader is not awaited.
+        let descriptor: Int32 = retrying { open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK | flags, mode) }
         if descriptor < 0 { throw .last(path) }
         defer { close(descriptor) }
         let result: Result<Void, DiskError> = bytes.withUnsafeBytes { buffer in

@@ -32,7 +32,9 @@ struct CSVSample: Sendable {
     /// The settings with which the rows fit the table best. None replaces a setting of the statement.
     ///
     /// - Throws: when two delimiters fit equally well, as in `Anna;12,5`.
-    func layout(for header: CopyHeader, _ options: CopyOptions) throws(CopyCommand.Fault) -> [CopySetting] {
+    func layout(for header: CopyHeader, _ options: CopyOptions, source: CopyRows? = nil) throws(CopyCommand.Fault)
+        -> [CopySetting]
+    {
         var candidates: [[CopySetting]] = [[]]
         if !options.states("delimiter") { candidates += CSVSample.delimiters.map { [CopySetting("delimiter", $0)] } }
         if !options.states("skipinitialspace") {
@@ -59,19 +61,37 @@ struct CSVSample: Sendable {
             guard score > bestScore else { continue }
             bestScore = score
             best = candidate
-            if let names, options.hasHeader || !options.states("header") {
+            // SKIPROWS may be meant for the header. With both, it would skip rows of data.
+            if let names, options.hasHeader || !options.states("header") && options.skippedRows == 0 {
                 if names.line != rows[0].line { best.append(CopySetting("skiplines", String(names.line - 1))) }
                 if !options.hasHeader { best.append(CopySetting("header", "true")) }
                 if let extra = header.extraNames(names.fields) { best.append(CopySetting("skipcols", extra)) }
             }
         }
         if tied.count > 1, width > 1, bestScore.names == 0, bestScore.rows > 0 {
+            let readable: [CopySetting] = tied.map { CopySetting("delimiter", $0) }.filter { setting in
+                // If the formats are ambiguous, the rows can be read in several ways.
+                source.flatMap { try? hasValidRow($0, options.adding([setting])) } ?? true
+            }
+            if readable.count == 1 {
+                let chosen: CopyOptions = try options.adding(readable)
+                return try (chosen.dialect == options.dialect ? [] : readable) + layout(for: header, chosen)
+            }
             let clauses: [String] = tied.map { CopySetting.clause([CopySetting("delimiter", $0)]) }
             throw CopyCommand.Fault(
                 message:
                     "The delimiter is ambiguous. Repeat the dry run with \(clauses.joined(separator: " or with ")).")
         }
         return best.filter { !options.states($0.name) }
+    }
+
+    private func hasValidRow(_ source: CopyRows, _ options: CopyOptions) throws(CopyCommand.Fault) -> Bool {
+        let rows: [[CSVField]] = rows(options, limit: CSVSample.layoutRowLimit).map(\.fields)
+        let values: CopyValues = CopyValues(try options.adding(ValueFormats.settings(for: rows, source, options)))
+        return rows.contains { row in
+            row.count == source.fieldCount
+                && (try? source.markers.map { try values.value(in: row[$0.index], type: $0.type) }) != nil
+        }
     }
 
     /// The first row that names columns. Only narrower rows, such as titles, may precede it: others may be data.

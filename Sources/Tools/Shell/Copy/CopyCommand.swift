@@ -136,6 +136,13 @@ private struct CopyParser {
         }
         guard options.dialect.delimiter != options.dialect.quote, options.dialect.delimiter != options.dialect.escape
         else { throw CopyCommand.Fault(message: "DELIMITER must differ from QUOTE and ESCAPE") }
+        // The minimum token also denotes the end of the ring.
+        if let begin = Int64(options.beginToken ?? ""), let end = Int64(options.endToken ?? ""), begin > end,
+            end != .min
+        {
+            throw CopyCommand.Fault(
+                message: "BEGINTOKEN is greater than ENDTOKEN; export a wrapping range in two parts")
+        }
         return CopyCommand(
             keyspace: keyspace, table: table, columns: columns, direction: direction, path: path, options: options)
     }

@@ -12,6 +12,9 @@ struct CopyCounts {
     var skipped = 0
     /// Whether the person did not want the rest.
     var isInterrupted = false
+    /// Whether reading stopped because of too many errors.
+    var isAbandoned: Bool = false
+    private var hasTakenRows: Bool = false
     /// The rows that are not in the table, as a file that the same command takes.
     private var failedRows: CSVWriter
     /// How often each reason has come, in the order in which they came, and where it came first.
@@ -31,7 +34,7 @@ struct CopyCounts {
 
     mutating func refuse(_ fields: [CSVField], _ fullReason: String, at place: String?) {
         if !options.isDryRun {
-            if let header, failedRows.bytes.isEmpty { failedRows.write(header) }
+            if let header, !hasTakenRows, failedRows.bytes.isEmpty { failedRows.write(header) }
             failedRows.write(fields: fields)
         }
         let reason: String = FieldExcerpt.of(fullReason, limit: CopyCounts.reasonLengthLimit)
@@ -42,8 +45,12 @@ struct CopyCounts {
         }
     }
 
-    /// Takes the rows that are not in the table.
+    var failedByteCount: Int { failedRows.bytes.count }
+
+    /// Takes the next part of the error file.
     mutating func takeFailedRows() -> [UInt8] {
+        if hasTakenRows { return failedRows.take() }
+        hasTakenRows = true
         // The rows are UTF-8. A byte order mark overrides the statement's ENCODING.
         let mark: [UInt8] = options.encoding == nil ? [] : Array("\u{FEFF}".utf8)
         // Empty lines, so that SKIPLINES skips no row of this file.

@@ -61,7 +61,9 @@ struct CopyDryRun {
             command.options = try command.options.adding([CopySetting("encoding", encoding.rawValue)])
             sample = try await CopyFile.examined(path, session.host.disk, command.options).sample
         }
-        command.options = try command.options.adding(sample.layout(for: header, command.options))
+        // Only the columns of a header may make the statement valid; its error comes below.
+        let positional: CopyRows? = try? await session.prepareImport(into: self.table, command.options, client).source
+        command.options = try command.options.adding(sample.layout(for: header, command.options, source: positional))
         var rows: [[CSVField]] = sample.rows(command.options, limit: ValueFormats.rowLimit).map(\.fields)
         var table: CopyTable = self.table
         if command.options.hasHeader, !rows.isEmpty {
@@ -88,7 +90,8 @@ struct CopyDryRun {
         var hasProgressLine: Bool = false
         defer {
             if hasProgressLine { session.note(progress.lastReport()) }
-            input.discardLines()
+            // With -e or -f the input has no statements, and may be endless.
+            if session.options.statements == nil, session.options.file == nil { input.discardLines() }
         }
         do {
             let source: CopyRows = try await session.prepareImport(into: table, options, client).source

@@ -74,6 +74,7 @@ struct CopyExport: Sendable {
             } else {
                 try await output.write(writer.take())
             }
+            if path == nil, session.capturePath == nil, session.terminal.isOutputLost { break }
             if let text = progress.report() { session.note(text) }
             do {
                 guard let read = try await following else { break }

@@ -9,6 +9,8 @@ struct CopyInput {
     }
 
     private static let chunkByteCount: Int = 256 * 1_024
+    /// A terminal drops the rest of a longer line (termios(3), canonical mode).
+    private static let terminalLineByteLimit: Int = 4_095
 
     private let source: Source
     private let options: CopyOptions
@@ -20,6 +22,7 @@ struct CopyInput {
     private var fileIndex = -1
     private var offset = 0
     private var isFinished = false
+    var isTerminal: Bool = false
     /// That of the current file, or of the input.
     var padding: CopyHeader.Padding = CopyHeader.Padding()
     /// Lines for standard error on how fields are matched with columns.
@@ -31,6 +34,10 @@ struct CopyInput {
     /// Whether rows come from the input.
     var isTyped: Bool {
         if case .lines = source { true } else { false }
+    }
+
+    var paths: [String] {
+        if case .files(let files) = source { files.map(\.path) } else { [] }
     }
 
     /// How many files have rows to read; one for the input.
@@ -157,7 +164,14 @@ struct CopyInput {
             reader.append(try decoder.decode(bytes, isLast: bytes.isEmpty))
             isFinished = bytes.isEmpty
         case .lines(let lines):
-            if let line = lines.nextRow() { return reader.append(Array((line + lines.lineEnd).utf8)) }
+            if let line = lines.nextRow() {
+                if isTerminal, line.utf8.count == CopyInput.terminalLineByteLimit {
+                    throw CopyCommand.Fault(
+                        message: "The terminal truncates lines at \(line.utf8.count) bytes. Import the rows from "
+                            + "'\(FieldExcerpt.of(line))' on from a file.")
+                }
+                return reader.append(Array((line + lines.lineEnd).utf8))
+            }
             if let fault = lines.fault {
                 throw CopyCommand.Fault(
                     message: "Can't read the input: \(fault.words { "--encoding \($0.rawValue)" })")

@@ -57,7 +57,8 @@ struct CopyOutput {
         guard let path else { return nil }
         // Files behind the first have a number, as cqlsh gives them.
         let opened = try await disk.open(fileCount == 0 ? path : "\(path).\(fileCount)", .update)
-        try await opened.truncate(to: 0)
+        // A device such as /dev/null cannot be truncated.
+        if opened.byteCount > 0 { try await opened.truncate(to: 0) }
         file = opened
         fileCount += 1
         offset = 0

@@ -16,6 +16,7 @@ extension CopyRows {
                 || [CQLType.date, .time, .timestamp, .uuid, .timeuuid].contains(marker.type)
         }
         return needsDigits && fields.count == fieldCount && (try? row(fields, timestamp: 0)) == nil
+            && !fields.contains { FieldAdvice.nullMarkers.contains($0.text.lowercased().filter { $0 != " " }) }
             && fields.allSatisfy { $0.text.contains(where: \.isLetter) && !$0.text.contains(where: \.isNumber) }
     }
 

@@ -80,6 +80,15 @@ struct CopyRows {
         return CopyRow(fields: fields, values: bound)
     }
 
+    /// Whether a line is a valid row, or begins a row with a line break in quotes.
+    func isRow(_ line: String) -> Bool {
+        var dialect: CSVDialect = options.dialect
+        dialect.skippedLineCount = 0
+        var reader: CSVReader = CSVReader(dialect)
+        reader.append(Array((line + "\n").utf8))
+        return reader.nextFields().map { (try? row($0, timestamp: 0)) != nil } ?? true
+    }
+
     /// Whether a row is none: blanks alone, or the separators that spreadsheets write for rows below their tables.
     ///
     /// Blanks in a text column of the primary key are a key like any other.

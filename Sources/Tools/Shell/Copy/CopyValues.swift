@@ -122,9 +122,9 @@ package struct CopyValues: Sendable {
         }
         switch type {
         case .list(let element, _):
-            return CollectionValue.list(try CopyValues.parts(text).map { try part($0, element) })
+            return CollectionValue.list(try CopyValues.elements(text).map { try part($0, element) })
         case .set(let element, _):
-            return CollectionValue.set(try CopyValues.parts(text).map { try part($0, element) }, of: element)
+            return CollectionValue.set(try CopyValues.elements(text).map { try part($0, element) }, of: element)
         case .map(let key, let element, _):
             let entries: [(key: [UInt8], value: [UInt8])] = try CopyValues.entries(text).map { entry in
                 (key: try part(entry.key, key), value: try part(entry.value, element))
@@ -296,6 +296,12 @@ package struct CopyValues: Sendable {
         return trimmed(inner).isEmpty ? [] : try split(inner, at: ",")
     }
 
+    private static func elements(_ text: String) throws -> [Scalars] {
+        let elements: [Scalars] = try parts(text)
+        if let last = elements.last, trimmed(last).isEmpty { throw Fault(text, "no element follows the last comma") }
+        return elements
+    }
+
     private static func entries(_ text: String) throws -> [(key: Scalars, value: Scalars)] {
         try parts(text).map { entry in
             let sides: [Scalars] = try split(entry, at: ":")
@@ -327,6 +333,7 @@ package struct CopyValues: Sendable {
             switch scalar {
             case "[", "{", "(": depth += 1
             case "]", "}", ")": depth -= 1
+            case "," where separator == "," && depth < 0: throw Fault(String(text), "a bracket is not matched")
             case separator where depth == 0:
                 parts.append(text[start..<index])
                 start = text.index(after: index)

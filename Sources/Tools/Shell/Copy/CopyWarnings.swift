@@ -67,6 +67,7 @@ struct CopyWarnings {
 
     /// The warnings, except those about an option that the statement sets.
     func all(_ options: CopyOptions) -> [Warning] {
+        let lateTimestamp: String? = options.timeFormat?.isNumeric == true ? nil : self.lateTimestamp
         let texts: [String?] = [
             droppedQuotePlace.map {
                 "quotes around part of a field were dropped, first in \($0). Quote the whole field"

@@ -28,8 +28,9 @@ struct InputRows {
         inputLines.isInsideRows = true
     }
 
-    /// - Parameter hasFailed: false if only MAXROWS can have ended the import early. Then `\.` may be left out.
-    func end(hasFailed: Bool, in session: isolated ShellSession) {
+    /// Without a failure, only MAXROWS can have ended the import early. Then `\.` may be left out before a statement,
+    /// unless `isRow` accepts its line.
+    func end(hasFailed: Bool, in session: isolated ShellSession, isRow: (String) -> Bool = { _ in true }) {
         guard inputLines.isInsideRows else { return }
         if session.terminal.isInputTerminal { return discardTypedRows(hasFailed: hasFailed, in: session) }
         if session.options.statements != nil || session.options.file != nil
@@ -38,11 +39,14 @@ struct InputRows {
             // The input may be endless, so it is skipped only if another COPY needs what follows.
             return
         }
-        if !hasFailed, isStatementNext() {
-            discardRowsIfTerminated()
-        } else {
-            inputLines.discardRows(waits: true)
+        if !hasFailed, isStatementNext(), let line = inputLines.peek() {
+            if discardRowsIfTerminated() || !isRow(line) { return }
+            session.complain(
+                "'\(FieldExcerpt.of(line))' after MAXROWS could be a row or a statement, so it and the following lines "
+                    + "were skipped. End the rows with a line \\.")
+            inputLines.isInsideRows = true
         }
+        inputLines.discardRows(waits: true)
     }
 
     private func discardTypedRows(hasFailed: Bool, in session: isolated ShellSession) {
@@ -56,17 +60,18 @@ struct InputRows {
     }
 
     /// Lines that look like statements are still rows if `\.` follows before another COPY FROM STDIN.
-    private func discardRowsIfTerminated() {
+    private func discardRowsIfTerminated() -> Bool {
         inputLines.isInsideRows = false
         var reader: ScriptReader = ScriptReader()
         var script: [UInt8] = []
         while let line = inputLines.next() {
-            if line == "\\." { return }
-            script += (line + "\n").utf8
+            if line == "\\." { return true }
+            script += (line + inputLines.lineEnd).utf8
             let texts: [String] = reader.append(line: line).map { LevelPrefix($0.text)?.statement ?? $0.text }
             if texts.contains(where: CopyCommand.readsInput) { break }
         }
         inputLines.put(script + inputLines.takeRest())
+        return false
     }
 
     private func isStatementNext() -> Bool {
@@ -74,7 +79,7 @@ struct InputRows {
         guard let line = inputLines.peek() else { return false }
         let code: String = TextSpans(line).withoutComments
         guard let word = code.split(whereSeparator: \.isWhitespace).first else { return true }
-        return (Completion.statementStarts + ["DESC"]).contains(word.uppercased())
+        return (Completion.statementStarts + ["DESC"]).contains(word.dropLast(word.last == ";" ? 1 : 0).uppercased())
     }
 }
 

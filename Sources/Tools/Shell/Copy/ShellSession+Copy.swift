@@ -29,7 +29,9 @@ extension ShellSession {
                 partitionKey: known.filter { $0.kind == .partitionKey }.map(\.name))
             switch command.direction {
             case .to:
-                let path: String? = command.path.map { expanded($0) }
+                // Opened as a file, redirected output would be overwritten by the summary.
+                let isOutput: Bool = ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].contains(command.path)
+                let path: String? = isOutput ? nil : command.path.map { expanded($0) }
                 try await CopyExport(client: client, table: table, path: path, options: command.options).run(in: self)
             case .from:
                 let header = CopyHeader(

@@ -106,6 +106,7 @@ extension ShellSession {
                     message: "Standard input uses the same encoding as the statements: set it with --encoding")
             }
             var input = CopyInput(lines: inputLines, disk: host.disk, options: options)
+            input.isTerminal = terminal.isInputTerminal
             if options.hasHeader, let names = try await input.next()?.map(\.text) {
                 table.columns = try header.columns(names, of: "STDIN")
                 input.padding = CopyHeader.Padding(names, columnCount: table.columns.count)
@@ -138,7 +139,7 @@ extension ShellSession {
     /// The files of a list of paths and patterns, each of which may begin with `~`.
     func copyPaths(_ list: String) async throws -> [String] {
         let paths: String = list.split(separator: ",", omittingEmptySubsequences: false)
-            .map { expanded(String($0.drop { $0 == " " })) }.joined(separator: ",")
+            .map { String($0.prefix { $0 == " " }) + expanded(String($0.drop { $0 == " " })) }.joined(separator: ",")
         return try await PathPattern(disk: host.disk).files(paths)
     }
 
@@ -167,14 +168,21 @@ extension ShellSession {
         let writing = RowWriting(
             client: client, statement: statement, options: copyQueryOptions, isCounter: source.isCounter,
             attemptLimit: options.attemptLimit, time: host.time, stop: StopRequest())
+        var errorFile: CopyErrorFile = await CopyErrorFile(
+            path: expanded(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err"), inputPaths: input.paths,
+            disk: host.disk)
+        let earlierComplaintCount: Int = complaintCount
         let fault: (any Error)? = await withTaskCancellationHandler {
-            await copyRows(&input, source, writing, options, &counts, &progress)
+            await copyRows(&input, source, writing, options, &counts, &progress, &errorFile)
         } onCancel: {
             writing.stop.make()
         }
         note(progress.lastReport())
-        await tell(&counts, progress, table, options, input)
+        await tell(&counts, progress, table, options, input, &errorFile)
         if let fault { throw fault }
+        if input.isTyped, complaintCount == earlierComplaintCount {
+            InputRows(inputLines: inputLines).end(hasFailed: false, in: self, isRow: source.isRow)
+        }
     }
 
     /// Reads rows and writes them, many at once, until the input ends, too much has failed or the person wants no more.
@@ -182,7 +190,7 @@ extension ShellSession {
     /// - Returns: why the input cannot be read to its end; what stands before that place is in the table.
     private func copyRows(
         _ input: inout CopyInput, _ source: CopyRows, _ writing: RowWriting, _ options: CopyOptions,
-        _ counts: inout CopyCounts, _ progress: inout CopyProgress
+        _ counts: inout CopyCounts, _ progress: inout CopyProgress, _ errorFile: inout CopyErrorFile
     ) async -> (any Error)? {
         var waiting: [RowsInFlight] = []
         var batch = CopyBatch(source, partitionLimit: options.batchLimit)
@@ -199,7 +207,9 @@ extension ShellSession {
                 if waiting.count >= ShellSession.copyInFlightLimit {
                     await finish(waiting.removeFirst(), &counts, &progress)
                 }
-                if counts.exceedsLimits { break }
+                if errorFile.isDue(counts) { await errorFile.write(counts.takeFailedRows(), in: self) }
+                counts.isAbandoned = counts.exceedsLimits
+                if counts.isAbandoned { break }
                 if let text = progress.report() { note(text) }
                 if let limit = options.rateLimit,
                     let pause = progress.pause(
@@ -249,19 +259,22 @@ extension ShellSession {
 
     private func tell(
         _ counts: inout CopyCounts, _ progress: CopyProgress, _ table: CopyTable, _ options: CopyOptions,
-        _ input: CopyInput
+        _ input: CopyInput, _ errorFile: inout CopyErrorFile
     ) async {
         for warning in input.warnings.all(options) { terminal.writeError(warning.line) }
         for sentence in counts.sentences { complain(sentence) }
         let failedCount: Int = counts.parseErrors + counts.insertErrors
         if failedCount > 0 {
-            if counts.exceedsLimits { complain("Exceeded maximum number of errors, the rest was not read.") }
-            let path: String = expanded(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err")
-            do {
-                try await write(failedRows: counts.takeFailedRows(), to: path)
-                complain("Failed to process \(failedCount) rows; failed rows written to \(path)")
-            } catch {
+            if counts.exceedsLimits {
+                let rest: String = counts.isAbandoned ? ", the rest was not read" : ""
+                complain("Exceeded maximum number of errors\(rest).")
+            }
+            await errorFile.write(counts.takeFailedRows(), in: self)
+            let path: String = errorFile.path
+            if let error = errorFile.failure {
                 complain("Failed to process \(failedCount) rows, which could not be written to \(path): \(error)")
+            } else {
+                complain("Failed to process \(failedCount) rows; failed rows written to \(path)")
             }
         }
         if counts.insertErrors > 0, table.columns.contains(where: \.isCounter) {
@@ -279,33 +292,5 @@ extension ShellSession {
         say(
             "\(progress.rowCount) rows imported from \(input.fileCount) files in \(progress.duration) "
                 + "(\(counts.skipped) skipped).")
-    }
-
-    /// Only an earlier error file is renamed, never a directory, a pipe or a device.
-    private func write(failedRows: [UInt8], to path: String) async throws {
-        let kind: DiskEntryKind? = try await host.disk.kind(of: path)
-        // Pipes and devices have no size, but /dev/stderr can be a link to a regular file.
-        if kind == .directory || kind == .file(byteCount: 0) || path.hasPrefix("/dev/std") {
-            return try files.append(failedRows, to: path)
-        }
-        try setAside(path)
-        try files.write(failedRows, to: path, isPrivate: false)
-    }
-
-    /// How many files of failed rows one second can have.
-    private static var setAsideLimit: Int { 1_000 }
-
-    /// Gives the failed rows of an earlier run another name, because they may be nowhere else.
-    private func setAside(_ path: String) throws {
-        let time: String = TimeFormat("%Y%m%d_%H%M%S").text(milliseconds: host.time.wallMicroseconds / 1_000) ?? "old"
-        for number in 1... {
-            let target: String = "\(path).\(time)" + (number == 1 ? "" : "_\(number)")
-            do {
-                if try files.rename(path, to: target) { say("Renaming existing \(path) to \(target)") }
-                return
-            } catch DiskError.alreadyExists where number < ShellSession.setAsideLimit {
-                continue
-            }
-        }
     }
 }

@@ -47,6 +47,7 @@ extension CopyStatementTests {
     @Test(arguments: [
         (CQLType.int, "[1,,2]", "is empty"), (.float, "[1e39]", "out of range"), (.text, "[a :), b]", "not matched"),
         (.text, "['a' 'b']", "comma is missing"), (.text, "[it's, Bob's]", "not closed"),
+        (.text, "['a',]", "last comma"), (.text, "[:), :(]", "not matched"),
     ])
     func aMalformedCollectionIsRefused(element: CQLType, field: String, cause: String) throws {
         let run = try run(
@@ -61,6 +62,7 @@ extension CopyStatementTests {
     @Test(arguments: [
         ("FROM ''", "name is empty"), ("TO STDOUT WITH DECIMALSEP = ''", "DECIMALSEP"),
         ("TO STDOUT WITH DELIMITER = '\"'", "must differ"),
+        ("TO STDOUT WITH BEGINTOKEN = 5 AND ENDTOKEN = -5", "two parts"),
         ("TO STDOUT WITH DATETIMEFORMAT = '%d %b'", "not supported"),
         ("TO STDOUT WITH DATETIMEFORMAT = 'yyyy'", "not supported"),
     ])
@@ -104,5 +106,59 @@ extension CopyStatementTests {
     @Test func aDryRunRepeatsTheConsistencyLevel() throws {
         let run = try run(["CONSISTENCY ALL COPY ks.t FROM '/a' WITH DRYRUN = true;"], files: ["/a": "1,a\n"])
         #expect(run.output.hasSuffix("  CONSISTENCY ALL COPY ks.t FROM '/a';\n"))
+    }
+
+    @Test(arguments: ["/a", "/a,/e"])
+    func failedRowsAreWrittenEarlyUnlessTheErrorFileIsALaterInput(list: String) throws {
+        let file: String = "k,v\n" + String(repeating: "x," + String(repeating: "a", count: 40_000) + "\n", count: 3)
+        let stored: FakeFiles = FakeFiles()
+        let run = try run(
+            ["COPY ks.t FROM '\(list)' WITH HEADER = true AND ERRFILE = '/e';"],
+            files: ["/a": file + "1,a\n", "/e": "k,v\n"], stored: stored,
+            refusing: { _ in stored.names.isEmpty == (list == "/a") })
+        let isComplete: Bool = stored.text("/e") == file
+        #expect(isComplete && run.output.contains("1 rows imported"))
+    }
+
+    @Test func aValidRowAfterMaxRowsIsNeverExecuted() throws {
+        let script: String = "COPY ks.t (v, k) FROM STDIN WITH MAXROWS = 1;\na,1\nCOPY ks.t FROM '/a'; --,2\n"
+        let open = try run([script], files: ["/a": "9,z\n"])
+        #expect(open.status == 2 && keysAndTexts(open.log) == ["1 a"])
+        #expect(try run([script + "\\.\n"]).status == 0)
+    }
+
+    @Test func aCommandOfOneWordCanFollowMaxRows() throws {
+        #expect(try run(["COPY ks.t FROM STDIN WITH MAXROWS = 1;\n1,a\nCONSISTENCY;\n"]).output.contains("ONE"))
+    }
+
+    @Test func anImportThatReadAllRowsReportsNoUnreadOnes() throws {
+        let run = try run(
+            ["COPY ks.t FROM '/a' WITH MAXINSERTERRORS = 0;"], files: ["/a": "1,a\n"], refusing: { _ in true })
+        #expect(run.errors.contains("Exceeded maximum number of errors.\n"))
+    }
+
+    @Test func aLineThatTheTerminalTruncatedIsRefused() throws {
+        let line: String = "1," + String(repeating: "a", count: 4_093) + "\n\\.\n"
+        #expect(try run([line], isTerminal: true, statements: "COPY ks.t FROM STDIN").errors.contains("truncates"))
+        #expect(try run([line], statements: "COPY ks.t FROM STDIN").status == 0)
+    }
+
+    @Test func thePathOfStandardOutputGetsOnlyRows() throws {
+        #expect(try run(["COPY ks.t TO '/dev/stdout';"], rows: [[[0, 0, 0, 1], nil]]).output == "1,\n")
+    }
+
+    @Test func aFileNameCanContainACommaAndASpace() throws {
+        #expect(try keysAndTexts(run(["COPY ks.t FROM '/a, b';"], files: ["/a, b": "1,a\n"]).log) == ["1 a"])
+    }
+
+    @Test(arguments: [(" AND SKIPROWS = 1", "k,v\n1,a\n"), ("", "1,a;b\n"), ("", "NULL,a\n1,b\n")])
+    func aDryRunAddsNoOptionThatMisreadsRows(option: String, file: String) throws {
+        let run = try run(["COPY ks.t (k, v) FROM '/a' WITH DRYRUN = true\(option);"], files: ["/a": file])
+        #expect(!run.output.contains("Detected") && run.output.contains("1 rows are valid"))
+    }
+
+    @Test func aDryRunWithMaxRowsDoesNotAwaitTheEndOfItsInput() throws {
+        let statements: String = "COPY ks.t FROM STDIN WITH DRYRUN = true AND MAXROWS = 1; CONSISTENCY;"
+        #expect(try run(["1,a\n2,b\n"], isEndless: true, statements: statements).status == 0)
     }
 }
