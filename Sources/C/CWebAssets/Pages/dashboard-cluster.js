@@ -16,6 +16,8 @@ function absence(node) {
 
 // What is wrong with a node that is running; null if nothing is.
 const impairment = (node) => node.condition ??
+  (node.host_id === overview.host_id && overview.gossip === false
+    ? "has gossip disabled (nodetool enablegossip), so the states of other nodes may be out of date" : null) ??
   (!absence(node) && past?.node(node.host_id)?.refuses_clients ? "is not accepting clients (nodetool enablebinary)" : null);
 
 function healthFindings() {

@@ -54,7 +54,7 @@ class ClusterHistory {
     return slots;
   }
 
-  // The [start, end] times in which a node was down, stalled or cut off.
+  // The [start, end] times in which a node was down, stalled, cut off or closed to clients.
   outages(node, slots) {
     const events = this.events.filter((event) => event.host_id === node.host_id), found = [];
     events.forEach((event, index) => {
@@ -68,7 +68,9 @@ class ClusterHistory {
     });
     if (node.status === "unsupported") return found;
     const first = Math.min(...node.samples.keys(), node.latest?.time ?? Infinity);
-    for (const slot of slots) if (slot > first && !node.samples.has(slot)) found.push([slot, slot + this.step]);
+    for (const slot of slots) {
+      if (node.samples.has(slot) ? node.samples.get(slot).refuses_clients : slot > first) found.push([slot, slot + this.step]);
+    }
     if (node.status !== "ok" && node.latest) found.push([node.latest.time + sampleSeconds, this.now]);
     return found;
   }

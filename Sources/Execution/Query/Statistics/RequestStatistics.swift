@@ -74,6 +74,8 @@ public struct RequestStatistics: Sendable {
     public private(set) var preparedStatementCount: UInt64 = 0
     /// Simple statements that came over a connection of another shard than the one with their partition.
     public var forwardedCount: UInt64 = 0
+    /// Requests that were refused for overload before their kind was known.
+    package var shedCount: UInt64 = 0
     /// Partitions of batches: logged, unlogged, of counters.
     public private(set) var batchPartitions: [LogHistogram] = [LogHistogram(), LogHistogram(), LogHistogram()]
 
@@ -145,6 +147,7 @@ public struct RequestStatistics: Sendable {
         copy.textStatementCount = textStatementCount
         copy.preparedStatementCount = preparedStatementCount
         copy.forwardedCount = forwardedCount
+        copy.shedCount = shedCount
         copy.batchPartitions = batchPartitions
         return copy
     }
@@ -156,6 +159,7 @@ public struct RequestStatistics: Sendable {
         textStatementCount &+= other.textStatementCount
         preparedStatementCount &+= other.preparedStatementCount
         forwardedCount &+= other.forwardedCount
+        shedCount &+= other.shedCount
         for place in batchPartitions.indices { batchPartitions[place].add(other.batchPartitions[place]) }
     }
 }

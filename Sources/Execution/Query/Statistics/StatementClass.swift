@@ -8,7 +8,7 @@ extension RequestStatistics.Mishap {
     package init?(_ error: CQLError) {
         switch error {
         case .unavailable: self = .unavailable
-        case .readTimeout, .writeTimeout: self = .timeout
+        case .readTimeout, .writeTimeout, .casWriteUnknown: self = .timeout
         case .readFailure, .writeFailure, .serverError, .overloaded: self = .failure
         default: return nil
         }
@@ -19,11 +19,14 @@ extension RequestStatistics.Mishap {
 extension ShardExecutor {
     /// Does the work of a statement and counts it.
     ///
-    /// - Parameter statement: nil for a batch that is no statement.
+    /// - Parameters:
+    ///   - statement: nil for a batch that is no statement.
+    ///   - batchKind: what such a batch counts as.
     package func measured<Value>(
-        _ statement: PreparedStatement?, _ context: RequestContext, _ work: () async throws -> Value
+        _ statement: PreparedStatement?, _ context: RequestContext, batchKind: RequestKind = .write,
+        _ work: () async throws -> Value
     ) async throws -> Value {
-        var kind: RequestKind = .write
+        var kind: RequestKind = batchKind
         if let statement {
             guard let own = self.kind(of: statement, context) else { return try await work() }
             kind = own

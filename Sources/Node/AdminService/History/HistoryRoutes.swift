@@ -82,11 +82,14 @@ struct HistoryRoutes: Sendable {
     private static func json(_ answer: Answer, _ member: Member, _ endpoint: EndpointState?) -> JSONValue {
         let latest: JSONValue? = answer.excerpt?.latest.map { json($0) }
         let samples: [JSONValue] = (answer.excerpt?.samples ?? []).map { json($0) }
+        // Gossip is more recent than the sample, but says nothing until the node has opened its port once.
+        let refusesClients: Bool =
+            endpoint?[.nativeReady].map { $0 == "false" } ?? (answer.excerpt?.latest?[.refusesClients] == 1)
         return .record([
             "host_id": .string(member.id.description), "address": .string(member.internode.hostText),
             "status": .string(answer.status.rawValue), "error": .optional(answer.failure?.description),
             "release": .optional(endpoint?[.martletRelease]),
-            "refuses_clients": .boolean(endpoint?[.nativeReady] == "false"),
+            "refuses_clients": .boolean(refusesClients),
             "uptime": number(answer.status == .ok ? answer.excerpt?.uptimeSeconds : nil),
             "age": number(answer.excerpt?.ageSeconds), "latest": latest ?? .null, "samples": .array(samples),
         ])

@@ -26,6 +26,8 @@ struct MetricHistory: Sendable, Equatable {
     /// By tier, in the order of recording.
     private var series: [[MetricSample]] = MetricHistory.tiers.map { _ in [] }
     private(set) var events: [HistoryEvent] = []
+    /// The newest sample, without what an earlier pass of the clock recorded in its interval.
+    private(set) var latest: MetricSample?
 
     init() {}
 
@@ -38,6 +40,7 @@ struct MetricHistory: Sendable, Equatable {
         for (index, tier) in Self.tiers.enumerated() {
             series[index] = Array(try MetricSample.readList(from: &reader).suffix(tier.capacity))
         }
+        latest = series[0].last
         for event in try HistoryEvent.readList(from: &reader) { add(event) }
     }
 
@@ -49,12 +52,11 @@ struct MetricHistory: Sendable, Equatable {
         return writer.array()
     }
 
-    var latest: MetricSample? { series[0].last }
-
     mutating func add(_ sample: MetricSample) {
         for (index, tier) in Self.tiers.enumerated() {
             var aligned: MetricSample = sample
             aligned.seconds -= sample.seconds % tier.stepSeconds
+            if index == 0 { latest = aligned }
             // Usually the newest interval, but a clock that was set back passes through earlier ones again.
             if let place: Int = series[index].lastIndex(where: { $0.seconds == aligned.seconds }) {
                 aligned.add(series[index].remove(at: place))

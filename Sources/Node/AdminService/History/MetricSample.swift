@@ -4,6 +4,7 @@ import Primitives
 enum HistoryMetric: Int, CaseIterable, Sendable {
     case duration, reads, writes, scans, serialReads, conditionalWrites, timeouts, unavailables, failures, cpuTime
     case readLatency, writeLatency, connections, memory, freeDisk, pendingCompactions, hints, repairCoverage
+    case refusesClients
 
     /// The name in JSON, with the unit.
     var name: String {
@@ -26,6 +27,7 @@ enum HistoryMetric: Int, CaseIterable, Sendable {
         case .pendingCompactions: "pending_compactions"
         case .hints: "hint_bytes"
         case .repairCoverage: "repaired_permille"
+        case .refusesClients: "refuses_clients"
         }
     }
 
@@ -35,7 +37,8 @@ enum HistoryMetric: Int, CaseIterable, Sendable {
         case .duration, .reads, .writes, .scans, .serialReads, .conditionalWrites, .timeouts, .unavailables, .failures,
             .cpuTime:
             first &+ second
-        case .readLatency, .writeLatency, .connections, .memory, .pendingCompactions, .hints: max(first, second)
+        case .readLatency, .writeLatency, .connections, .memory, .pendingCompactions, .hints, .refusesClients:
+            max(first, second)
         case .freeDisk, .repairCoverage: min(first, second)
         }
     }

@@ -1,4 +1,5 @@
 import Administration
+import Cluster
 import Coordination
 import Environment
 import NodeCore
@@ -57,6 +58,9 @@ struct MetricSampler: Sendable {
         beginInterval(time)
 
         sample[.connections] = UInt64(parts.sessions.reduce(0) { $0 + $1.descriptions.count })
+        // A node that is still joining the ring is not expected to serve clients.
+        let isOwner: Bool = parts.metadata.current?.member(NodeID(parts.local.hostID))?.state.isOwner ?? false
+        sample[.refusesClients] = await parts.door.isOpen || !isOwner ? 0 : 1
         sample[.memory] = memory.map { UInt64(clamping: $0().resident) }
         sample[.hints] = UInt64(clamping: await parts.hints.backlog().reduce(0) { $0 + $1.byteCount })
         sample[.repairCoverage] = repairCoverage(time)
@@ -71,6 +75,7 @@ struct MetricSampler: Sendable {
     }
 
     private func addRequests(_ current: RequestStatistics, to sample: inout MetricSample) {
+        sample[.failures] = current.shedCount &- requests.shedCount
         for (kind, metric) in Self.counted {
             let (now, before): (RequestCounts, RequestCounts) = (current[kind], requests[kind])
             sample[metric] = now.nanoseconds.count &- before.nanoseconds.count

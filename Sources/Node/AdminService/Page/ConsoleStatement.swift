@@ -49,7 +49,7 @@ struct ConsoleStatement: Sendable {
         var splitter: StatementSplitter = StatementSplitter()
         splitter.append(String(text))
         let start: Int = (splitter.next() ?? splitter.takeRemainder())?.range.lowerBound ?? 0
-        return Substring(text.utf8.dropFirst(start)).prefix { !$0.isWhitespace && $0 != ";" && $0 != "/" }
+        return Substring(text.utf8.dropFirst(start)).prefix { !$0.isWhitespace && !";/-".contains($0) }
     }
 
     private static func consistency(named name: String) throws(AdminFailure) -> Consistency {

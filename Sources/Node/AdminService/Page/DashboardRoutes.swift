@@ -95,7 +95,7 @@ struct DashboardRoutes: Sendable {
             "repairs": .array(parts.repair.current == nil ? [] : try repairs.repairReports()),
             "slow": .array(try slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
             "continuous_repair": .boolean(parts.repair.current?.continuous.isEnabled ?? false),
-            "drain": .optional(draining.phase?.rawValue),
+            "drain": .optional(draining.phase?.rawValue), "gossip": .boolean(await parts.gossip.gossips()),
         ])
     }
 
@@ -277,6 +277,7 @@ protocol DashboardParts: Sendable {
     var local: LocalNode { get }
     var engine: StorageEngine { get }
     var hints: HintStore { get }
+    var gossip: GossipLoop { get }
     var repair: NodeRepair { get }
     var group: ShardGroup { get }
     var authenticator: Authenticator { get }

@@ -326,7 +326,10 @@ package final class Session: ConnectionHandler, @unchecked Sendable {
     ///
     /// - Parameter isDrawn: whether it is traced although its client has not asked for that.
     func runCold(_ header: FrameHeader, _ body: [UInt8], isDrawn: Bool = false) {
-        if throwsOnOverload, isFull { return fail(header.stream, Session.overloaded) }
+        if throwsOnOverload, isFull {
+            executor.requests.shedCount &+= 1
+            return fail(header.stream, Session.overloaded)
+        }
         begin(body.count)
         let latest = Deadline(limits.queueTimeout, executor.host.time)
         let kind: RunningRequest.Kind =

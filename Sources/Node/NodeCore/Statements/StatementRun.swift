@@ -146,8 +146,9 @@ package struct StatementRun {
     /// Executes the statements that were added.
     package mutating func execute(_ batch: Batch, _ kind: BatchStatement.Kind) async throws -> QueryResult {
         let executor: ShardExecutor = self.executor
+        let isConditional: Bool = batch.entries.contains { $0.plan.condition.isPresent }
         return counted(
-            try await executor.measured(nil, batch.context) {
+            try await executor.measured(nil, batch.context, batchKind: isConditional ? .conditionalWrite : .write) {
                 try await executor.modify(batch.entries, kind: kind, batch.context)
             })
     }

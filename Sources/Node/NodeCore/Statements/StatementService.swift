@@ -114,7 +114,10 @@ package final class StatementService: @unchecked Sendable {
         var run: StatementRun = StatementRun(request, for: client, on: executor)
         var failure: CQLError?
         do {
-            if latest?.hasPassed(time) == true { throw StatementService.tooOld }
+            if latest?.hasPassed(time) == true {
+                executor.requests.shedCount &+= 1
+                throw StatementService.tooOld
+            }
             request.beganNanoseconds = time.monotonicNanoseconds
             // Before a statement is looked up or parsed, so that it is planned against the newer schema.
             run.staleness = await executor.catchUp()

@@ -4,6 +4,8 @@ import Cluster
 import DataModel
 import Environment
 import NodeCore
+import Primitives
+import Query
 import SimulatedHost
 import Testing
 
@@ -56,6 +58,50 @@ import Testing
             let last: Int = try #require(history.values("time", of: 0).last)
             #expect(try await History(nodes, [("since", "\(last)")]).values("time", of: 0).first == last)
             await #expect(throws: AdminRequestFailure.self) { _ = try await History(nodes, [("range", "86401")]) }
+        }
+    }
+
+    @Test(arguments: ["12s", "0s"]) func shedRequestsCountAsFailures(queueTimeout: String) throws {
+        let settings = ["native_transport_max_request_data_in_flight_per_ip": "64KiB"]
+        try OperatedCluster.run(["a"], replication: "1", settings: settings) { nodes in
+            await nodes[0].stop()
+            try nodes[0].configuration.set("native_transport_timeout", queueTimeout)
+            try await nodes.restart(0)
+            let client = try await nodes.cluster.clients.start(on: nodes[0], options: ["THROW_ON_OVERLOAD": "1"])
+            let text = "UPDATE k.t SET v = 1 WHERE id = 1 IF EXISTS" + String(repeating: " ", count: 8_000)
+            client.send(client.queries(Array(repeating: text, count: 40)))
+            let refused: Int = try await client.next(40).count { $0.error?.code == 0x1001 }
+            try await nodes.wait(6)
+            #expect(refused > 0)
+            #expect(try await History(nodes).total("failures", of: 0) == refused)
+        }
+    }
+
+    @Test func anUnknownOutcomeCountsAsATimeout() {
+        #expect(RequestStatistics.Mishap(.casWriteUnknown(.serial, received: 1, required: 2)) == .timeout)
+    }
+
+    @Test func aBatchMessageWithAConditionIsAConditionalWrite() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            let client = try await nodes.cluster.clients.start(on: nodes[0])
+            let statements = [BatchedStatement(.text("INSERT INTO k.t (id) VALUES (1) IF NOT EXISTS"))]
+            client.send(
+                client.message(.batch, stream: 1) {
+                    $0.writeBatch(.logged, statements: statements, options: QueryOptions(), version: client.version)
+                })
+            try await nodes.wait(6)
+            let history = try await History(nodes)
+            #expect(["writes", "conditional_writes"].map { history.total($0, of: 0) } == [0, 1])
+        }
+    }
+
+    @Test func recordsWhenTheNodeRefusesClients() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            for (path, value) in [("/binary/disable", 1), ("/binary/enable", 0)] {
+                try await nodes[0].command(.post, path, from: nodes.cluster.clients)
+                try await nodes.wait(6)
+                #expect(try await History(nodes).values("refuses_clients", of: 0).last == value)
+            }
         }
     }
 

@@ -6,7 +6,9 @@ import Testing
 @testable import AdminService
 
 @Suite struct ConsoleStatementTests {
-    @Test(arguments: ["CONSISTENCY QUORUM SELECT 1", " consistency\tquorum;\r\nSELECT 1"])
+    @Test(arguments: [
+        "CONSISTENCY QUORUM SELECT 1", " consistency\tquorum;\r\nSELECT 1", "-- é\r\nCONSISTENCY/**/QUORUM SELECT 1",
+    ])
     func aPrefixOverridesTheSelectedLevel(_ input: String) throws {
         let statement = try ConsoleStatement(input, level: "ALL")
         #expect(statement.consistency == .quorum && statement.text == "SELECT 1")

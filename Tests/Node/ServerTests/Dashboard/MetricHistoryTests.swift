@@ -50,6 +50,7 @@ import Testing
         var history = MetricHistory()
         for each in [sample(10, 500), sample(300, 20), sample(295), sample(300)] { history.add(each) }
         #expect(history.samples(stepSeconds: 300, since: 0).map { $0[.reads] } == [501, 21])
+        #expect(history.latest == sample(300))
     }
 
     @Test func schemaChangesDoNotDisplaceFailures() {
@@ -80,6 +81,12 @@ import Testing
         #expect(history.latest?[.reads] == 1)
         #expect(history.latest?[.repairCoverage] == 17)
         #expect(history.events == [event(9, .down)])
+    }
+
+    @Test(arguments: [UInt64(10), 900]) func aBurstOfChangesIsListedOnce(secondObservation: UInt64) {
+        let records = [("a", event(10, .schema)), ("b", event(secondObservation, .schema))]
+        let merged = ObservedEvent.merge(records.flatMap { [$0, $0, $0] })
+        #expect(merged.map(\.observers) == [["a", "b"], ["a", "b"], ["a", "b"]])
     }
 
     @Test func mergesObservationsOfOneEventButNotRepetitions() {
