@@ -56,6 +56,7 @@ counted() {
         printf '%-40s %12.0f %8s %8.2f %10s' "$name" "$instructions" "$budget" "$mallocs" "$portable"
         compare "$name" "$portable"
         echo
+        [ "$budget" != - ] || budget=null
         note "{\"figure\":\"in_process\",\"name\":\"$name\",\"instructions\":$instructions,\"budget\":$budget,\"mallocs\":$mallocs}"
         if [ -n "$shows_profile" ]; then profile "$units"; fi
     done
