@@ -2,8 +2,10 @@
 
 import json
 import re
+import resource
 import signal
 import subprocess
+import time
 
 import pytest
 
@@ -212,3 +214,77 @@ def test_the_report_of_a_long_run_is_drawn(node, tmp_path):
     page.write_text(re.sub(r'"series":\[\[.*?\]\]', f'"series":{series}', page.read_text()))
     is_drawn = "<h1>write on" in browse(page.as_uri(), tmp_path / "profile")
     assert is_drawn
+
+
+def test_an_interrupted_warmup_truncates_nothing(node, session):
+    stress(node, "write n=5 -schema keyspace=spared")
+    line = f"stress write n=5 truncate=once -rate threads=1 fixed=1/s -schema keyspace=spared -port native={node.port}"
+    started = time.monotonic()
+    with subprocess.Popen([binary(), *line.split()], stdout=subprocess.PIPE, text=True) as run:
+        assert "warming up\n" in run.stdout
+        run.send_signal(signal.SIGINT)
+        is_late = time.monotonic() - started > 1.5
+        run.communicate(timeout=100)
+    if is_late:
+        pytest.skip("the warm-up may have ended before the signal")
+    assert row_count(session, "spared.standard1") == 5
+
+
+def test_an_interrupted_count_is_no_success(node):
+    status, output, _ = interrupted(node, "write --count 9999999 --rate 1e9 --warmup 0s --format json", "requests/s")
+    assert status == 1 and json.loads(output)["backlog"] < 9999999
+
+
+def test_a_table_that_only_shares_its_name_is_left_alone(node, session):
+    session.execute("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    session.execute("CREATE TABLE app.people (id int PRIMARY KEY, city int, name text, email text)")
+    session.execute("CREATE INDEX ON app.people (city)")
+    martlet(node, "bench", "index", "--keyspace", "app", "--rows", 9, "--read-percent", 0, *SHORT, 1, status=2)
+    assert row_count(session, "app.people") == 0
+    for workload in ("wide", "series", "counter", "conditional", "index") * 2:
+        bench(node, workload, "--keyspace", "reused", "--rows", 9, "--read-percent", 0, *SHORT, 1)
+
+
+def test_a_counted_run_does_not_exceed_its_rate(node):
+    assert bench(node, "write", "--rate", 10, *SHORT, 2)["requests_per_second"] <= 10
+
+
+def test_a_lost_result_is_no_success(node):
+    with open("/dev/full", "w") as full:
+        run = subprocess.run([binary(), "bench", "write", f"127.0.0.1:{node.port}", *SHORT, "1"], stdout=full)
+    assert run.returncode == 2
+
+
+def test_a_report_that_cannot_grow_loses_no_result(node, tmp_path):
+    page = tmp_path / "run.html"
+    bench(node, "write", "--report", page, *SHORT, 1)
+    before = page.read_bytes()
+    run = subprocess.run(
+        [binary(), "bench", "write", f"127.0.0.1:{node.port}", "--report", page, *SHORT, "1"],
+        capture_output=True,
+        restore_signals=False,
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (len(before), len(before))),
+    )
+    assert (run.returncode, b"throughput" in run.stdout, page.read_bytes() == before) == (2, True, True)
+
+
+def test_version_3_claims_no_routing(node):
+    done = bench(node, "write", "--token-aware", "--protocol-version", 3, *SHORT, 1)
+    assert "token_aware" not in done and "not routed" in done["warnings"][0]
+
+
+def test_an_ambiguous_operation_is_refused_only_if_it_is_used(node, new_table, tmp_path):
+    table = new_table("k bigint, c bigint, PRIMARY KEY (k, c)")
+    query = f"{{cql: 'SELECT * FROM {table} WHERE k = ?'}}"
+    rest = f"columnspec: [{{name: c, cluster: uniform(1..9)}}]\nqueries: {{insert: {query}, one: {query}}}"
+    options = ("user", "--profile", profile(tmp_path, table, rest), "--rows", 20, *SHORT, 1)
+    assert bench(node, *options, "--ops", "one=1")["partitions"] == 2
+    martlet(node, "bench", *options, status=2)
+
+
+def test_the_clustering_values_of_distinct_keys_follow_the_partition_number(node, session, new_table, tmp_path):
+    table = new_table("k bigint, c bigint, PRIMARY KEY (k, c)")
+    for generator in ("martlet", "cassandra"):
+        stress(node, f"user profile={profile(tmp_path, table)} ops(insert=1) n=1 -pop generator={generator}")
+    first, second = session.execute(f"SELECT c FROM {table}")
+    assert first == second

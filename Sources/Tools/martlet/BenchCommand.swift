@@ -153,8 +153,9 @@ struct BenchCommand: AsyncParsableCommand {
         program.serverProcesses = serverPid
         program.page = try report.map { path in try ReportFile(path) }
         program.histogramLog = hdrLog
-        let results: [BenchReport] = try await program.run()
-        _ = Terminal.write(format == .json ? ComparisonText.json(results) + "\n" : ComparisonText.text(results))
+        let results: [BenchReport] = try await program.run { results in
+            format == .json ? ComparisonText.json(results) + "\n" : ComparisonText.text(results)
+        }
         if !results.allSatisfy(\.isClean) { throw ExitCode(1) }
     }
 
@@ -219,7 +220,7 @@ struct BenchCommand: AsyncParsableCommand {
         if slo != nil { throw BenchError("--slo requires --rate auto.") }
         guard let rate else { return }
         if let range = rate.firstRange(of: ".."), let first = Double(rate[..<range.lowerBound]),
-            let last = Double(rate[range.upperBound...])
+            let last = Double(rate[range.upperBound...].drop(while: { $0 == "." }))
         {
             (plan.rate, plan.lastRate) = (first, last)
         } else if let number = Double(rate) {

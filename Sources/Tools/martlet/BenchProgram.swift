@@ -17,6 +17,7 @@ struct BenchProgram {
     /// The server's, when they are not found by address.
     var serverProcesses: [Int32] = []
     var page: ReportFile?
+    var stop: BenchStop = BenchStop()
     /// The path of a log of HdrHistogram.
     var histogramLog: String?
     /// Earlier runs of the same command, which stay in the log.
@@ -24,7 +25,8 @@ struct BenchProgram {
     /// Takes lines about the progress.
     var tell: @Sendable (String) -> Void = { line in _ = Terminal.write(line + "\n", to: .error) }
 
-    func run() async throws -> [BenchReport] {
+    /// - Parameter summary: returns the text for standard output.
+    func run(summary: ([BenchReport]) -> String) async throws -> [BenchReport] {
         if let histogramLog { try ReportFile.checkWritable(histogramLog) }
         ProcessResources.raiseOpenFileLimit()
         let system = OperatingSystem(loopCount: threads, diskThreadCount: 2, securing: TLSSecuring())
@@ -33,8 +35,7 @@ struct BenchProgram {
         var plans: [BenchPlan] = against == nil ? [plan] : [plan, plan]
         if let target = target ?? near.first?.address { try plans[0].setTarget(target, ports: ports) }
         if let against { try plans[1].setTarget(against, ports: ports) }
-        let stop = BenchStop()
-        ProcessSignals.onTermination { _ in
+        ProcessSignals.onTermination { [stop] _ in
             // The first time there is a report; who asks again wants none.
             if stop.want() { ProcessResources.exit(130) }
         }
@@ -54,25 +55,35 @@ struct BenchProgram {
         for (index, report) in reports.enumerated() {
             reports[index].surroundings = BenchReport.Surroundings(
                 startedMilliseconds: started, target: report.setup?.targets.first ?? "", machine: ReportFile.machine,
-                processorCount: processorCount, threadCount: threads)
-            // The kernel counts CPU time in ticks of 10 ms.
+                processorCount: processorCount, threadCount: min(threads, plan.connections))
+            // The kernel updates its counters in ticks of up to 10 ms.
             guard report.seconds >= 0.1 else { continue }
             reports[index].warnings += BenchWarnings.bottlenecks(
                 report.used, threadCount: min(threads, plan.connections), processorCount: processorCount)
         }
-        try page?.add(reports)
-        if let histogramLog { try write((earlierReports + reports).flatMap(\.histogramLog), to: histogramLog) }
+        try write(reports, summary: summary(reports))
         return reports
     }
 
-    private func write(_ lines: [HistogramLog.Line], to path: String) throws {
-        let text: String = HistogramLog.text(of: lines)
-        do {
-            try SmallFiles.write(Array(text.utf8), to: path)
-        } catch {
-            _ = Terminal.write("martlet bench: the latency log could not be written: \(error)\n", to: .error)
-            throw ExitCode(2)
+    /// Tries every output, so that one that fails does not lose the others.
+    private func write(_ reports: [BenchReport], summary: String) throws {
+        var hasFailed: Bool = false
+        func attempt(_ name: String, _ body: () throws -> Void) {
+            do {
+                try body()
+            } catch {
+                Terminal.write("martlet bench: the \(name) could not be written: \(error)\n", to: .error)
+                hasFailed = true
+            }
         }
+        attempt("report") { try page?.add(reports) }
+        attempt("latency log") {
+            guard let histogramLog else { return }
+            let text: String = HistogramLog.text(of: (earlierReports + reports).flatMap(\.histogramLog))
+            try SmallFiles.write(Array(text.utf8), to: histogramLog)
+        }
+        attempt("result") { _ = try Array(summary.utf8).withUnsafeBytes { try Terminal.writeChecked($0, to: .output) } }
+        if hasFailed { throw ExitCode(2) }
     }
 
     /// Returns why no process was found at an address; nil if the server is on another machine.

@@ -9,6 +9,10 @@ struct ReportFile {
 
     /// Looks before anything is measured whether the page can be made.
     init(_ path: String) throws {
+        // Reading the earlier runs from these would wait forever.
+        if ["-", "/dev/stdout", "/dev/stderr"].contains(path) {
+            throw ValidationError("The report must be a file, not \(path).")
+        }
         self.path = path
         _ = try earlierRuns()
         try ReportFile.checkWritable(path)
@@ -41,12 +45,13 @@ struct ReportFile {
 
     func add(_ reports: [BenchReport]) throws {
         // Another process may have added its run since this one started.
-        let page: String = ReportPage.page(of: try earlierRuns() + reports.map(\.json))
+        let earlier: [String] = try earlierRuns()
         do {
-            try SmallFiles.write(Array(page.utf8), to: path)
+            try SmallFiles.write(Array(ReportPage.page(of: earlier + reports.map(\.json)).utf8), to: path)
         } catch {
-            _ = Terminal.write("martlet bench: the report could not be written: \(error)\n", to: .error)
-            throw ExitCode(2)
+            // The failed write has truncated the file. A full disk still has room for the earlier runs.
+            try SmallFiles.write(earlier.isEmpty ? [] : Array(ReportPage.page(of: earlier).utf8), to: path)
+            throw error
         }
         _ = Terminal.write("The report is in \(path).\n", to: .error)
     }

@@ -46,28 +46,31 @@ struct StressCommand: AsyncParsableCommand {
         if stress.plan.credentials == nil { stress.logIn(try LoginArguments.parse([]).find().credentials) }
         let page: ReportFile? = try stress.page.map { path in try ReportFile(path) }
         let reports: [BenchReport] = try await measure(stress, page)
-        if !stress.plan.ignoresErrors, !reports.allSatisfy(\.isClean) { throw ExitCode(1) }
+        if reports.contains(where: { stress.plan.ignoresErrors ? $0.isIncomplete : !$0.isClean }) { throw ExitCode(1) }
     }
 
     /// Runs once, or with more and more requests at once until that brings nothing.
     private func measure(_ stress: StressPlan, _ page: ReportFile?) async throws -> [BenchReport] {
         var reports: [BenchReport] = []
         var threads: Int = stress.threads ?? stress.threadRange.lowerBound
+        let stop: BenchStop = BenchStop()
         while true {
             if stress.threads == nil { Terminal.write("Running with \(threads) threads\n") }
             var program = BenchProgram(plan: stress.plan(threads: threads), target: stress.target)
             program.page = page
+            program.stop = stop
             program.histogramLog = stress.histogramLog
             program.earlierReports = reports
             program.tell = { line in _ = Terminal.write(line + "\n") }
-            let report: BenchReport = try await program.run()[0]
-            Terminal.write(report.contextText, to: .error)
-            if stress.printsSummary { Terminal.write(StressText.summary(report, names: stress.partNames)) }
+            let report: BenchReport = try await program.run { results in
+                Terminal.write(results[0].contextText, to: .error)
+                return stress.printsSummary ? StressText.summary(results[0], names: stress.partNames) : ""
+            }[0]
             reports.append(report)
             let best: Double = reports.dropLast(2).map(\.requestsPerSecond).max() ?? 0
             let isBetter: Bool = reports.suffix(2).contains { $0.requestsPerSecond > best * Self.leastGain }
             threads = threads < 16 ? threads * 2 : threads * 3 / 2
-            guard stress.threads == nil, isBetter, threads <= stress.threadRange.upperBound, !report.wasStopped else {
+            guard stress.threads == nil, isBetter, threads <= stress.threadRange.upperBound, !stop.isWanted else {
                 return reports
             }
         }

@@ -31,6 +31,22 @@ import Testing
         }
     }
 
+    @Test func anUpperLimitLowersTheDefaultLowerLimit() throws {
+        let stress: StressPlan = try plan("read n<5 -rate threads<=2")
+        #expect(stress.plan.extent == .steady(error: 0.02, seconds: 5...5) && stress.threadRange == 2...2)
+    }
+
+    @Test func anEmptyNodeFileDoesNotMeanLocalhost() {
+        #expect(throws: BenchError("orders.yaml lists no nodes.")) {
+            try plan("write -node file=orders.yaml", profile: "\n")
+        }
+    }
+
+    @Test(arguments: ["write n=5 duration=1s", "read n=5 -pop no-wrap"])
+    func anOverriddenOptionIsReported(_ line: String) throws {
+        #expect(try plan(line).notes.count == 1)
+    }
+
     @Test func thePortAppliesToIPv6Nodes() throws {
         #expect(try plan("write -node ::1,[::1],[::1]:7 -port native=9").target == "[::1]:9,[::1]:9,[::1]:7")
     }

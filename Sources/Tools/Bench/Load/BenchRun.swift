@@ -72,7 +72,7 @@ package struct BenchRun: Sendable {
     }
 
     private func prepare(_ site: LoadSite, _ plan: BenchPlan, warnings: [String]) async throws -> [Variant] {
-        if plan.isTokenAware { tell(try await site.group.routing(host.time)) }
+        if site.isTokenAware { tell(try await site.group.routing(host.time)) }
         let clocks: ProcessorClocks = clocks(site.targets.map(\.address))
         let all: [String] =
             warnings + site.warnings + clocks.warnings + BenchWarnings.ignoredOptions(plan)
@@ -117,14 +117,14 @@ package struct BenchRun: Sendable {
         let plan: BenchPlan = plans[0]
         if plan.warmup > .zero { tell("warming up") }
         var measured: [LoadMeasurement] = variants.map { _ in LoadMeasurement() }
-        for (index, variant) in variants.enumerated() where plan.warmup > .zero {
+        for (index, variant) in variants.enumerated() where plan.warmup > .zero && !stop.isWanted {
             let warmup: BenchReport = try await variant.phase.run(
                 .duration(plan.warmup), rate: plan.rate, variant.checkers)
             // A later write can hide a bad row for good.
             if let found = warmup.verified, !found.isClean { measured[index].counts.findings = found }
         }
         for site in variants.map(\.phase.site) {
-            for text in site.workload.truncations {
+            for text in site.workload.truncations where !stop.isWanted {
                 _ = try await explainingErrors(plan) { try await site.control.query(text) }
             }
         }

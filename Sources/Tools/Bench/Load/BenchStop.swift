@@ -3,6 +3,7 @@ import Synchronization
 /// Says that somebody wants a benchmark to end early and tell what it has measured so far.
 package final class BenchStop: Sendable {
     private let count = Mutex(0)
+    private let timedOut: Mutex<Bool> = Mutex(false)
 
     package init() {}
 
@@ -14,5 +15,9 @@ package final class BenchStop: Sendable {
         }
     }
 
-    var isWanted: Bool { count.withLock { $0 > 0 } }
+    /// Ends the run because no request has succeeded for too long.
+    func timeOut() { timedOut.withLock { $0 = true } }
+
+    var hasTimedOut: Bool { timedOut.withLock { $0 } }
+    package var isWanted: Bool { hasTimedOut || count.withLock { $0 > 0 } }
 }

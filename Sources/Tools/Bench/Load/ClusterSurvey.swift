@@ -51,6 +51,9 @@ struct ClusterSurvey {
         setup.dataCenter = (plan.isTokenAware ? plan.dataCenter : nil) ?? own ?? ""
         if plan.isTokenAware {
             routes = RouteTable(topology, keyspace: workload.keyspace, targets: try await discover(topology))
+            if !control.version.namesKeyMarkers {
+                warnings.append("Requests are not routed to replicas: that requires protocol version 4 or later.")
+            }
         } else {
             for target in targets { try await describe(target) }
         }
@@ -117,6 +120,11 @@ struct ClusterSurvey {
             return nil
         }
     }
+}
+
+extension ProtocolVersion {
+    /// Whether a prepared statement says which of its markers form the partition key.
+    var namesKeyMarkers: Bool { rawValue >= 4 }
 }
 
 extension ClientError {

@@ -18,6 +18,8 @@ struct LoadCounts: Sendable {
     var missingCount = 0
     /// Conditional statements whose condition did not hold.
     var refusedCount = 0
+    /// Acknowledged parts of split batches, without the last ones, which complete their requests.
+    var batchPartCount: Int = 0
     private(set) var errorMessages: [String: Int] = [:]
     var findings = Findings()
     private(set) var errorsByKind: [FailureKind: Int] = [:]
@@ -29,6 +31,8 @@ struct LoadCounts: Sendable {
             Histogram<UInt64>(highestTrackableValue: LoadCounts.longestNanoseconds)
         }
     }
+
+    var hasProgress: Bool { completedCount > 0 || batchPartCount > 0 }
 
     /// Latencies of all operations together.
     var allLatencies: Histogram<UInt64> {
@@ -69,6 +73,7 @@ struct LoadCounts: Sendable {
         errorCount += other.errorCount
         missingCount += other.missingCount
         refusedCount += other.refusedCount
+        batchPartCount += other.batchPartCount
         findings.add(other.findings)
         errorsByKind.merge(other.errorsByKind, uniquingKeysWith: +)
         for (target, count) in other.sentCounts.enumerated() { noteSent(to: target, count: count) }

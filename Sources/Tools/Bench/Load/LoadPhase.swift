@@ -33,13 +33,7 @@ struct LoadPhase: Sendable {
 
     private var workerCount: Int { site.group.workerCount }
 
-    /// How many partitions there are. Where workers share them out, each has as many.
-    private var partitionCount: Int {
-        let rowsOfEach = Int(max(1, min(1e12, site.workload.shape.greatestRowCount)))
-        let count: Int = max(1, plan.rowCount / rowsOfEach)
-        guard plan.isVerified else { return count }
-        return (count + workerCount - 1) / workerCount * workerCount
-    }
+    private var partitionCount: Int { site.partitionCount(plan) }
 
     /// One for each worker; none when nobody wants to know.
     func makeCheckers() -> [RowChecker] {
@@ -147,6 +141,10 @@ struct LoadPhase: Sendable {
         report.series = measured.series
         report.histogramLog = measured.histogramLines
         report.wasStopped = stop.isWanted
+        report.isIncomplete = stop.hasTimedOut
+        if stop.isWanted, case .requests(let count) = plan.extent, report.requestCount + report.errorCount < count {
+            report.isIncomplete = true
+        }
         report.setup?.serverProcesses = clocks.serverProcesses
         return report
     }
@@ -166,6 +164,8 @@ struct LoadPhase: Sendable {
         }
         var seconds = SecondClock(clock, offsetSeconds: measured.seconds)
         var answeredAt: UInt64 = clock.startNanoseconds
+        // The server has nothing to answer between the requests of a low rate.
+        let pause: UInt64 = rate.map { UInt64(1e9 / $0) } ?? 0
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
             let elapsed: Duration = clock.elapsed
@@ -183,15 +183,15 @@ struct LoadPhase: Sendable {
             await site.mend()
             let counts: LoadCounts = await site.group.takeCounts()
             let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
-            if counts.completedCount > 0 || expectsErrors && !counts.sentCounts.isEmpty { answeredAt = now }
-            if now &- answeredAt >= LoadPhase.silenceLimit { _ = stop.want() }
+            if counts.hasProgress || expectsErrors && !counts.sentCounts.isEmpty { answeredAt = now }
+            if now &- answeredAt >= LoadPhase.silenceLimit + pause { stop.timeOut() }
             measured.counts.add(counts)
             measured.histogramLines += histogramLines(counts, seconds.interval(clock))
             measured.series.append(seconds.end(counts, clock))
             if isShown { show(counts, measured.counts, measured.series, plan.extent) }
             try checkHope(measured.counts)
         }
-        let (rest, end): (LoadCounts, UInt64) = try await drain(progress)
+        let (rest, end): (LoadCounts, UInt64) = try await drain(progress, finishesBatches: isShown)
         if end > seconds.startNanoseconds { clock.endNanoseconds = end }
         measured.add(clock.end())
         measured.backlog += progress.backlog
@@ -209,10 +209,12 @@ struct LoadPhase: Sendable {
     ///
     /// - Returns: the remaining counts, and the end of the measurement. The wait after the last success is not part
     ///   of it: no load was offered then, so one silent node would lower the throughput of all.
-    private func drain(_ progress: LoadProgress) async throws -> (counts: LoadCounts, endNanoseconds: UInt64) {
+    private func drain(
+        _ progress: LoadProgress, finishesBatches: Bool
+    ) async throws -> (counts: LoadCounts, endNanoseconds: UInt64) {
         site.group.stop()
-        let stoppedAt: UInt64 = host.time.monotonicNanoseconds
-        var (rest, end): (LoadCounts, UInt64) = (LoadCounts(operationCount: 1), stoppedAt)
+        var waitStart: UInt64 = host.time.monotonicNanoseconds
+        var (rest, end): (LoadCounts, UInt64) = (LoadCounts(operationCount: 1), waitStart)
         var isDone: Bool = progress.isDone
         repeat {
             if !isDone { try await host.time.sleep(for: LoadPhase.pollInterval) }
@@ -220,8 +222,10 @@ struct LoadPhase: Sendable {
             let counts: LoadCounts = await site.group.takeCounts()
             let now: UInt64 = host.time.monotonicNanoseconds
             if counts.completedCount > 0 { end = now }
+            // The next part of a split batch has only just been sent.
+            if finishesBatches, counts.batchPartCount > 0, !stop.isWanted { waitStart = now }
             rest.add(counts)
-            if Duration.nanoseconds(now &- stoppedAt) >= LoadPhase.drainLimit { site.group.abandon() }
+            if Duration.nanoseconds(now &- waitStart) >= LoadPhase.drainLimit { site.group.abandon() }
         } while !isDone
         // The poll notices the end late, which would lower the throughput of a short run.
         return (rest, min(end, progress.endNanoseconds))
@@ -300,7 +304,9 @@ struct LoadPhase: Sendable {
             var last: (requestsPerSecond: Double, after: Duration)?
             if let end = plan.lastRate, case .duration(let length) = extent { last = (end / Double(count), length) }
             // The workers take turns, instead of all sending at the same moment.
-            let offset = UInt64(Double(index) * 1e9 / rate)
+            var offset: UInt64 = UInt64(Double(index) * 1e9 / rate)
+            // A counted run ends with its last response, so it would be one interval short and exceed its rate.
+            if case .requests = extent { offset += UInt64(1e9 / rate) }
             load.pace = Pace(startNanoseconds: start &+ offset, requestsPerSecond: rate / Double(count), last: last)
         }
         load.routes = site.routes

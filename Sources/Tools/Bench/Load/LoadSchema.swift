@@ -23,6 +23,7 @@ struct LoadSchema: Sendable {
         }
         if plan.workload == .query { return try await QueryWorkload(plan, control).workload() }
         let workload = try WorkloadPlan(standard: plan)
+        try await checkOwnership(workload)
         // A table that is there needs no change of the schema, for which most nodes must be up.
         if let text = workload.filling?.statements.first?.text, (try? await control.prepare(text)) != nil {
             return workload
@@ -55,6 +56,20 @@ struct LoadSchema: Sendable {
             guard try await control.query(text).rows.isEmpty else { return }
         }
         _ = try await control.query("DROP KEYSPACE IF EXISTS \"\(workload.keyspace)\"")
+    }
+
+    /// Refuses an application's table that only shares its name, such as `people`, with the workload's.
+    private func checkOwnership(_ workload: WorkloadPlan) async throws {
+        guard [.wide, .series, .counter, .conditional, .index].contains(plan.workload), !plan.joinsOthers,
+            try await tables(workload.keyspace).contains(workload.table)
+        else { return }
+        let definitions: String = workload.schema.joined().replacing("(", with: " ")
+        for column in try await columns(workload.keyspace, workload.table)
+        where !definitions.contains(" \(column.name) \(column.type)") {
+            throw BenchError(
+                "\(workload.keyspace).\(workload.table) is not a benchmark table: it has the column \(column.name) "
+                    + "\(column.type). Use another --keyspace, or --join-others to overwrite its rows.")
+        }
     }
 
     /// Nothing is made among somebody's own tables unless that is wanted.

@@ -48,6 +48,15 @@ struct LoadSite: Sendable {
     }
 
     var version: ProtocolVersion { control.version }
+    var isTokenAware: Bool { routes != nil && version.namesKeyMarkers }
+
+    /// How many partitions there are. Where workers share them out, each has as many.
+    func partitionCount(_ plan: BenchPlan) -> Int {
+        let rowsOfEach: Int = Int(max(1, min(1e12, workload.shape.greatestRowCount)))
+        let count: Int = max(1, plan.rowCount / rowsOfEach)
+        guard plan.isVerified else { return count }
+        return (count + group.workerCount - 1) / group.workerCount * group.workerCount
+    }
 
     /// Statements are known by the same names on all nodes, once each has prepared them.
     private static func prepare(

@@ -71,7 +71,7 @@ final class LoadWorker: @unchecked Sendable {
     func stop() {
         guard load != nil, !isStopping else { return }
         isStopping = true
-        backlog = load?.pace?.backlog(at: time.monotonicNanoseconds) ?? 0
+        backlog = min(load?.remainingCount ?? 0, load?.pace?.backlog(at: time.monotonicNanoseconds) ?? 0)
         endIfDone()
     }
 
@@ -186,6 +186,7 @@ final class LoadWorker: @unchecked Sendable {
         case .applied: if !LoadWorker.wasApplied(envelope) { counts.refusedCount &+= 1 }
         }
         if let rest = slot.rest {
+            counts.batchPartCount &+= 1
             return send(
                 slot.operation, slot.seed, since: slot.sinceNanoseconds, begunBy: slot.begunBy, on: lane, load,
                 after: LoadOperation.WrittenBatch(rows: slot.rows, partitions: slot.partitions, next: rest))

@@ -93,9 +93,6 @@ package struct LoadProfile: Sendable {
             default: throw BenchError("The profile has the unknown key \"\(name)\".")
             }
         }
-        if Set(["insert"] + queryNames).count <= queryNames.count {
-            throw BenchError("The queries of the profile need different names, and none may be named insert.")
-        }
         if keyspace.isEmpty || table.isEmpty { throw BenchError("The profile must specify a keyspace and a table.") }
     }
 

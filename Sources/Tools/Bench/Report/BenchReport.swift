@@ -137,6 +137,8 @@ package struct BenchReport: Sendable, Equatable {
     /// Whether somebody has ended it early.
     package var wasStopped = false
     var hasFailedDrop: Bool = false
+    /// Whether the run timed out, or was interrupted before it had sent its number of requests.
+    package var isIncomplete: Bool = false
     /// Lines of an HdrHistogram log, if one was wanted.
     package var histogramLog: [HistogramLog.Line] = []
     /// Second by second.
@@ -171,7 +173,7 @@ package struct BenchReport: Sendable, Equatable {
     }
 
     /// Whether every request got the answer that it should, and the table was dropped if that was asked for.
-    package var isClean: Bool { errorCount == 0 && !hasFailedDrop && verified?.isClean ?? true }
+    package var isClean: Bool { errorCount == 0 && !hasFailedDrop && !isIncomplete && verified?.isClean ?? true }
 
     /// False for a run of a comparison that ended before the run's first turn.
     var wasMeasured: Bool { !wasStopped || used.elapsedNanoseconds > 0 }
@@ -368,9 +370,11 @@ extension BenchReport {
         if let concurrency = plan.concurrency { settings.insert(("concurrency", "\(concurrency)"), at: 0) }
         if let population = plan.population {
             settings.append(("population", population.text))
+        } else if plan.workload == .user, !site.workload.shape.isSingle {
+            settings.append(("partitions", "\(site.partitionCount(plan))"))
         } else if plan.workload != .query {
             let unit: Int = plan.workload == .wide ? plan.partitionRows : 1
-            settings.append(("rows", "\(max(1, plan.rowCount / unit) * unit)"))
+            settings.append(("rows", "\(site.partitionCount(plan) * unit)"))
         }
         if !plan.isCustom {
             settings += [("columns", "\(plan.columnCount)"), ("value_size", "\(plan.valueSize)")]
@@ -378,14 +382,14 @@ extension BenchReport {
             settings += [("columns", "\(table.columns.count)"), ("value_size", table.valueSize.rangeText)]
         }
         settings += [("consistency", plan.consistency.name), ("protocol_version", "\(site.version.rawValue)")]
-        if let rate { settings.append(("rate", DecimalText.of(rate, places: 1))) }
-        if let last = plan.lastRate { settings.append(("last_rate", DecimalText.of(last, places: 1))) }
+        if let rate { settings.append(("rate", DecimalText.of(rate, places: rate < 1 ? 6 : 1))) }
+        if let last = plan.lastRate { settings.append(("last_rate", DecimalText.of(last, places: last < 1 ? 6 : 1))) }
         if let objective = plan.objective { settings.append(("objective", objective.description)) }
         if plan.usesReadPercent {
             settings.append(("read_percent", "\(plan.readShare)"))
         }
         if plan.rowDistribution != .uniform { settings.append(("distribution", plan.rowDistribution.rawValue)) }
-        if plan.isTokenAware { settings.append(("token_aware", "yes")) }
+        if site.isTokenAware { settings.append(("token_aware", "yes")) }
         if plan.workload == .batch { settings.append(("batch_size", "\(plan.batchSize)")) }
         if plan.workload == .wide { settings.append(("partition_rows", "\(plan.partitionRows)")) }
         if plan.compression != .none { settings.append(("compression", "\(plan.compression)")) }

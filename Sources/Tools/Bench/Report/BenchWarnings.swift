@@ -45,10 +45,14 @@ package enum BenchWarnings {
 
     /// The options that were given and that the run does not use.
     static func ignoredOptions(_ plan: BenchPlan) -> [String] {
+        let defaults: BenchPlan = BenchPlan(plan.workload)
         let options: [(name: String, isIgnored: Bool)] = [
             ("--columns", plan.columns != nil && (plan.isCustom || plan.columns != plan.columnCount)),
             ("--value-size", plan.valueByteCount != nil && (plan.isCustom || plan.workload == .counter)),
             ("--read-percent", plan.readPercent != nil && !plan.usesReadPercent),
+            ("--batch-size", plan.batchSize != defaults.batchSize && plan.workload != .batch),
+            ("--partition-rows", plan.partitionRows != defaults.partitionRows && plan.workload != .wide),
+            ("--generator", plan.generator != defaults.generator && plan.workload != .user),
             ("--ops", !plan.operations.isEmpty && !plan.isCustom),
             ("--query", !plan.statements.isEmpty && plan.workload != .query),
         ]

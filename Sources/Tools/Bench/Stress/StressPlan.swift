@@ -96,6 +96,7 @@ package struct StressPlan: Sendable {
                 throw BenchError("duration must be a time such as 30s, 5m or 1h, not \"\(text)\".")
             }
             plan.extent = .duration(length)
+            if count != nil { notes.append("With duration=, n= sets only the default population.") }
         } else if let count {
             plan.extent = .requests(Int(count))
         } else {
@@ -106,7 +107,8 @@ package struct StressPlan: Sendable {
                     }
                     return share
                 } ?? 0.02
-            let seconds: ClosedRange<Int> = Int(least ?? 30)...max(Int(least ?? 30), Int(most ?? 200))
+            let shortest: Int = Int(least ?? min(30, most ?? 30))
+            let seconds: ClosedRange<Int> = shortest...max(shortest, Int(most ?? 200))
             plan.extent = .steady(error: share, seconds: seconds)
         }
         if words.takeWord("no-warmup", "no_warmup", of: "") { plan.warmup = .zero }
@@ -241,6 +243,7 @@ package struct StressPlan: Sendable {
         } else {
             plan.population = .drawn(try ValueDistribution("gaussian(1..\(size))"))
         }
+        if isOnce, case .drawn = plan.population { notes.append("no-wrap has no effect without -pop seq=.") }
     }
 
     private mutating func takeLookback(_ words: inout StressArguments) throws(BenchError) {
@@ -295,7 +298,8 @@ package struct StressPlan: Sendable {
         let most: Int? = try words.take("threads<=", of: "rate").map { (text) throws(BenchError) in
             Int(try Self.number(text, "threads<="))
         }
-        threadRange = (least ?? 4)...max(least ?? 4, most ?? 1_000)
+        let fewest: Int = least ?? min(4, most ?? 4)
+        threadRange = fewest...max(fewest, most ?? 1_000)
         _ = words.takeWord("auto", of: "rate")
     }
 
@@ -321,7 +325,8 @@ package struct StressPlan: Sendable {
         plan.isTokenAware = !words.takeWord("whitelist", of: "node")
         plan.dataCenter = words.take("datacenter", of: "node")
         var nodes: [String] = []
-        if let path = words.take("file", of: "node") {
+        let path: String? = words.take("file", of: "node")
+        if let path {
             let bytes: [UInt8] = try readFile(path)
             let text: String
             do {
@@ -330,6 +335,7 @@ package struct StressPlan: Sendable {
             nodes = text.split(whereSeparator: \.isWhitespace).map { String($0) }
         }
         nodes += words.takeRest(of: "node").flatMap { $0.split(separator: ",").map { String($0) } }
+        if let path, nodes.isEmpty { throw BenchError("\(path) lists no nodes.") }
         let modePort: String? = words.take("port", of: "mode")
         let port: String? = words.take("native", of: "port") ?? modePort
         _ = words.take("jmx", of: "port")

@@ -39,6 +39,8 @@ final class StressValues: Sendable {
         }
     }
 
+    var populationSize: Double { Double(population.most - population.least + 1) }
+
     static func salt(_ text: String) -> Int64 {
         let bytes: [UInt8] = Array(text.utf8)
         return Int64(bitPattern: Murmur3.hash(bytes.span.bytes).low)

@@ -33,7 +33,11 @@ struct ProfileWorkload {
         var operations: [OperationPlan] = []
         for share in shares {
             let owner: ProfileWorkload = all.first { share.name.hasPrefix($0.profile.name + ".") } ?? self
-            guard var operation = owner.operation(String(share.name.trimmingPrefix(owner.profile.name + "."))) else {
+            let name: String = String(share.name.trimmingPrefix(owner.profile.name + "."))
+            if (["insert"] + owner.profile.queryNames).count(where: { $0 == name }) > 1 {
+                throw BenchError("The profile has two operations named \(name): rename the query.")
+            }
+            guard var operation = owner.operation(name) else {
                 let known: [String] = all.flatMap { each in
                     (["insert"] + each.profile.queryNames).map { others.isEmpty ? $0 : "\(each.profile.name).\($0)" }
                 }

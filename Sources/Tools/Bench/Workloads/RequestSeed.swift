@@ -19,11 +19,15 @@ struct PartitionShape: Sendable {
     private let levels: [ValueDistribution]
     /// The partition key columns if they determine the rows, as in cassandra-stress; empty if the partition number does.
     private let keys: [StressValues]
+    /// Whether partition numbers share keys. If not, the rows follow from the number, as in existing tables.
+    private let hasSharedKeys: Bool
 
     static let single = PartitionShape([])
 
     init(_ levels: [ValueDistribution], keys: [StressValues] = []) {
         self.keys = keys
+        self.hasSharedKeys =
+            !keys.isEmpty && keys.reduce(1) { $0 * $1.populationSize } < Double(ColumnValues.usualPopulation.most)
         self.levels = levels.allSatisfy { $0 == .fixed(1) } ? [] : levels
     }
 
@@ -33,7 +37,7 @@ struct PartitionShape: Sendable {
 
     /// Returns what a partition's rows are derived from. With a small population, many numbers have the same key.
     func origin(of row: UInt64) -> UInt64 {
-        keys.isEmpty ? row : keys.reduce(0) { scattered($0 ^ UInt64(bitPattern: $1.identity(of: row))) }
+        !hasSharedKeys ? row : keys.reduce(0) { scattered($0 ^ UInt64(bitPattern: $1.identity(of: row))) }
     }
 
     private func valueCount(_ level: Int, _ row: UInt64) -> UInt64 {
