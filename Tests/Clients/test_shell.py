@@ -102,7 +102,7 @@ def test_options_are_not_silently_ignored(node: MartletNode, tmp_path: pathlib.P
     settings.write_text("[certfiles]\n127.0.0.1 = other.pem\n")
     assert "'given.pem'" in script(node, tmp_path, *options).stderr
     settings.write_text("[ssl]\nvalidate = false\n")
-    assert "--cafile has no effect" in script(node, tmp_path, *options).stderr
+    assert "'given.pem'" in script(node, tmp_path, *options).stderr
     assert "only one -e or -f" in script(node, tmp_path, "-e", EPOCH, "-e", EPOCH).stderr
 
 

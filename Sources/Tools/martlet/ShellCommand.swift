@@ -122,7 +122,9 @@ struct ShellCommand: AsyncParsableCommand {
         // One for connections, one for what waits for the person.
         let system = OperatingSystem(loopCount: 2, diskThreadCount: 1, securing: TLSSecuring())
         if !isPortGiven, options.configuration["connection", "port"] == nil {
-            let isHostGiven: Bool = host != nil || options.hostName != ShellOptions().hostName
+            let isHostGiven: Bool =
+                (host ?? ProcessResources.environmentVariable("CQLSH_HOST")
+                    ?? options.configuration["connection", "hostname"]) != nil
             let near: LocalEndpoint? = await ClusterFolder.endpoints(system).first {
                 !isHostGiven || $0.address == options.hostName
             }
@@ -195,10 +197,7 @@ struct ShellCommand: AsyncParsableCommand {
         if let cafile {
             guard options.usesTLS else { throw ValidationError("--cafile requires --ssl") }
             options.security.trust(cafile)
-            if !options.security.validates {
-                options.warnings.append(
-                    "--cafile has no effect: SSL_VALIDATE or validate in cqlshrc is false, so any server is accepted.")
-            }
+            options.security.readValidate("true")
         }
         if cert != nil || key != nil {
             guard options.usesTLS else { throw ValidationError("--cert and --key require --ssl") }

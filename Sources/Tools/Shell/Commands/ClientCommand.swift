@@ -102,8 +102,9 @@ package enum ClientCommand: Equatable, Sendable {
     /// The backslash commands of psql.
     private static func shortcut(_ name: String, _ rest: [String]) -> ClientCommand? {
         switch name {
-        case "\\d" where rest.count == 1:
-            return .describe(statement: "DESCRIBE \(rest[0])", subject: rest[0].lowercased())
+        case "\\d" where !rest.isEmpty:
+            return .describe(statement: "DESCRIBE " + rest.joined(separator: " "), subject: rest[0].lowercased())
+        case "\\dt" where !rest.isEmpty, "\\l" where !rest.isEmpty: return .improper(command: name)
         case "\\d", "\\dt": return .describe(statement: "DESCRIBE TABLES", subject: "tables")
         case "\\l": return .describe(statement: "DESCRIBE KEYSPACES", subject: "keyspaces")
         case "\\q": return .exit

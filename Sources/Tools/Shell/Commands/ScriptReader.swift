@@ -17,8 +17,8 @@ package struct ScriptReader {
     private var lineCount = 0
     /// Where the lines of the statement that is not complete start, as offsets into all text.
     private var lineStarts: [(offset: Int, line: Int)] = []
-    /// A batch after a `LevelPrefix`. `splitter` does not recognize it and cuts it at each semicolon, so it is rejoined.
-    private var batch: (prefix: Entry, body: StatementSplitter)?
+    /// The parts so far of a batch that `splitter` cuts at each semicolon: see `BatchBounds`.
+    private var batch: (text: String, line: Int)?
 
     package init() {}
 
@@ -32,16 +32,18 @@ package struct ScriptReader {
 
     /// Where the statement starts that is not complete, or else the line that comes next.
     package var nextLine: Int {
-        isInsideStatement ? batch?.prefix.line ?? lineStarts.first?.line ?? lineCount : lineCount + 1
+        isInsideStatement ? batch?.line ?? lineStarts.first?.line ?? lineCount : lineCount + 1
     }
 
     /// Takes a line, without its end, and returns what is complete with it.
-    package mutating func append(line: String) -> [Entry] {
+    ///
+    /// - Parameter end: how the line ended. Inside a string, that is part of the value.
+    package mutating func append(line: String, end: String = "\n") -> [Entry] {
         // A carriage return alone also ends a line, but inside a string it is data.
         let parts: [Substring.UTF8View] = line.utf8.split(separator: 0x0D, omittingEmptySubsequences: false)
         return parts.indices.flatMap { index -> [Entry] in
             if index == 0 || !isInsideText { lineCount += 1 }
-            return append(String(Substring(parts[index])), end: index + 1 < parts.count ? "\r" : "\n")
+            return append(String(Substring(parts[index])), end: index + 1 < parts.count ? "\r" : end)
         }
     }
 
@@ -50,12 +52,11 @@ package struct ScriptReader {
         let lineOffset: Int = byteCount
         lineStarts.append((offset: lineOffset, line: lineCount))
         let wasInsideComment: Bool = isInsideComment
-        splitter.append(line + lineEnd)
-        byteCount += line.utf8.count + 1
+        let pieces: [StatementSplitter.Piece] = split(line, end: lineEnd)
         var entries: [Entry] = []
         var end: Int = lineOffset
         var isFresh: Bool = lineStarts.count == 1
-        while let piece = splitter.next() {
+        for piece in pieces {
             if let whole = joined(piece) { entries.append(whole) }
             end = piece.range.upperBound
             isFresh = true
@@ -72,6 +73,17 @@ package struct ScriptReader {
         return entries
     }
 
+    private mutating func split(_ line: String, end: String) -> [StatementSplitter.Piece] {
+        var pieces: [StatementSplitter.Piece] = []
+        for text in [line, end] {
+            let kept: String = text == "\r\n" && !isInsideText ? "\n" : text
+            splitter.append(kept)
+            byteCount += kept.utf8.count
+            while let piece = splitter.next() { pieces.append(piece) }
+        }
+        return pieces
+    }
+
     /// Counts lines that are not CQL.
     mutating func skip(lineCount count: Int) {
         lineCount += count
@@ -79,10 +91,8 @@ package struct ScriptReader {
 
     /// Takes what has no semicolon at the end of the input; nil when there is nothing.
     package mutating func takeRemainder() -> Entry? {
-        if var open = batch {
-            batch = nil
-            open.body.append(splitter.takeRemainder()?.text ?? "")
-            return Entry(text: open.prefix.text + (open.body.takeRemainder()?.text ?? ""), line: open.prefix.line)
+        if let open = batch.take() {
+            return Entry(text: open.text + (splitter.takeRemainder()?.text ?? ""), line: open.line)
         }
         if isInsideStatement, let piece = splitter.takeRemainder(), !piece.text.isEmpty { return entry(piece) }
         // An unclosed comment hides the statements after it.
@@ -96,18 +106,15 @@ package struct ScriptReader {
 
     /// The entry that a piece completes; nil while a batch continues.
     private mutating func joined(_ piece: StatementSplitter.Piece) -> Entry? {
-        var text: String = piece.text
         if batch == nil {
-            guard let statement = LevelPrefix(text)?.statement, statement.prefix(5).lowercased() == "begin" else {
-                return entry(piece)
-            }
-            batch = (Entry(text: String(text.dropLast(statement.count)), line: entry(piece).line), StatementSplitter())
-            text = statement
+            guard BatchBounds.opens(piece.text) else { return entry(piece) }
+            batch = ("", entry(piece).line)
         }
-        batch?.body.append(text + ";\n")
-        guard let prefix = batch?.prefix, let body = batch?.body.next() else { return nil }
-        batch = nil
-        return Entry(text: prefix.text + body.text, line: prefix.line)
+        guard BatchBounds.closes(piece.text), let open = batch.take() else {
+            batch?.text += piece.text + ";\n"
+            return nil
+        }
+        return Entry(text: open.text + piece.text, line: open.line)
     }
 
     private func entry(_ piece: StatementSplitter.Piece) -> Entry {
@@ -124,6 +131,7 @@ package struct ScriptReader {
         let code: Substring = TextSpans(String(decoding: rest, as: UTF8.self)).withoutComments.drop(
             while: \.isWhitespace)
         let word: String = code.prefix { !$0.isWhitespace && $0 != "'" }.lowercased()
-        return word.hasPrefix("\\") || ClientCommand.words.contains(word) && LevelPrefix(String(code)) == nil
+        guard ClientCommand.words.contains(word) else { return word.hasPrefix("\\") }
+        return LevelPrefix(String(code)) == nil && !BatchBounds.opens(String(code))
     }
 }

@@ -28,7 +28,7 @@ package struct ValuePainter: Sendable {
     /// - Parameter isNested: whether the value stands inside of another one.
     package func text(of bytes: RawSpan?, type: CQLType, isNested: Bool = false) -> StyledText {
         guard let bytes else { return null }
-        if bytes.byteCount == 0, !ValuePainter.hasEmptyValue(type) { return null }
+        if bytes.byteCount == 0, !ValuePainter.hasEmptyValue(type) { return isExact ? null : string("") }
         switch type {
         case .text, .ascii: return string(String(decoding: [UInt8](copying: bytes), as: UTF8.self), isQuoted: isNested)
         case .blob, .custom: return painted("0x" + bytes.hexadecimal, .darkMagenta)

@@ -36,7 +36,18 @@ package final class InputLines: Sendable {
         while !terminal.hasInput(withinMilliseconds: 100) {
             if Task.isCancelled { return false }
         }
-        let bytes: [UInt8] = terminal.read()
+        return receive(terminal.read())
+    }
+
+    /// Starts afresh in UTF-8, with the keys that the line editor has read but not used.
+    func restart(typed: [UInt8]) {
+        state.withLock { $0 = State(decoder: ExplainingDecoder()) }
+        if !typed.isEmpty { _ = receive(typed) }
+    }
+
+    private func receive(_ input: [UInt8]) -> Bool {
+        // Enter is a carriage return if it arrived while the terminal was in raw mode.
+        let bytes: [UInt8] = terminal.isInputTerminal ? input.map { $0 == 0x0D ? 0x0A : $0 } : input
         return state.withLock { state in
             do throws(UnreadableText) {
                 state.lines.append(try state.decoder.decode(bytes, isLast: bytes.isEmpty))

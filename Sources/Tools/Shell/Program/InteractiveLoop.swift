@@ -15,7 +15,7 @@ struct InteractiveLoop {
     private let terminal: any ShellTerminal
     private let files: any ShellFiles
     private let host: Host
-    private let running = InterruptibleWork()
+    private var running: InterruptibleWork { session.running }
     private var editor = LineEditor()
     private var screen = LineScreen()
     private var reader = ScriptReader()
@@ -30,6 +30,8 @@ struct InteractiveLoop {
     /// The entries of the history file, to which other shells also add.
     private var savedHistory: LineHistory = LineHistory()
 
+    /// Nobody types this much at once.
+    private static let pastePartByteCount: Int = 512
     private static let continuation: String = "   ... "
 
     init(session: ShellSession, terminal: any ShellTerminal, files: any ShellFiles, host: Host) {
@@ -80,7 +82,8 @@ struct InteractiveLoop {
             var separate: ScriptReader = ScriptReader()
             return await execute(separate.append(line: line))
         }
-        let entries: [ScriptReader.Entry] = reader.append(line: line)
+        let entries: [ScriptReader.Entry] = reader.append(
+            line: line, end: terminal.isInputTerminal ? "\n" : session.inputLines.lineEnd)
         pendingLines.append(line)
         if !reader.isInsideStatement {
             await remember()
@@ -96,14 +99,14 @@ struct InteractiveLoop {
     private mutating func execute(_ entries: [ScriptReader.Entry]) async -> Bool {
         let session: ShellSession = self.session
         for (index, entry) in entries.enumerated() {
-            // The rows of a COPY may have been pasted with it.
-            let readsPasted: Bool =
-                editor.hasPasted && CopyCommand.readsInput(LevelPrefix(entry.text)?.statement ?? entry.text)
-            if readsPasted { session.inputLines.put(editor.takePastedText()) }
+            if running.takeInterrupt() {
+                forgetRest(isMore: false, cause: "Interrupted")
+                terminal.writeError("Interrupted: this statement was not executed.\n")
+                break
+            }
             let before: Int = await session.stoppingComplaintCount
-            let (outcome, isInterrupted) = await running.run(on: host) { await session.run(entry, source: nil) }
+            let (outcome, isInterrupted) = await execute(entry)
             if outcome == .exit { return true }
-            if readsPasted { editor.giveBack(pasted: session.inputLines.takeRest()) }
             let isStopped: Bool = await session.stoppingComplaintCount > before
             // With --tty the input can be a pipe, and then all the rest of it is the script.
             if isStopped, !terminal.isInputTerminal {
@@ -118,9 +121,32 @@ struct InteractiveLoop {
         return false
     }
 
+    /// Executes one entry. The rows of a COPY may have been pasted or typed with it.
+    private mutating func execute(_ entry: ScriptReader.Entry) async -> (ShellSession.Outcome?, isInterrupted: Bool) {
+        let session: ShellSession = self.session
+        let readsRows: Bool =
+            terminal.isInputTerminal && CopyCommand.readsInput(LevelPrefix(entry.text)?.statement ?? entry.text)
+        let isPasted: Bool = editor.hasPasted
+        if readsRows {
+            session.inputLines.restart(typed: isPasted ? [] : Array(typed[typedOffset...]))
+            if isPasted { session.inputLines.put(editor.takePastedText()) }
+        }
+        let (outcome, isInterrupted) = await running.run(on: host) { await session.run(entry, source: nil) }
+        if readsRows {
+            let rest: [UInt8] = session.inputLines.takeRest()
+            if isPasted { editor.giveBack(pasted: rest) } else { (typed, typedOffset) = (rest, 0) }
+        }
+        return (outcome, isInterrupted)
+    }
+
     /// Discards what was typed or pasted with the statement.
     private mutating func forgetRest(isMore: Bool, cause: String) {
         let isForgotten: Bool = isMore || reader.isInsideStatement || editor.hasPasted || typedOffset < typed.count
+        // Without bracketed paste, a long text arrives in parts, and the later ones are still in the terminal.
+        if typedOffset < typed.count || typed.count >= InteractiveLoop.pastePartByteCount, terminal.enterRawMode() {
+            while terminal.hasInput(withinMilliseconds: 100), !terminal.read().isEmpty {}
+            terminal.leaveRawMode()
+        }
         editor.dropPasted()
         typed = []
         typedOffset = 0
@@ -143,6 +169,7 @@ struct InteractiveLoop {
         let problem: String
         do {
             let (status, saved): (Int32, [UInt8]) = try await terminal.edit(original, with: command, on: host.disk)
+            _ = running.takeInterrupt()  // it was meant for the editor
             if status == 0, saved != original {
                 let lines: [UInt8] = try TextDecoder.decode(saved)
                 editor.giveBack(pasted: lines + (lines.last == 0x0A ? [] : [0x0A]) + editor.takePastedText())
@@ -195,6 +222,9 @@ struct InteractiveLoop {
     // MARK: Lines
 
     private mutating func readLine(_ prompt: String) async -> LineEvent {
+        editor.begin()
+        // Not in raw mode, where Ctrl-C would be read only after the whole paste.
+        if let action = editor.takePasted(), let event = await react(to: action, prompt) { return event }
         guard terminal.isInputTerminal, terminal.enterRawMode() else { return await readPlainLine(prompt) }
         // While we read, the terminal marks what is pasted, so that its tabs are no keys.
         terminal.write("\u{1B}[?2004h")
@@ -202,12 +232,11 @@ struct InteractiveLoop {
             terminal.write("\u{1B}[?2004l")
             terminal.leaveRawMode()
         }
-        editor.begin()
-        if let action = editor.takePasted(), let event = await react(to: action, prompt) { return event }
         draw(prompt)
         while true {
             if typedOffset >= typed.count {
                 typed = terminal.read()
+                _ = running.takeInterrupt()  // it came before these keys
                 typedOffset = 0
                 if typed.isEmpty { return .ended }
             }
@@ -264,6 +293,7 @@ struct InteractiveLoop {
     /// Prompts and lines without any editing, where the input is no terminal.
     private func readPlainLine(_ prompt: String) async -> LineEvent {
         terminal.write(prompt)
+        defer { _ = running.takeInterrupt() }
         if let line = session.inputLines.next() { return .line(line) }
         if let fault = session.inputLines.fault { await session.complainOfInput(fault, fromLine: reader.nextLine) }
         return .ended

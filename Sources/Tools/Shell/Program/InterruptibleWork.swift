@@ -26,7 +26,11 @@ final class InterruptibleWork: Sendable {
             let value: Value = await body()
             holder.value.withLock { $0 = value }
         }
-        state.withLock { $0 = State(work: work) }
+        let isLate: Bool = state.withLock { state in
+            state.work = work
+            return state.isInterrupted
+        }
+        if isLate { work.cancel() }
         await work.wait()
         let isInterrupted: Bool = state.withLock { state in
             defer { state = State() }
@@ -35,10 +39,15 @@ final class InterruptibleWork: Sendable {
         return (holder.value.withLock { $0 }, isInterrupted)
     }
 
+    /// Whether Ctrl-C came while nothing ran. Unless it is taken, it cancels the next work.
+    func takeInterrupt() -> Bool {
+        state.withLock { exchange(&$0.isInterrupted, with: false) }
+    }
+
     /// Cancels what runs; false when that was done before.
     func interrupt() -> Bool {
         let (work, isFirst): ((any BackgroundWork)?, Bool) = state.withLock { state in
-            defer { state.isInterrupted = state.work != nil }
+            defer { state.isInterrupted = true }
             return (state.work, !state.isInterrupted)
         }
         work?.cancel()

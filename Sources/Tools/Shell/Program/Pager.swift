@@ -15,6 +15,8 @@ struct Pager {
     private static let lineLimit: Int = 10_000
 
     private let terminal: any ShellTerminal
+    /// Is told of Ctrl-C, which raises no signal in raw mode.
+    private let running: InterruptibleWork
     private var lines: [Line] = []
     /// The index after the last line on the screen.
     private var bottom: Int = 0
@@ -26,11 +28,12 @@ struct Pager {
     private var keys: ArraySlice<Key> = []
 
     /// Nil without a keyboard and a screen that can be redrawn.
-    init?(_ terminal: any ShellTerminal) {
+    init?(_ terminal: any ShellTerminal, running: InterruptibleWork) {
         guard terminal.isInputTerminal, terminal.isOutputTerminal, terminal.rowCount ?? 0 > 2,
             terminal.columnCount ?? 0 > 2, terminal.environmentVariable("TERM") != "dumb"
         else { return nil }
         self.terminal = terminal
+        self.running = running
         self.stop = height
     }
 
@@ -79,7 +82,9 @@ struct Pager {
             bottom = end
             let isAtEnd: Bool = bottom == lines.count
             if isAtEnd, !waitsAtEnd { return true }
-            switch readKey(isAtEnd: isAtEnd) {
+            let key: Key = readKey(isAtEnd: isAtEnd)
+            if key == .interrupt { _ = running.interrupt() }
+            switch key {
             case .character("q"), .character("Q"), .interrupt, .endOfInput:
                 (lines, bottom, stop, leftColumn, widestLine) = ([], 0, height, 0, 0)
                 return false

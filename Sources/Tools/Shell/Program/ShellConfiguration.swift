@@ -15,7 +15,7 @@ package struct ShellConfiguration: Equatable, Sendable {
         "protocol": ["version"],
         "ssl": ["certfile", "validate", "check_hostname", "usercert", "userkey"],
         "tracing": ["max_trace_wait"],
-        "ui": ["color", "time_format", "float_precision", "double_precision"],
+        "ui": ["color", "float_precision", "double_precision"],
     ]
 
     /// Settings whose values cannot contain spaces or quotes. In others, such as passwords, every character counts.
@@ -64,6 +64,11 @@ package struct ShellConfiguration: Equatable, Sendable {
         sections[section]?[name].flatMap { $0.isEmpty ? nil : $0 }
     }
 
+    /// Nil also if the pattern has an unsupported directive, which would hide a part of each timestamp.
+    var timeFormat: TimeFormat? {
+        self["ui", "time_format"].map { TimeFormat($0, fractionDigits: 6) }.flatMap { $0.isWritable ? $0 : nil }
+    }
+
     /// All settings of a section that have a value.
     func settings(of section: String) -> [String: String] {
         (sections[section] ?? [:]).filter { !$0.value.isEmpty }
@@ -101,6 +106,7 @@ package struct ShellConfiguration: Equatable, Sendable {
         case ("certfiles", _): return true
         case ("auth_provider", "module"), ("auth_provider", "classname"):
             return self[section, "classname"] == "PlainTextAuthProvider"
+        case ("ui", "time_format"): return timeFormat != nil
         case ("ui", "color"): return ShellConfiguration.truth(value) != nil
         default: return ShellConfiguration.known[section]?.contains(name) ?? false
         }
@@ -157,7 +163,7 @@ extension ShellOptions {
         if let name = file["authentication", "keyspace"] { keyspace = name }
         if let version = try number(file, "protocol", "version", 3...5) { _ = readVersion(UInt8(version)) }
         if let isOn = file["ui", "color"].flatMap({ ShellConfiguration.truth($0) }) { isColored = isOn }
-        if let pattern = file["ui", "time_format"] { timeFormat = TimeFormat(pattern, fractionDigits: 6) }
+        if let format = file.timeFormat { timeFormat = format }
         if let digits = try number(file, "ui", "float_precision", 1...100) { floatPrecision = digits }
         if let digits = try number(file, "ui", "double_precision", 1...100) { doublePrecision = digits }
         if let limit = try seconds(file, "tracing", "max_trace_wait", least: 0) { traceWaitLimit = limit }

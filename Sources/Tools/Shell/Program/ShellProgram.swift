@@ -36,7 +36,7 @@ package enum ShellProgram {
             await loop.run()
             status = await session.stoppingComplaintCount > 0 && !terminal.isInputTerminal ? statementFailed : succeeded
         } else {
-            let script = InterruptibleWork()
+            let script: InterruptibleWork = session.running
             // What has been sent is awaited. The second Ctrl-C is for those who do not want that.
             terminal.onInterrupt { script.interrupt() }
             status =
@@ -94,7 +94,7 @@ package enum ShellProgram {
         while hasMore {
             hasMore = lines.wait()
             while let line = lines.buffered() {
-                for entry in reader.append(line: line) {
+                for entry in reader.append(line: line, end: lines.lineEnd) {
                     if await session.stops(atLine: entry.line, of: "<stdin>") { return false }
                     guard await session.submit(entry, source: "<stdin>") else {
                         return await session.complaintCount == 0

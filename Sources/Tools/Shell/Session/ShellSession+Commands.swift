@@ -66,6 +66,7 @@ extension ShellSession {
         switch name {
         case "CONSISTENCY": " The levels are \(Completion.levels.joined(separator: ", "))."
         case "SERIAL CONSISTENCY": " The levels are SERIAL and LOCAL_SERIAL."
+        case "\\dt", "\\l": " It takes no argument; \\d <keyspace> describes a keyspace and its tables."
         default: HelpText.text(name) == nil ? "" : " HELP \(name) shows the syntax."
         }
     }
@@ -165,6 +166,8 @@ extension ShellSession {
 
     private func logIn(_ name: String, _ password: String?) async {
         guard let secret = password ?? terminal.ask("Password: ", isSecret: true) else {
+            // The question was cancelled, so what follows must not run as the previous user.
+            if terminal.isInputTerminal { _ = running.interrupt() }
             return complain("LOGIN needs a password: LOGIN \(name) '<password>'")
         }
         do {

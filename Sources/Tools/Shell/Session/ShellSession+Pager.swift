@@ -3,7 +3,7 @@ import Environment
 /// Chooses between `$PAGER` and the built-in pager.
 extension ShellSession {
     func startPager(isWanted: Bool) {
-        pager = isWanted ? Pager(terminal) : nil
+        pager = isWanted ? Pager(terminal, running: running) : nil
         let command: String = terminal.environmentVariable("PAGER") ?? ""
         heldOutput = pager == nil || command.allSatisfy(\.isWhitespace) ? nil : HeldOutput(command: command)
     }

@@ -32,7 +32,7 @@ extension ShellSession {
                 )
             }
             showWarnings(shown.warnings)
-            for identifier in shown.tracingIDs {
+            for identifier in shown.tracingIDs where !(isInteractive && Task.isCancelled) {
                 guard await showTrace(identifier, isPartial: false) else { break }
             }
         } catch {
@@ -127,6 +127,7 @@ extension ShellSession {
         let keys: [UInt8] = terminal.read()
         terminal.leaveRawMode()
         terminal.write("\n")
+        if keys.first == 0x03 { _ = running.interrupt() }
         let ends: [UInt8] = [UInt8(ascii: "q"), UInt8(ascii: "Q"), 0x03, 0x04]
         return keys.first.map { !ends.contains($0) } ?? false
     }

@@ -41,6 +41,8 @@ package actor ShellSession {
     let terminal: any ShellTerminal
     let files: any ShellFiles
     let host: Host
+    /// What Ctrl-C cancels.
+    let running: InterruptibleWork = InterruptibleWork()
     var settings: Settings
     var user: String?
     var client: CQLSession? { didSet { schema = SchemaNames(client) } }
@@ -165,7 +167,7 @@ package actor ShellSession {
         var reader = ScriptReader()
         let before: Int = complaintCount
         while let line = lines.next() {
-            for entry in reader.append(line: line) {
+            for entry in reader.append(line: line, end: lines.lineEnd) {
                 if await stops(atLine: entry.line, of: source) { return .failed }
                 let rows: [String] = lines.takeRows(of: entry)
                 guard await inputRows.submit(entry, rows: rows, source: source, in: self) else {

@@ -12,7 +12,7 @@ package enum StatementAdvice {
         guard message.hasPrefix("line ") else { return nil }
         let place: [Substring] = message.dropFirst(5).prefix { $0 != " " }.split(separator: ":")
         guard place.count == 2, let line = Int(place[0]), let column = Int(place[1]) else { return nil }
-        let lines: [Substring] = statement.split(separator: "\n", omittingEmptySubsequences: false)
+        let lines: [Substring] = statement.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" }
         let isEnd: Bool = line == 0
         let hasPassword: Bool = StatementSecrets.areIn(statement)
         if hasPassword, isEnd || message.contains(StatementSecrets.mask) { return words(message, "", isEnd: isEnd) }
@@ -54,7 +54,7 @@ package enum StatementAdvice {
         switch StatementSplitter.split((LevelPrefix(text)?.statement ?? text) + "\n").remainder {
         case .string, .dollarString, .quotedName: "A quote is not closed."
         case .comment: "A comment is not closed with */."
-        case .batch: "The batch does not end with APPLY BATCH."
+        case _ where BatchBounds.opens(text), .batch: "The batch does not end with APPLY BATCH."
         case .statement, .nothing: "The last statement or other text does not end with a semicolon."
         }
     }

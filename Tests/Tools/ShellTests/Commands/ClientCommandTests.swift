@@ -25,6 +25,7 @@ import Testing
         ("SHOW REPLICAS -5 ks", .showReplicas(token: -5, keyspace: "ks")),
         ("show tables", .describe(statement: "DESCRIBE TABLES", subject: "tables")), ("\\q", .exit),
         ("\\d users", .describe(statement: "DESCRIBE users", subject: "users")),
+        ("\\d type a", .describe(statement: "DESCRIBE type a", subject: "type")),
         ("SHOW REPLICAS 7", .showReplicas(token: 7, keyspace: nil)), ("SHOW REPLICAS x", .improper(command: "SHOW")),
     ]) func commandsAreRead(text: String, command: ClientCommand) {
         #expect(ClientCommand.parse(text) == command)

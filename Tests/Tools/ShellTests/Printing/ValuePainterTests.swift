@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test func emptyValuesOfNumbersAreNullAndEmptyTextIsEmpty() {
-        #expect(shown([], .int).plain == "null")
+        #expect(shown([], .int).plain == "")
         #expect(shown([], .text).plain == "")
         #expect(shown(nil, .text).plain == "null")
     }

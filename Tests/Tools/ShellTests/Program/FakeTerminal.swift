@@ -14,6 +14,9 @@ final class FakeTerminal: ShellTerminal {
         var onInterrupt: (@Sendable () -> Bool)?
     }
 
+    /// The user presses Ctrl-C when this appears on the screen.
+    static let interruptMark: String = "/* Ctrl-C */"
+
     let isInputTerminal: Bool
     let isOutputTerminal: Bool
     let columnCount: Int? = 80
@@ -83,6 +86,7 @@ final class FakeTerminal: ShellTerminal {
 
     func write(_ text: String) {
         state.withLock { $0.output += text }
+        if text.contains(FakeTerminal.interruptMark) { interrupt() }
     }
 
     var isOutputLost: Bool { false }

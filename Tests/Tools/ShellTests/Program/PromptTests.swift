@@ -1,3 +1,4 @@
+import DataModel
 import Shell
 import Testing
 
@@ -73,5 +74,34 @@ import Testing
 
     @Test func anUnfinishedStatementIsReportedAtTheEndOfInput() throws {
         #expect(try ShellRun(FakeTerminal(["USE k\r"], isTerminal: true)).errors.contains("Incomplete statement"))
+    }
+
+    @Test(arguments: ["q", "\u{03}"], ["SOURCE 'f'\r", "\u{1B}[200~SELECT v;\rTRUNCATE t;\r\u{1B}[201~"])
+    func onlyControlCInThePagerDiscardsTheRest(key: String, input: String) throws {
+        let run = try ShellRun(
+            FakeTerminal([input, key, "USE k;\r"], isTerminal: true, rowCount: 4),
+            files: FakeFiles(["f": "SELECT v;\nTRUNCATE t;\n"]),
+            answer: { $0.text == "SELECT v" ? .rows([("v", .text)], [[[0x61]]], pagingState: [1]) : .void })
+        #expect(run.statements.contains("TRUNCATE t") == (key == "q") && run.statements.last == "USE k")
+    }
+
+    @Test func controlCBetweenPastedStatementsDiscardsTheRest() throws {
+        let paste = "\u{1B}[200~USE a;\r\(FakeTerminal.interruptMark)\rUSE b;\rUSE c;\r\u{1B}[201~"
+        let keys: [String] = [paste, FakeTerminal.interruptMark + "\r", "USE d;\r"]
+        #expect(try ShellRun(FakeTerminal(keys, isTerminal: true)).statements == ["USE a", "USE d"])
+    }
+
+    @Test func rowsThatAreTypedAheadBelongToTheirCopy() throws {
+        let keys: [String] = ["COPY ks.missing FROM STDIN;\r1,a; TRUNCATE t;\r2", ",b\r\\.\rUSE", " k;\r"]
+        #expect(try ShellRun(FakeTerminal(keys, isTerminal: true)).statements == ["USE k"])
+    }
+
+    @Test func anErrorStopsAllPartsOfAnUnbracketedPaste() throws {
+        let keys: [String] = ["ON ERROR STOP\rUSE bad;\rUSE a;\r", "USE b;\r"]
+        #expect(try ShellRun(FakeTerminal(keys, isTerminal: true)).statements == ["USE bad"])
+    }
+
+    @Test func aCancelledLoginDiscardsTheRest() throws {
+        #expect(try ShellRun(FakeTerminal(["LOGIN anna; USE k;\r"], isTerminal: true)).statements == [])
     }
 }

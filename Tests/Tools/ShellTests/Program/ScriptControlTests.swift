@@ -30,6 +30,7 @@ import Testing
         ("CONSISTENCY QORUM BEGIN BATCH\nINSERT a;\nINSERT b;\nAPPLY BATCH;", "The levels are"),
         ("CONSISTENCY ALL BEGIN BATCH\nINSERT a;\nINSERT b;", "APPLY BATCH"),
         ("SERIAL CONSISTENCY ALL DELETE a;", "LOCAL_SERIAL"), ("INSERT 'a;\nUSE k;", "A quote is not closed"),
+        ("\\dt ks", "no argument"),
         ("EDIT", "only at the prompt"), ("\\z", "HELP SHORTCUTS"), ("HELP CREATE INDX", "create index?"),
     ])
     func improperInputSendsNothingAndNamesTheCause(script: String, cause: String) throws {
@@ -128,5 +129,29 @@ import Testing
                 $0.text == "SELECT 1" ? .hangUp : .keyspace($0.text == "USE a" ? "bad" : "b")
             })
         #expect(run.statements.last == "USE b")
+    }
+
+    @Test(arguments: [
+        "EXPLAIN BEGIN BATCH", "CONSITENCY ALL BEGIN BATCH", "CONSISTENCY 'ALL' BEGIN BATCH", "BEGIN BACH",
+    ])
+    func noWriteOfAMistypedBatchIsSentAlone(start: String) throws {
+        let run = try ShellRun(FakeTerminal(["\(start)\nINSERT a;\nINSERT b;\nAPPLY BATCH;\nUSE k;"]))
+        #expect(!run.statements.contains { $0.hasPrefix("INSERT") } && run.statements.last == "USE k")
+    }
+
+    @Test(arguments: [
+        "HELP BEGIN BATCH;", "\\h begin batch;", "BEGIN;", "INSERT 'begin batch';", "SELECT begin_batch;",
+    ])
+    func theWordsOfABatchAloneDoNotOpenOne(line: String) throws {
+        #expect(try ShellRun(FakeTerminal([line + "\nUSE k;"])).statements.last == "USE k")
+    }
+
+    @Test(arguments: ["'", "$$"], [false, true])
+    func aStringKeepsItsCarriageReturns(quote: String, isFile: Bool) throws {
+        let value = "\(quote)\r\na\nb\r\n\(quote)"
+        let text = "INSERT\r\n\(value)\r\n; PAGING OFF\r\nUSE k;\r\n"
+        let run = try ShellRun(
+            FakeTerminal([text]), files: FakeFiles(["f": text]), options: { $0.file = isFile ? "f" : nil })
+        #expect(run.statements == ["INSERT\n" + value, "USE k"])
     }
 }

@@ -125,4 +125,10 @@ import Testing
         try options.apply(ShellConfiguration("[ui]\ntimezone = A/B\ntime_format = %s")) { _ in offset }
         #expect(options.timeFormat?.text(milliseconds: 5_000) == "5")
     }
+
+    @Test func aTimeFormatWithAnUnsupportedDirectiveIsNotUsed() throws {
+        var options = ShellOptions()
+        try options.apply(ShellConfiguration("[ui]\ntime_format = %d %b %Y"))
+        #expect(options.timeFormat == nil && options.warnings.first?.contains("[ui] time_format") == true)
+    }
 }

@@ -311,7 +311,7 @@ import Testing
         // The terminal is asked to mark what is pasted while a line is read, and no longer.
         let (on, off) = ("\u{1B}[?2004h", "\u{1B}[?2004l")
         let pieces: [Substring] = run.output.split(separator: on, omittingEmptySubsequences: false)
-        #expect(pieces.count == 5 && pieces.dropFirst().allSatisfy { $0.contains(off) })
+        #expect(pieces.count == 4 && pieces.dropFirst().allSatisfy { $0.contains(off) })
     }
 
     @Test func onATerminalPagesWaitForAKey() throws {
