@@ -63,6 +63,31 @@ extension CQLSession {
         pages(statement, values: values, options: resolved(nil, consistency), pageSize: pageSize)
     }
 
+    /// Sends a statement's text as it is, with values for its bind markers, at `consistency`.
+    @discardableResult
+    public func query(
+        _ text: String, values: [(any CQLEncodable)?], consistency: Consistency, isTraced: Bool = false
+    ) async throws -> QueryResult {
+        try await query(text, values: values, options: resolved(nil, consistency), isTraced: isTraced)
+    }
+
+    /// The pages of a statement with bind markers, each read at `consistency`.
+    public func pages(
+        _ text: String, values: [(any CQLEncodable)?], consistency: Consistency, pageSize: Int32 = 5_000
+    ) -> ResultPages {
+        pages(text, values: values, options: resolved(nil, consistency), pageSize: pageSize)
+    }
+
+    /// Executes a batch of prepared statements or texts at `consistency`.
+    @_disfavoredOverload
+    @discardableResult
+    public func batch(
+        _ statements: [Driver.BatchStatement], type: BatchType = .logged, consistency: Consistency,
+        isTraced: Bool = false
+    ) async throws -> QueryResult {
+        try await batch(statements, type: type, options: resolved(nil, consistency), isTraced: isTraced)
+    }
+
     /// The options of a request, or else the session's, with the request's consistency level.
     private func resolved(_ options: QueryOptions?, _ consistency: Consistency) -> QueryOptions {
         var resolved: QueryOptions = options ?? requestDefaults
