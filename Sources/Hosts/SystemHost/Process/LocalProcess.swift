@@ -3,10 +3,14 @@ import Glibc
 
 /// Another process of this machine, as `/proc` shows it.
 package enum LocalProcess {
-    /// Processor time that all threads of a process have used, in nanoseconds, in steps of the system's clock tick; nil
-    /// when there is no such process.
+    /// Processor time that all threads of a process have used, in nanoseconds; nil when there is no such process.
     package static func processorNanoseconds(of process: Int32) -> UInt64? {
         guard let bytes = try? SmallFiles.read("/proc/\(process)/stat", limit: 1 << 20) else { return nil }
+        var (clock, time): (clockid_t, timespec) = (0, timespec())
+        if clock_getcpuclockid(process, &clock) == 0, clock_gettime(clock, &time) == 0 {
+            return UInt64(time.tv_sec) &* 1_000_000_000 &+ UInt64(time.tv_nsec)
+        }
+        // Clock ticks of 10 ms are too coarse for a short measurement, but always available.
         let ticks: Int = sysconf(Int32(_SC_CLK_TCK))
         guard let used = usedTicks(String(decoding: bytes, as: UTF8.self)), ticks > 0 else { return nil }
         return used &* 1_000_000_000 / UInt64(ticks)
