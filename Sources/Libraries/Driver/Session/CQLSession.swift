@@ -1,5 +1,4 @@
 public import CQL
-import DataModel
 public import Environment
 
 /// How a session with hosts that are named is made.
@@ -85,25 +84,15 @@ public final class CQLSession: Sendable {
     /// The keyspace of unqualified names.
     public var keyspace: String? { carrier.keyspace }
 
-    /// The session's consistency levels, for the calls below when they have no `options`.
-    ///
-    /// ONE stands in for LOCAL_ONE, so that by default they also reach a keyspace without local replicas.
-    private var defaultLevels: QueryOptions {
-        let level: Consistency = requestDefaults.consistency
-        var options: QueryOptions = QueryOptions(consistency: level == .localOne ? .one : level)
-        options.serialConsistency = requestDefaults.serialConsistency
-        return options
-    }
-
     /// Sends a statement's text as it is, with values for its bind markers.
     ///
     /// - Throws: the server's `CQLError`, a `ClientError`, or `NoNodeAvailable`.
     @_disfavoredOverload
     public func query(
-        _ text: String, values: [(any CQLEncodable)?] = [], options: QueryOptions? = nil,
+        _ text: String, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
         isTraced: Bool = false
     ) async throws -> QueryResult {
-        var request = SessionRequest(.text(text, values: values), options: options ?? defaultLevels)
+        var request = SessionRequest(.text(text, values: values), options: options)
         request.isTraced = isTraced
         return try await send(request)
     }
@@ -116,19 +105,19 @@ public final class CQLSession: Sendable {
     /// Executes a prepared statement.
     public func execute(
         _ statement: PreparedStatement, values: [(any CQLEncodable)?] = [],
-        options: QueryOptions? = nil, isTraced: Bool = false
+        options: QueryOptions = QueryOptions(), isTraced: Bool = false
     ) async throws -> QueryResult {
-        var request = SessionRequest(.prepared(statement, values: values), options: options ?? defaultLevels)
+        var request = SessionRequest(.prepared(statement, values: values), options: options)
         request.isTraced = isTraced
         return try await send(request)
     }
 
     /// Sends a batch.
     public func batch(
-        _ statements: [BatchStatement], type: BatchType = .logged, options: QueryOptions? = nil,
+        _ statements: [BatchStatement], type: BatchType = .logged, options: QueryOptions = QueryOptions(),
         isTraced: Bool = false
     ) async throws -> QueryResult {
-        var request = SessionRequest(.batch(statements, type), options: options ?? defaultLevels)
+        var request = SessionRequest(.batch(statements, type), options: options)
         request.isTraced = isTraced
         return try await send(request)
     }
@@ -136,18 +125,18 @@ public final class CQLSession: Sendable {
     /// The pages of a statement's result, each fetched when it is asked for.
     @_disfavoredOverload
     public func pages(
-        _ text: String, values: [(any CQLEncodable)?] = [], options: QueryOptions? = nil,
+        _ text: String, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
         pageSize: Int32 = 5_000
     ) -> ResultPages {
-        pages(options: options ?? defaultLevels, pageSize: pageSize) { _ in .text(text, values: values) }
+        pages(options: options, pageSize: pageSize) { _ in .text(text, values: values) }
     }
 
     /// The pages of a prepared statement's result, each fetched when it is asked for.
     public func pages(
-        _ statement: PreparedStatement, values: [(any CQLEncodable)?] = [], options: QueryOptions? = nil,
+        _ statement: PreparedStatement, values: [(any CQLEncodable)?] = [], options: QueryOptions = QueryOptions(),
         pageSize: Int32 = 5_000
     ) -> ResultPages {
-        pages(options: options ?? defaultLevels, pageSize: pageSize) { _ in .prepared(statement, values: values) }
+        pages(options: options, pageSize: pageSize) { _ in .prepared(statement, values: values) }
     }
 
     /// The pages of whatever `content` says when the first of them is asked for.
