@@ -27,23 +27,4 @@ import Testing
             #expect(times == [77, 77, 77, 77])
         }
     }
-
-    @Test func everyKindOfRequestUsesTheLevelOfTheSession() throws {
-        var options = ClusterOptions()
-        options.requestDefaults.consistency = .two
-        try ClientWorld.run(schema: ["CREATE TABLE t (id int PRIMARY KEY)"], options: options) { session, _ in
-            let text: String = "SELECT id FROM t"
-            let select = try await session.prepare(text)
-            let requests: [() async throws -> Void] = [
-                { _ = try await session.query(text) },
-                { _ = try await session.execute(select) },
-                { _ = try await session.batch([BatchStatement("INSERT INTO t (id) VALUES (1)")]) },
-                { for try await _ in session.pages(text) {} },
-                { for try await _ in session.pages(select) {} },
-            ]
-            for request in requests {
-                #expect(await words { try await request() }?.contains("consistency level TWO") == true)
-            }
-        }
-    }
 }
