@@ -105,6 +105,13 @@ extension RingOperations {
             change.uncleared = Set(uncleared + released).sorted()
             begun.set(change)
             begun.keepLiveVoters(of: before, isAlive: self.isAlive)
+            if change.kind == .leave || change.kind == .move {
+                // The node gives up its vote. Without a majority, the change could neither end nor be aborted.
+                let down: [NodeID] = begun.voters.filter { !self.isAlive($0) }
+                if begun.voters != before.voters, begun.hasLostMajority(without: Set(down)) {
+                    throw RingFailure.noBarrier(down)
+                }
+            }
             return begun
         }
     }

@@ -47,4 +47,14 @@ import Testing
             #expect(try await nodes.count("k.large", at: 1, .all) == 60)
         }
     }
+
+    @Test func aVoterDoesNotPassTheMajorityToNodesThatAreDown() throws {
+        try OperatedCluster.run(["a", "a", "b", "b"], replication: "'a': 1") { nodes in
+            let refusal = RingFailure.noBarrier([try nodes.id(2), try nodes.id(3)].sorted())
+            try await nodes.kill(2, 3)
+            await #expect(throws: refusal) { try await nodes.ring { try await $0.decommission(isForced: false) } }
+            await #expect(throws: refusal) { try await nodes.ring { try await $0.move(to: [Token(5)]) } }
+            try await nodes.query("ALTER TABLE k.t ADD w int")
+        }
+    }
 }
