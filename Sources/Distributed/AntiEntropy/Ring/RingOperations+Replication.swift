@@ -15,6 +15,14 @@ extension RingOperations {
         package let progress: Progress?
         /// What it waits for; empty for nothing.
         package let words: String
+        /// The other node that is to begin it, and that alone knows what delays that.
+        var steward: Member?
+
+        /// What it waits for, or else where to find that out.
+        package var explanation: String {
+            guard words.isEmpty, let address = steward?.internode.hostText else { return words }
+            return "Waiting for \(address) to begin it. Run 'nodetool ringchanges' on that node for details"
+        }
     }
 
     private static let stewardTimeout: Duration = .seconds(5)
@@ -30,7 +38,7 @@ extension RingOperations {
             stewardFailures = [:]
         }
         while !isStopped, let metadata = parts.log.current, !metadata.formerReplications.isEmpty {
-            if metadata.members.first(where: { $0.state == .normal && isAlive($0.id) })?.id == local {
+            if stewardMember(in: metadata)?.id == local {
                 for keyspace in metadata.formerReplications.keys.sorted() {
                     do {
                         try await steer(keyspace)
@@ -43,6 +51,10 @@ extension RingOperations {
             }
             do { try await host.time.sleep(for: settings.interval) } catch { return }
         }
+    }
+
+    private func stewardMember(in metadata: ClusterMetadata) -> Member? {
+        metadata.members.first { $0.state == .normal && isAlive($0.id) }
     }
 
     private func steer(_ keyspace: String) async throws {
@@ -105,7 +117,7 @@ extension RingOperations {
             $0.change.target.map { keyspaces?.contains($0.keyspace) ?? true } == true
         }) {
             guard !isStopped else { throw MetadataFailure.stopped }
-            tell("Waiting for \(report.change.words)" + (report.words.isEmpty ? "" : ". \(report.words)"))
+            tell("Waiting for \(report.change.words)" + (report.explanation.isEmpty ? "" : ". \(report.explanation)"))
             try await host.time.sleep(for: settings.interval)
         }
     }
@@ -125,7 +137,8 @@ extension RingOperations {
             let words: String =
                 obstacles(to: target, in: metadata).map { $0.isEmpty ? beginning ?? "" : change.advice(waitingFor: $0) }
                 ?? "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
-            reports.append(Report(change: change, isQueued: true, progress: nil, words: words))
+            let other: Member? = stewardMember(in: metadata).flatMap { $0.id == local ? nil : $0 }
+            reports.append(Report(change: change, isQueued: true, progress: nil, words: words, steward: other))
         }
         for change in waitingToBegin.values.sorted(by: { $0.node < $1.node })
         where change.target == nil && metadata.change(change.id) == nil {

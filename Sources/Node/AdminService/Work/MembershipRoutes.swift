@@ -274,7 +274,7 @@ struct MembershipRoutes: Sendable {
             "handed_over_ranges": .integer(change.handedOver.count),
             "share": .decimal(progress?.share ?? MembershipRoutes.share(of: change, metadata)),
             "waits_for": .optional(
-                progress == nil && report.words.isEmpty ? nil : withAddresses(report.words, metadata)),
+                progress == nil && report.explanation.isEmpty ? nil : withAddresses(report.explanation, metadata)),
             "fetching": .array((progress?.fetching ?? []).map(address)),
         ])
     }

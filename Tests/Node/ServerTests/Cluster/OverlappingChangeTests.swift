@@ -89,6 +89,9 @@ import Testing
             try await blockClearing(nodes)
             try await nodes.alter("'c': 1")
             #expect(try await nodes.ring { await $0.reports.map(\.isQueued) } == [true])
+            for index in 0..<3 {
+                #expect(try await nodes.ring(at: index) { await $0.reports.map(\.explanation.isEmpty) } == [false])
+            }
             try await nodes.alter("'b': 1")
             try await nodes.settle()
             #expect(try await nodes.count(.one) == OperatedCluster.rowCount)
