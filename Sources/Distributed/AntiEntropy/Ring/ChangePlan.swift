@@ -103,6 +103,26 @@ package struct ChangePlan: Sendable {
         }
     }
 
+    /// Has the new replicas retain the ranges that an abort returns to replicas of which most are down. If those are lost,
+    /// nobody else need have the rows.
+    func retainGivenBack(in metadata: inout ClusterMetadata) {
+        guard metadata.formats >= .replicationChanges else { return }
+        for group in groups {
+            var given: [NodeID: [RingRange]] = [:]
+            for move in group.moves where move.before.count(where: isAlive) * 2 < move.before.count {
+                for node in move.gainers { given[node, default: []].append(move.range) }
+            }
+            // A node that has not cleared a range, or has not heard of its gain, has stale rows of it.
+            for (node, ranges) in given where !change.uncleared.contains(node) {
+                let handedOver: RangeSet = RangeSet(ranges).intersection(change.handedOver)
+                for name in metadata.keyspacesWithData(among: group.keyspaces) {
+                    let kept: RangeSet = handedOver.subtracting(metadata.gainedRanges(of: name, by: node))
+                    metadata.retained[name, node].unstreamed = metadata.retained[name, node].unstreamed.union(kept)
+                }
+            }
+        }
+    }
+
     /// The keyspaces in which a live successor has taken over from a dead node that was the only replica in its
     /// datacenter. That successor alone may have acknowledged writes.
     var keyspacesHeldBySuccessors: [String] {

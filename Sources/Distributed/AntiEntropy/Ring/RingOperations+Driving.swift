@@ -165,7 +165,9 @@ extension RingOperations {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard let present = before.change(change.id) else { return nil }
             if present.handedOver.isEmpty { return try before.dropping(change.id, after: change.stepEpoch) }
-            return try before.givingBack(change.id, after: change.stepEpoch)
+            var after: ClusterMetadata = try before.givingBack(change.id, after: change.stepEpoch)
+            ChangePlan(of: present, in: before, isAlive: self.isAlive).retainGivenBack(in: &after)
+            return after
         }
     }
 

@@ -52,9 +52,12 @@ extension RingOperations {
             let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
             var pull: RangePull = RangePull(id: id, title: "Rebuild", parts: plan.parts)
             pull.heldKeyspaces = Set(plan.parts.flatMap(\.keyspaces)).sorted()
+            intactRebuilds[id] = plan
+            defer { intactRebuilds[id] = nil }
             do {
                 try await parts.receiver.pull(pull) { _, _ in }
-                fetched = (plan, metadata.placementEpoch)
+                // A source may have lost a range and regained it, which leaves the next plan the same.
+                fetched = intactRebuilds[id] == nil ? nil : (plan, metadata.placementEpoch)
             } catch StreamFailure.cancelled where parts.log.current?.placementEpoch != metadata.placementEpoch {
                 // A cleanup has cancelled it, because this node has lost some of the ranges.
                 fetched = nil
@@ -125,11 +128,13 @@ struct RebuildPlan: Sendable {
     private var retainedKeyspaces: Set<String> = []
     /// The replicas that are down, and without which the sources do not intersect every quorum.
     private(set) var missing: Set<NodeID> = []
+    private let placementEpoch: UInt64
 
     init(
         of local: NodeID, from datacenter: String?, keyspaces: [String]?, in metadata: ClusterMetadata,
         isAlive: (NodeID) -> Bool
     ) throws(RebuildFailure) {
+        self.placementEpoch = metadata.placementEpoch
         let topology = Topology(metadata, local: local)
         var soleReplicaFailure: RebuildFailure?
         for (strategy, names) in metadata.keyspacesByStrategy {
@@ -176,6 +181,24 @@ struct RebuildPlan: Sendable {
         }
         // A range that no other node has must not keep the retained ones from being recovered.
         if let soleReplicaFailure, retainedKeyspaces.isEmpty { throw soleReplicaFailure }
+    }
+
+    /// Whether every source still owns or retains what is fetched from it.
+    func hasSources(in metadata: ClusterMetadata) -> Bool {
+        if metadata.placementEpoch <= placementEpoch { return true }
+        let topology: Topology = Topology(metadata, local: .none)
+        for (strategy, names) in metadata.keyspacesByStrategy {
+            for source in Set(parts.flatMap(\.sources)) {
+                let owned: RangeSet = RangeSet(topology.placement(for: strategy).ranges(of: source))
+                for part in parts where part.sources.contains(source) {
+                    let foreign: RangeSet = part.ranges.subtracting(owned)
+                    for name in part.keyspaces where names.contains(name) {
+                        guard metadata.retained[name, source].unstreamed.contains(foreign) else { return false }
+                    }
+                }
+            }
+        }
+        return true
     }
 
     /// Whether another replica may have recovered the range from a former owner, and so be the only one with its rows.

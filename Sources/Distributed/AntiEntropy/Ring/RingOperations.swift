@@ -110,6 +110,8 @@ package actor RingOperations {
     var waitingToBegin: [UUID: RingChange] = [:]
     /// The changes that were seen being taken back, which can be over sooner than anybody looks.
     var aborted: Set<UUID> = []
+    /// The plans of the running rebuilds whose sources have kept their ranges so far, by pull.
+    var intactRebuilds: [UUID: RebuildPlan] = [:]
     var steward: (any BackgroundWork)?
     /// Why the last attempt to begin a change of replication failed, by keyspace.
     var stewardFailures: [String: String] = [:]
@@ -205,6 +207,7 @@ package actor RingOperations {
         aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
         if followedChanges.contains(where: { metadata.change($0) == nil }) { sealLater(metadata.placementEpoch) }
         followedChanges = Set(metadata.changes.map(\.id))
+        intactRebuilds = intactRebuilds.filter { $0.value.hasSources(in: metadata) }
         await receptions.keepOnly(metadata.changes)
         for id in progress.keys where metadata.change(id)?.driver != local && waitingToBegin[id] == nil {
             progress[id] = nil

@@ -1,5 +1,6 @@
 import AntiEntropy
 import Cluster
+import Coordination
 import DataModel
 import Environment
 import Primitives
@@ -12,13 +13,16 @@ import Storage
 ///     gain in the metadata ─▶ discard stale rows ─▶ mark ─▶ take writes ─▶ remove the entry ─▶ self-healing
 ///
 /// The mark records durably that the discard is done. Self-healing removes it only once the entry is gone, so a restart never
-/// discards a range twice.
+/// discards a range twice. A mark that has outlived its entry says nothing about a later gain of the same range.
 actor MissedRangeMarker {
     private let local: NodeID
     private let engine: StorageEngine
     private let log: MetadataLog
     private let ring: RingOperations
     private let host: Host
+    private let directory: String
+    /// The marked tokens whose entry is gone, by table; nil until it is first needed.
+    private var pastGains: TokenSecondsRecord?
     /// What storage has been told and the metadata still lists, by table.
     private var marked: [UUID: RangeSet] = [:]
     private var isClearing = false
@@ -27,11 +31,13 @@ actor MissedRangeMarker {
     /// The gained ranges in the metadata whose stale rows this process has dealt with, by keyspace.
     private var discarded: [String: RangeSet] = [:]
 
+    private static let pastGainsMagic: UInt32 = 0x4D4C_5047
     private static let timeout: Duration = .seconds(10)
     private static let pause: Duration = .milliseconds(200)
     private static let reason = "its token range was assigned to this node without streaming"
 
-    init(_ streams: NodeStreams, _ ring: RingOperations, host: Host) {
+    init(_ streams: NodeStreams, _ ring: RingOperations, directory: String, host: Host) {
+        self.directory = directory
         self.ring = ring
         self.local = streams.local
         self.engine = streams.engine
@@ -47,7 +53,7 @@ actor MissedRangeMarker {
             }
             if tables.isEmpty { continue }
             let gained: RangeSet = metadata.gainedRanges(of: keyspace, by: local)
-            try await discardStaleRows(in: gained, of: keyspace, schema)
+            try await discardStaleRows(in: gained, of: keyspace, schema, metadata)
             for (part, isGained) in [(gained, true), (ranges.subtracting(gained), false)] where !part.isEmpty {
                 try await engine.markIncomplete(
                     TokenRanges(part.ranges), tables: tables + [SystemTables.paxos.id], isGained: isGained,
@@ -55,6 +61,7 @@ actor MissedRangeMarker {
             }
             for table in tables { marked[table] = ranges }
         }
+        try await savePastGains(metadata, schema)
     }
 
     /// Marks the rest once storage has all tables, and then has the entries removed from the metadata.
@@ -71,27 +78,63 @@ actor MissedRangeMarker {
 
     /// Deletes the rows of an earlier ownership, which have missed deletions. Requests for the new ownership wait until the
     /// metadata is in force.
-    private func discardStaleRows(in gained: RangeSet, of keyspace: String, _ schema: Schema) async throws {
+    private func discardStaleRows(
+        in gained: RangeSet, of keyspace: String, _ schema: Schema, _ metadata: ClusterMetadata
+    ) async throws {
         let tables: Set<UUID> = Set(schema.keyspace(keyspace)?.sortedTables.map(\.id) ?? [])
+        let past: TokenSecondsRecord = try await openPastGains()
         let filling: [RingRange] = engine.health.setAside
-            .filter { $0.gainedSeconds != nil && tables.contains($0.table) }.map { RingRange($0.tokens) }
+            .filter { $0.gainedSeconds != nil && tables.contains($0.table) }
+            .flatMap { (past[$0.table] ?? TokenSeconds()).seconds(in: $0.tokens) }
+            .filter { $0.seconds == TokenSeconds.never && $0.tokens.upperBound > .minimum }.map { RingRange($0.tokens) }
         let done: RangeSet = (discarded[keyspace] ?? RangeSet()).union(RangeSet(filling))
-        let stale: RangeSet = gained.subtracting(done).subtracting(clearedAsPending(in: keyspace))
+        let stale: RangeSet = gained.subtracting(done).subtracting(clearedAsPending(in: keyspace, metadata))
         if !stale.isEmpty { try await ring.discardStaleRows(in: [keyspace: stale]) }
         discarded[keyspace] = done.union(gained)
     }
 
     /// The ranges that this node was already gaining, and had cleared for that.
-    private func clearedAsPending(in keyspace: String) -> RangeSet {
+    private func clearedAsPending(in keyspace: String, _ metadata: ClusterMetadata) -> RangeSet {
         guard let applied else { return RangeSet() }
         let topology: Topology = Topology(applied, local: local)
         var ranges: [RingRange] = []
         for change in applied.changes where !change.uncleared.contains(local) {
+            // In epochs that this node has skipped, it may have lost the ranges and gained them by another change.
+            guard metadata.epoch <= applied.epoch &+ 1 || metadata.change(change.id) != nil else { continue }
             for (strategy, keyspaces) in applied.keyspaces(movedBy: change) where keyspaces.contains(keyspace) {
                 ranges += topology.moves(of: change.id, strategy).filter { $0.gainers.contains(local) }.map(\.range)
             }
         }
         return RangeSet(ranges)
+    }
+
+    private func savePastGains(_ metadata: ClusterMetadata, _ schema: Schema) async throws {
+        let marks: [UUID: [SetAsideFile]] = Dictionary(
+            grouping: engine.health.setAside.filter { $0.gainedSeconds != nil }, by: \.table)
+        if marks.isEmpty { return }
+        let record: TokenSecondsRecord = try await openPastGains()
+        record.keep(only: Set(marks.keys))
+        for table in schema.sortedKeyspaces.flatMap(\.sortedTables) {
+            let listed: TokenRanges = TokenRanges(metadata.gainedRanges(of: table.keyspace, by: local).ranges)
+            var past: TokenSeconds = TokenSeconds()
+            for tokens in marks[table.id, default: []].flatMap({ listed.missing(in: $0.tokens) }) {
+                past.set(tokens, to: 0)
+            }
+            record.change(table.id) { $0 = past }
+        }
+        try await LoopWork("save past gains", on: host.loops[0], of: host) { try await record.save() }.value()
+    }
+
+    private func openPastGains() async throws -> TokenSecondsRecord {
+        if let pastGains { return pastGains }
+        let work: LoopWork<TokenSecondsRecord, any Error> = LoopWork("read past gains", on: host.loops[0], of: host) {
+            [directory, host] in
+            await TokenSecondsRecord.open(
+                name: "past-gains", magic: MissedRangeMarker.pastGainsMagic, directory: directory, disk: host.disk)
+        }
+        let record: TokenSecondsRecord = try await work.value()
+        pastGains = record
+        return record
     }
 
     /// Goes on until the metadata in force lists nothing for this node.

@@ -88,7 +88,7 @@ struct NodeStart {
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
                 schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds,
                 access: NodeAccess(authenticator, statements, sessions, on: host),
-                missed: MissedRangeMarker(streams, ring, host: host), repair: repair))
+                missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
         // Before gossip, so that nobody sees this node up without hearing that it is incomplete.
         let mender: DamageMender = makeMender(streams, data, repair)
         await beginGossip(data, place, watch)

@@ -1,0 +1,100 @@
+import AntiEntropy
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+@testable import NodeCore
+
+/// Ranges that return to a node that has had them before.
+@Suite struct ReturningRangeTests {
+    private func throttle(_ node: SimulatedNode, to bytesPerSecond: Int) async throws {
+        try await node.carryOut {
+            await $0.parts.streams.source.setThroughput(bytesPerSecond: 0, interDatacenter: bytesPerSecond)
+        }
+    }
+
+    private func force(_ replication: String, _ nodes: OperatedCluster) async throws {
+        try await nodes.alter(replication)
+        try await nodes.ring { ring in
+            for report in await ring.reports { _ = try await ring.goOnWithoutMissingReplicas(report) }
+        }
+        try await nodes.settle()
+    }
+
+    @Test func rangesThatAnAbortReturnsToALostReplicaSurviveOnTheNewOne() throws {
+        try OperatedCluster.run(["a", "a", "b"], replication: "'a': 1") { nodes in
+            try await nodes.fill(.all)
+            try await nodes.fillLarge()
+            try await throttle(nodes[0], to: 16_384)
+            try await nodes.alter("'a': 1, 'b': 1")
+            try await nodes.wait(5)
+            let dead = try nodes.id(1)
+            try await nodes.kill(1)
+            try await nodes.ring { _ = try await $0.remove(dead, isForced: true) }
+            try await throttle(nodes[0], to: 0)
+            try await nodes.settle()
+            try await nodes.letCleanupRun()
+            #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
+        }
+    }
+
+    @Test func anUnhealedRangeThatIsLostAndRegainedIsDiscarded() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
+            try await nodes.query("ALTER TABLE k.t WITH gc_grace_seconds = 0")
+            try await nodes.fillLarge()
+            try await throttle(nodes[0], to: 65_536)
+            try await nodes.kill(1)
+            try await force("'a': 1, 'b': 1", nodes)
+            try await nodes.restart(1)
+            try await nodes.fill(.all)
+            try #require(nodes[1].running?.parts.engine.health.incompleteTables.contains("k.large") == true)
+            try await nodes.kill(1)
+            try await nodes.alter("'a': 1")
+            try await nodes.settle()
+            for id in 0..<OperatedCluster.rowCount { try await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
+            try await nodes.wait(2)
+            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            try await nodes[0].carryOut {
+                try await $0.parts.engine.flush()
+                try await $0.parts.engine.compact(table: table)
+            }
+            try await throttle(nodes[0], to: 0)
+            try await force("'a': 1, 'b': 1", nodes)
+            try await nodes.restart(1)
+            try await nodes.wait(30)
+            #expect(try await nodes.count(.all) == 0)
+            #expect(try await nodes.count("k.large", at: 1, .localOne) == 40)
+        }
+    }
+
+    @Test func aRebuildStartsOverIfItsSourceLosesAndRegainsARange() throws {
+        try OperatedCluster.run(["a", "a", "b"], replication: "'a': 1, 'b': 1") { nodes in
+            try await nodes.fillLarge()
+            for index in 0..<2 { try await throttle(nodes[index], to: 32_768) }
+            let source = try #require(nodes[0].running?.parts.metadata.current?.member(try nodes.id(0)))
+            let host = nodes.cluster.clients.host
+            let rebuild = LoopWork<Void, any Error>("rebuild", on: host.loops[0], of: host) {
+                try await nodes.ring(at: 2) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            }
+            try await nodes.wait(1)
+            for tokens in [[source.tokens[0]], source.tokens] {
+                try await nodes[0].carryOut { node in
+                    _ = try await node.parts.metadata.change(timeout: .seconds(10)) { before in
+                        var (after, moved) = (before, source)
+                        moved.tokens = tokens
+                        after.set(moved)
+                        return after
+                    }
+                }
+            }
+            try await rebuild.value()
+            let streams = try #require(nodes[2].running).parts.streams.receiver.progress()
+            #expect(Set(streams.filter { $0.title == "Rebuild" }.map(\.id)).count == 2)
+        }
+    }
+}
