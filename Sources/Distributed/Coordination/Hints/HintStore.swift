@@ -125,7 +125,7 @@ package final class HintStore: @unchecked Sendable {
     ///   - grace: `gc_grace_seconds` of the table.
     ///   - loop: the index of the caller's loop.
     ///   - isInherited: whether another node hands the hint over. It may be the only copy of an acknowledged write, so the
-    ///     switches, the window and the buffer limit do not apply; its sender waits for each batch, which bounds the memory.
+    ///     switches, the window and the size limits do not apply; its sender waits for each batch, which bounds the memory.
     package func append(
         for target: NodeID, created: Int64, grace: UInt32, mutation: RawSpan, on loop: Int, isInherited: Bool = false
     ) throws(HintRefusal) {
@@ -173,7 +173,7 @@ package final class HintStore: @unchecked Sendable {
             throw .windowPassed
         }
         if byteCount > Hint.maximumMutationByteCount { throw .tooLarge }
-        let limit: Int = options.maximumBytesPerTarget
+        let limit: Int = isInherited ? 0 : options.maximumBytesPerTarget
         if limit > 0, target.pendingByteCount.load(ordering: .relaxed) + byteCount > limit { throw .targetFull }
         // An empty buffer takes one hint of any size.
         if !isInherited, buffer.byteCount > 0, buffer.byteCount + byteCount + 64 > bufferLimit { throw .overloaded }
@@ -353,7 +353,11 @@ package final class HintStore: @unchecked Sendable {
 
     /// What waits for each replica, ascending (`nodetool listpendinghints`).
     package func backlog() async -> [Backlog] {
-        await onLoop { [self] in sortedFolders.compactMap { $0.backlog } }
+        await onLoop { [self] in
+            // A replica whose hints are all in memory has no folder yet.
+            let all: [HintTarget] = targets.withLock { $0.values.sorted { $0.id < $1.id } }
+            return all.compactMap { folder(of: $0).backlog }
+        }
     }
 
     /// Writes what is in memory to files, so that it is delivered soon.
@@ -401,9 +405,10 @@ package final class HintStore: @unchecked Sendable {
 
     private func drop(_ target: NodeID?) async {
         for run in await takeAll() {
+            let folder: HintFolder = folder(of: run.target)
             var failure: HintRefusal?
             if let target, run.target.id != target {
-                failure = await folder(of: run.target).write([run], isSynced: options.durability == .synced)
+                failure = await folder.write([run], isSynced: options.durability == .synced)
             }
             for waiter in run.waiting { waiter.resume(returning: failure) }
         }

@@ -180,6 +180,28 @@ import Testing
         try world.append(store, 1, for: world.b)
     }
 
+    @Test func inheritedHintsAreKeptBeyondTheLimitOfAReplica() throws {
+        let world = HintWorld(seed: 6)
+        world.options.maximumBytesPerTarget = 10
+        let store = try world.open()
+        try world.run { [now = world.now] in
+            try await store.appendDurably(
+                for: world.a, created: now, grace: HintWorld.grace, mutation: HintWorld.mutation(1), on: 0,
+                isInherited: true)
+        }
+        #expect(try world.backlog(store).map(\.hintCount) == [1])
+    }
+
+    @Test func theBacklogIncludesHintsThatAreOnlyInMemory() throws {
+        let world = HintWorld(seed: 9)
+        let store = try world.open()
+        try world.append(store, 0, for: world.a)
+        #expect(try world.backlog(store).map(\.target) == [world.a])
+        try world.append(store, 1, for: world.b)
+        try world.run { await store.truncate() }
+        #expect(try world.backlog(store).isEmpty)
+    }
+
     @Test func theBacklogIsShownAndTruncated() throws {
         let world = HintWorld(seed: 9)
         let store = try world.open()
