@@ -89,7 +89,7 @@ extension AnswerRule {
     }
 
     /// The rule of a level for the writes of a set: pending replicas answer too, and each makes one more answer
-    /// needed, but for ANY.
+    /// needed. That includes ANY: without a hint, a write on a leaving replica alone would be lost.
     package static func writes(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts) -> AnswerRule {
         rule(level, set, counts, includingPending: true)
     }
@@ -117,8 +117,7 @@ extension AnswerRule {
         let pending: Int = isLocal ? set.local.pending : set.pending.count
         let members: UInt64 = isLocal ? mask { set.isLocal[$0] } : mask { _ in true }
         let needed: Int = counts.required(level, nodeCount: set.natural.count)
-        return AnswerRule([
-            Group(members: members, needed: needed + (includingPending && level != .any ? pending : 0))
-        ])
+        let addsPending: Bool = includingPending && (level != .any || !set.natural.isEmpty)
+        return AnswerRule([Group(members: members, needed: needed + (addsPending ? pending : 0))])
     }
 }

@@ -27,7 +27,6 @@ struct TransitionRule {
     /// - Parameter isJoint: whether the level has to be met under both replications, or only by the natural replicas.
     func rule(_ level: Consistency, isJoint: Bool) -> AnswerRule {
         guard isJoint else { return AnswerRule(groups(level, natural)) }
-        if level == .any { return AnswerRule([AnswerRule.Group(members: mask(Array(0..<set.count)), needed: 1)]) }
         let sides: [[AnswerRule.Group]] = [natural, other].filter { !$0.positions.isEmpty }.map { groups(level, $0) }
         guard let first = sides.first, let last = sides.last else { return AnswerRule(groups(level, natural)) }
         let needed: Int = max(first.reduce(0) { $0 + $1.needed }, last.reduce(0) { $0 + $1.needed })

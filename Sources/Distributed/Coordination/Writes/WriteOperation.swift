@@ -49,8 +49,11 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private var isStale = false
     /// Whether too few can be reached, and only this node's own answer is waited for.
     private var isTooLate = false
+    /// Whether a write at ANY is past its timeout, and waits for the hints of its silent replicas to be stored.
+    private var awaitsHint: Bool = false
 
     private static let noRule = AnswerRule([])
+    private static let hintWaitNanoseconds: UInt64 = 1_000_000_000
     static let keptByteCount = 64 << 10
 
     init(_ coordinator: WriteCoordinator) {
@@ -75,6 +78,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         self.relayed = 0
         self.isStale = false
         self.isTooLate = false
+        self.awaitsHint = false
     }
 
     /// Notes which replicas are sent the write by another one.
@@ -187,7 +191,16 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     /// Who has not answered gets a hint; the client hears of it unless it has been told already.
     func timeIsUp() {
         guard isActive, let plan else { return }
-        if quorum.deadlinePassed() || isTooLate { tell(timeOut) }
+        let now: UInt64 = coordinator.replica.host.time.monotonicNanoseconds
+        // The timeout of each silent replica is reported separately.
+        if awaitsHint, now < deadlineNanoseconds { return }
+        // A connection attempt can fail just before the timeout, so that its hint is still being stored.
+        if level == .any, !awaitsHint, !quorum.isDecided, quorum.silent & ~plan.localBit != 0 || !failures.isEmpty {
+            awaitsHint = true
+            deadlineNanoseconds = now &+ WriteOperation.hintWaitNanoseconds
+        } else if quorum.deadlinePassed() || isTooLate {
+            tell(timeOut)
+        }
         var silent: UInt64 = quorum.silent
         while silent != 0 {
             let position: Int = silent.trailingZeroBitCount

@@ -20,7 +20,7 @@ import Testing
         replication: ["class": "NetworkTopologyStrategy", "dc1": "3", "dc2": "3"], localDatacenter: "dc1")
 
     @Test(arguments: [
-        (Consistency.any, 1, 1), (.one, 3, 1), (.two, 4, 2), (.three, 5, 3), (.quorum, 6, 4), (.all, 8, 6),
+        (Consistency.any, 3, 1), (.one, 3, 1), (.two, 4, 2), (.three, 5, 3), (.quorum, 6, 4), (.all, 8, 6),
         (.localOne, 2, 1), (.localQuorum, 3, 2), (.eachQuorum, 6, 4), (.serial, 6, 4), (.localSerial, 3, 2),
     ]) func writesWaitForOneMoreForEachThatIsPending(level: Consistency, writes: Int, reads: Int) {
         let set: ReplicaSet = Self.set(local: "dc1")
@@ -37,6 +37,14 @@ import Testing
         #expect(rule.needed == needed)
         let former: UInt64 = level.isDatacenterLocal ? 0b0100_0000 : 0b1100_0000
         #expect(rule.members & 0b1100_0000 == (needed == 1 ? 0 : former))
+    }
+
+    @Test func anyWithoutAHintNeedsAReplicaOfBothReplications() {
+        let set = ReplicaSet(
+            natural: [ReplicaWorld.id(0)], pending: [ReplicaWorld.id(1)], datacenters: ["dc1", "dc2"],
+            localDatacenter: "dc1", transition: .init(strategy: .everywhere, replicas: [ReplicaWorld.id(1)]))
+        let rule: AnswerRule = .writes(.any, of: set, Self.counts)
+        #expect([0b01, 0b10, 0b11].map(rule.isMet) == [false, false, true])
     }
 
     @Test func aSpareComesFromTheDatacenterThatLacksAnAnswer() {

@@ -87,6 +87,24 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false]) func aHintForSilentReplicasCountsAtAny(storesHints: Bool) throws {
+        let test = CoordinatedWorld(seed: 6)
+        try test.run { test in
+            let node = try #require(test.nodes[0])
+            try await node.write("a", "x", at: test.time, .all)
+            var members: [Member] = test.members
+            members[0].tokens = []
+            try await node.take(members)
+            await node.hints.setEnabled(storesHints)
+            test.world.network.split([test.machines[0]], from: [test.machines[1], test.machines[2]])
+            let timeout: CoordinationFailure = .writeTimedOut(.simple, .any, received: 0, required: 1)
+            await PaxosCoordinatorTests.expect(storesHints ? nil : timeout) {
+                try await node.write("a", "y", at: test.time, .any)
+            }
+            #expect(await node.hints.currentCounters().created == (storesHints ? 2 : 0))
+        }
+    }
+
     @Test func anOversizedWriteIsRefusedBeforeItBecomesAHint() throws {
         let test = CoordinatedWorld(seed: 6)
         try test.run { test in
