@@ -21,6 +21,7 @@ final class OpenRepairs: Sendable {
     private struct Key: Hashable {
         let coordinator: NodeID
         let place: RepairPlace
+        let session: UInt64?
     }
 
     /// Previews and failed repairs never end here. Beyond this many, the older half is forgotten.
@@ -28,14 +29,14 @@ final class OpenRepairs: Sendable {
 
     private let repairs = Mutex<[Key: Repair]>([:])
 
-    func begin(_ place: RepairPlace, of coordinator: NodeID, _ repair: Repair) {
+    func begin(_ place: RepairPlace, of coordinator: NodeID, session: UInt64?, _ repair: Repair) {
         repairs.withLock { repairs in
             if repairs.count >= OpenRepairs.countLimit {
                 let middle: UInt64 = repairs.values.map(\.startedAtNanoseconds).sorted()[repairs.count / 2]
                 repairs = repairs.filter { $0.value.startedAtNanoseconds > middle }
             }
-            let key = Key(coordinator: coordinator, place: place)
-            // Another repair of the same range may still be running.
+            let key = Key(coordinator: coordinator, place: place, session: session)
+            // Older releases name no session, so this may replace a repair that is still running.
             let hasComparedRows: Bool = repairs[key]?.hasComparedRows ?? false
             repairs[key] = repair
             repairs[key]?.hasComparedRows = hasComparedRows
@@ -53,8 +54,8 @@ final class OpenRepairs: Sendable {
         }
     }
 
-    func repair(_ place: RepairPlace, of coordinator: NodeID) -> Repair? {
-        repairs.withLock { $0[Key(coordinator: coordinator, place: place)] }
+    func repair(_ place: RepairPlace, of coordinator: NodeID, session: UInt64?) -> Repair? {
+        repairs.withLock { $0[Key(coordinator: coordinator, place: place, session: session)] }
     }
 
     /// When a coordinator last began a repair of a token; nil if none is open.
@@ -66,7 +67,7 @@ final class OpenRepairs: Sendable {
         }
     }
 
-    func end(_ place: RepairPlace, of coordinator: NodeID) {
-        repairs.withLock { $0[Key(coordinator: coordinator, place: place)] = nil }
+    func end(_ place: RepairPlace, of coordinator: NodeID, session: UInt64?) {
+        repairs.withLock { $0[Key(coordinator: coordinator, place: place, session: session)] = nil }
     }
 }

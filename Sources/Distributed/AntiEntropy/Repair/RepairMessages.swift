@@ -47,14 +47,16 @@ extension HashFrame {
 
 /// What a repair asks of a replica, and what it answers.
 ///
-///     cut     := place                                   → partitions u64 · depth u8 (255: nothing is known)
+///     cut     := place · extent u8 · [session u64]       → partitions u64 · depth u8 (255: nothing is known)
+///                                                          · [watermark i64]
 ///     leaves  := place · depth u8 · frame · mode u8      → known u32 · wrong u32 · read bytes u64
 ///                                                          · count u32 · (low u64 · high u64 · units u64)*
 ///     units   := place · frame · has mark u8 · [mark]    → a page of hashes (`UnitPage`)
 ///     fetch   := table (16) · (entry)*                   → truncation i64 · (fragment)*, for the first entries
 ///     apply   := table (16) · span · (fragment)*         → nothing
 ///     mark    := place · watermark i64 · cut i64
-///                · final u8 · count u8 · node (16)*      → `RepairReplica.MarkAnswer` u8
+///                · final u8 · count u8 · node (16)*
+///                · [session u64]                         → `RepairReplica.MarkAnswer` u8
 ///     frame := now i64 · purge i64       fragment := u32 length · mutation       span: `TruncationSpan`
 ///     entry := token i64 · key (u16 length · bytes) · head u8 · rows: u16 count · (u32 length · clustering)*
 package enum RepairMessage {
@@ -62,11 +64,14 @@ package enum RepairMessage {
         package var partitionCount: UInt64
         /// How deep the leaves are cut that the replica knows; nil when it knows none.
         package var depth: UInt8?
+        /// The replica's smallest watermark in the range; nil from older releases.
+        var watermarkSeconds: Int64?
 
         func encoded() -> [UInt8] {
-            var writer = ByteWriter(capacity: 9)
+            var writer = ByteWriter(capacity: 17)
             writer.write(partitionCount)
             writer.write(depth ?? 255)
+            if let watermarkSeconds { writer.write(watermarkSeconds) }
             return writer.array()
         }
 
@@ -80,6 +85,7 @@ package enum RepairMessage {
             self.partitionCount = try reader.readUInt64()
             let depth: UInt8 = try reader.readUInt8()
             self.depth = depth == 255 ? nil : depth
+            self.watermarkSeconds = reader.isAtEnd ? nil : try reader.readInt64()
         }
     }
 
@@ -97,8 +103,11 @@ package struct CutRequest: Equatable, Sendable {
 
     package var place: RepairPlace
     package var extent: Extent
+    /// Distinguishes one coordinator's repairs of the same range; nil from older releases.
+    var session: UInt64?
 
-    package init(place: RepairPlace, extent: Extent) {
+    package init(place: RepairPlace, extent: Extent, session: UInt64? = nil) {
+        self.session = session
         self.place = place
         self.extent = extent
     }
@@ -107,6 +116,7 @@ package struct CutRequest: Equatable, Sendable {
         var writer = ByteWriter(capacity: 40)
         place.write(to: &writer)
         writer.write(extent.rawValue)
+        if let session { writer.write(session) }
         return writer.array()
     }
 
@@ -118,6 +128,7 @@ package struct CutRequest: Equatable, Sendable {
             throw .invalid(offset: offset, what: "an unknown extent of a cut")
         }
         self.extent = extent
+        self.session = reader.isAtEnd ? nil : try reader.readUInt64()
     }
 }
 
@@ -237,10 +248,14 @@ package struct RepairMark: Hashable, Sendable {
     package var owners: [NodeID]
     /// Whether all of them have agreed that they are the owners, the only ones, and that nothing is about to change it.
     package var isFinal: Bool
+    /// That of the repair's `CutRequest`.
+    var session: UInt64?
 
     package init(
-        place: RepairPlace, watermarkSeconds: Int64, cutSeconds: Int64, owners: [NodeID] = [], isFinal: Bool = true
+        place: RepairPlace, watermarkSeconds: Int64, cutSeconds: Int64, owners: [NodeID] = [], isFinal: Bool = true,
+        session: UInt64? = nil
     ) {
+        self.session = session
         self.place = place
         self.watermarkSeconds = watermarkSeconds
         self.cutSeconds = cutSeconds
@@ -259,6 +274,7 @@ package struct RepairMark: Hashable, Sendable {
             writer.write(node.uuid.high)
             writer.write(node.uuid.low)
         }
+        if let session { writer.write(session) }
         return writer.array()
     }
 
@@ -276,6 +292,7 @@ package struct RepairMark: Hashable, Sendable {
             let high: UInt64 = try reader.readUInt64()
             owners.append(NodeID(UUID(high: high, low: try reader.readUInt64())))
         }
+        self.session = reader.isAtEnd ? nil : try reader.readUInt64()
     }
 
     /// The mark as a replica takes it: a coordinator whose clock is ahead must not vouch for deletes that come later.
@@ -285,7 +302,7 @@ package struct RepairMark: Hashable, Sendable {
         let (watermark, isBelow) = watermarkSeconds.subtractingReportingOverflow(ahead)
         return RepairMark(
             place: place, watermarkSeconds: isAbsurd || isBelow ? TokenSeconds.never : watermark,
-            cutSeconds: nowSeconds, owners: owners, isFinal: isFinal)
+            cutSeconds: nowSeconds, owners: owners, isFinal: isFinal, session: session)
     }
 }
 

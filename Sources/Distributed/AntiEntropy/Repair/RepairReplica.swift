@@ -153,13 +153,14 @@ package final class RepairReplica: Sendable {
         let repair = OpenRepairs.Repair(
             holdGeneration: watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds),
             startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
-        open.begin(place, of: coordinator, repair)
+        open.begin(place, of: coordinator, session: request.session, repair)
         switch request.extent {
         case .nothing: break
         case .range: try await flush(place.table, place.tokens)
         case .table: try await flush(place.table, .minimum ... .maximum)
         }
         var answer = RepairMessage.Cut(partitionCount: 0, depth: nil)
+        answer.watermarkSeconds = watermarks.watermark(table: place.table, tokens: place.tokens)
         for shard in node.shards.indices {
             let found: (Int, UInt8?) = try await node.run(on: shard) { shard in
                 let table: TableStore = try RepairReplica.table(place.table, shard)
@@ -326,7 +327,7 @@ package final class RepairReplica: Sendable {
     private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkAnswer {
         let mark = try RepairMark(decoding: body.span.bytes).bounded(nowSeconds: host.time.wallSeconds)
         let place: RepairPlace = mark.place
-        guard let repair = open.repair(place, of: coordinator) else { return .cannotVouch }
+        guard let repair = open.repair(place, of: coordinator, session: mark.session) else { return .cannotVouch }
         if !mark.isFinal, repair.hasComparedRows {
             try await engine.makeDurable(table: place.table, tokens: place.tokens)
         }
@@ -335,8 +336,7 @@ package final class RepairReplica: Sendable {
         guard let generation = repair.holdGeneration,
             generation == watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds)
         else { return .cannotVouch }
-        // The generation is that of the coordinator's last request for a cut, which may have reused an earlier flush or belong to
-        // a later repair of the same range.
+        // The generation is that of the request for a cut, which may have reused an earlier flush.
         if watermarks.holds.hasImportEnded(
             of: place.table, afterSeconds: mark.cutSeconds, nowSeconds: host.time.wallSeconds)
         {
@@ -344,7 +344,7 @@ package final class RepairReplica: Sendable {
         }
         guard owners(place.table, place.tokens) == Set(mark.owners) else { return .otherOwners }
         guard mark.isFinal else { return .agreed }
-        open.end(place, of: coordinator)
+        open.end(place, of: coordinator, session: mark.session)
         let former: Int64 = watermarks.watermark(table: place.table, tokens: place.tokens)
         watermarks.note(place.table, place.tokens, repairedAtSeconds: mark.watermarkSeconds)
         // Self-healing of other replicas needs the watermark that this one has purged by. Otherwise it is saved a little later.

@@ -61,7 +61,9 @@ package final class RepairSession {
     private let cancellation: RepairCancellation
     /// Told what has been done since it was told last, and how much of the range is done, from 0 to 1.
     private let progress: @Sendable (RepairCounts, Double) -> Void
-    private let frame: HashFrame
+    private var frame: HashFrame
+    /// Names this repair to the replicas: its start on the monotonic clock.
+    private let session: UInt64
     /// Shared with the ranges before and after this one; nil where this is the only one.
     private let cuts: RepairCuts?
     /// All that replicas had then is compared.
@@ -92,6 +94,7 @@ package final class RepairSession {
         self.progress = progress
         let now: Int64 = host.time.wallSeconds
         self.cutSeconds = now
+        self.session = host.time.monotonicNanoseconds
         self.frame = HashFrame(nowSeconds: now, purgeSeconds: target.table.purge.comparisonStart(nowSeconds: now))
         self.outgoing = target.replicas.map { _ in [] }
     }
@@ -135,7 +138,7 @@ package final class RepairSession {
         cutSeconds = recent ?? host.time.wallSeconds
         let extent: CutRequest.Extent = recent != nil ? .nothing : self.cuts == nil ? .range : .table
         let body: [UInt8] = CutRequest(
-            place: RepairPlace(table: target.table.id, tokens: tokens), extent: extent
+            place: RepairPlace(table: target.table.id, tokens: tokens), extent: extent, session: session
         ).encoded()
         let cuts: [RepairMessage.Cut] = try await ask(.repairCut, everybody, body) { (bytes) throws(DecodingError) in
             try RepairMessage.Cut(decoding: bytes.span.bytes)
@@ -143,6 +146,11 @@ package final class RepairSession {
         if extent == .table {
             self.cuts?.note(target.table.id, target.replicas, asOfSeconds: cutSeconds, atNanoseconds: now)
         }
+        // After a reset of the watermarks, a preview would report purged tombstones as differences.
+        let watermark: Int64 = manner.isPreview ? .max : cuts.map { $0.watermarkSeconds ?? .max }.max() ?? .max
+        frame = HashFrame(
+            nowSeconds: frame.nowSeconds,
+            purgeSeconds: target.table.purge.comparisonStart(nowSeconds: frame.nowSeconds, watermark: watermark))
         var partitionCount: Double = 0
         for (cut, share) in zip(cuts, target.shares) {
             // A node has partitions of all its ranges alike.
@@ -225,7 +233,7 @@ package final class RepairSession {
 
     /// Fetches every replica's version of the units that differ, and prepares what each replica lacks.
     ///
-    /// Equal hashes do not mean equal versions: tombstones past their grace period are not hashed. A replica that has the only
+    /// Equal hashes do not mean equal versions: tombstones that may be purged are not hashed. A replica that has the only
     /// tombstone of a cell looks like one that never had the cell.
     private func exchange(_ differences: [UnitDifference]) async throws(RepairFailure) {
         var rest: ArraySlice<UnitEntry> = UnitEntry.entries(of: differences)[...]
@@ -320,7 +328,7 @@ package final class RepairSession {
         var mark = RepairMark(
             place: RepairPlace(table: target.table.id, tokens: tokens),
             watermarkSeconds: target.table.purge.watermark(ofCutAt: cutSeconds), cutSeconds: cutSeconds,
-            owners: target.replicas, isFinal: false)
+            owners: target.replicas, isFinal: false, session: session)
         // Whoever gives to a new owner knows of the change before it does. So once all agree, all that this repair has
         // brought to anybody is there before anything is fetched from them.
         for attempt in 1...RepairSession.markAttemptLimit {

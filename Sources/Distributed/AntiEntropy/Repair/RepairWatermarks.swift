@@ -147,11 +147,22 @@ package final class RepairWatermarks: Sendable {
     /// The smallest watermark of those of some tokens that are in `ranges`, of which there is at least one. Hot while files are
     /// merged: once per partition, of which there is one token.
     package func watermark(table: UUID, tokens: ClosedRange<Token>, among ranges: TokenRanges = .all) -> Int64 {
-        guard let known = known[table] else { return TokenSeconds.never }
-        if tokens.lowerBound == tokens.upperBound {
-            return RepairWatermarks.watermark(of: known.seconds(of: tokens.lowerBound))
+        snapshot(of: table).watermark(tokens: tokens, among: ranges)
+    }
+
+    func snapshot(of table: UUID) -> Snapshot { Snapshot(known: known[table]) }
+
+    /// The watermarks of one table at one moment.
+    struct Snapshot: Sendable {
+        fileprivate let known: TokenSeconds?
+
+        func watermark(tokens: ClosedRange<Token>, among ranges: TokenRanges) -> Int64 {
+            guard let known else { return TokenSeconds.never }
+            if tokens.lowerBound == tokens.upperBound {
+                return RepairWatermarks.watermark(of: known.seconds(of: tokens.lowerBound))
+            }
+            return RepairWatermarks.watermark(of: ranges.clamped(to: tokens).runs.map { known.smallest(in: $0) }.min())
         }
-        return RepairWatermarks.watermark(of: ranges.clamped(to: tokens).runs.map { known.smallest(in: $0) }.min())
     }
 
     /// Forgets the tables that are not among these.

@@ -52,11 +52,14 @@ package struct TombstonePurge: Hashable, Sendable {
     private static let clockSlackSeconds: Int64 = 60
 
     /// Tombstones from before this second are left out of comparisons at `nowSeconds`: a replica may have dropped them.
-    package func comparisonStart(nowSeconds: Int64) -> Int64 {
+    ///
+    /// - Parameter watermark: the latest among the replicas.
+    package func comparisonStart(nowSeconds: Int64, watermark: Int64 = .max) -> Int64 {
         switch mode {
         case .timeout: nowSeconds - graceSeconds + TombstonePurge.clockSlackSeconds
-        // A repair must spread a tombstone for as long as an older hint can still be delivered.
-        case .repair: nowSeconds - graceSeconds - TombstonePurge.clockSlackSeconds
+        // A repair must spread a tombstone for as long as an older hint can still be delivered, and at least once:
+        // read repair can copy a row that it covers to a replica that has been compared already.
+        case .repair: min(watermark, nowSeconds - graceSeconds - TombstonePurge.clockSlackSeconds)
         case .immediate: nowSeconds + TombstonePurge.clockSlackSeconds
         case .disabled: HashFrame.hashesAll
         }
@@ -77,11 +80,15 @@ package struct TombstonePurge: Hashable, Sendable {
         if mode == .disabled || watermarks.holds.isHeld(table, nowSeconds: nowSeconds) { return { _, _ in .min } }
         if mode == .timeout, ranges.pending.isEmpty { return nil }
         let (mode, grace): (Mode, Int64) = (mode, graceSeconds)
+        // `ranges` and the holds are those of this moment, and may not protect what a later repair verifies.
+        let initial: RepairWatermarks.Snapshot = watermarks.snapshot(of: table)
         return { tokens, now in
             if ranges.pending.intersects(tokens) { return .min }
             if mode == .immediate { return now + 1 }
             guard mode == .repair, ranges.shared.intersects(tokens) else { return now - grace }
-            let watermark: Int64 = watermarks.watermark(table: table, tokens: tokens, among: ranges.shared)
+            let watermark: Int64 = min(
+                initial.watermark(tokens: tokens, among: ranges.shared),
+                watermarks.watermark(table: table, tokens: tokens, among: ranges.shared))
             // One from the future was noted while this node's clock was ahead, and vouches for nothing.
             return watermark > now ? .min : min(now - grace, watermark)
         }

@@ -184,6 +184,7 @@ import Testing
             for repair in running { await repair.stop() }
             var values: [String?] = []
             var purged: [Bool] = []
+            try await rule()
             for node in test.nodes.compactMap(\.self) {
                 values.append(try await node.own("a"))
                 try await node.engine.flush()

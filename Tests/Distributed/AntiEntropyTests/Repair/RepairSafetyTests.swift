@@ -53,6 +53,7 @@ import Testing
     /// One replica has a cell's old tombstone, one its value and one neither, so the first and the last hash alike.
     @Test(arguments: 0..<3) func aTombstonePastItsGraceReachesEveryReplica(_ coordinator: Int) throws {
         try CoordinatedWorld(seed: 1).run { test in
+            _ = try await test.nodes[0]?.repair()
             try await RepairSafetyTests.put([.row("r", value: "secret")], at: 1, seconds: 1, on: [1], test)
             // A row marker alone.
             var writer = ByteWriter()
@@ -69,6 +70,61 @@ import Testing
             try await RepairSafetyTests.put([.deleteCell("r")], at: 2, seconds: 1, on: [0], test)
             #expect(try await #require(test.nodes[coordinator]).repair().state == .completed)
             #expect(try await RepairSafetyTests.areEqual(test))
+        }
+    }
+
+    /// It covers no row now, but read repair may copy one behind the comparison. Below the watermark, the others have purged it.
+    @Test(arguments: [false, true]) func anOldTombstoneIsSpreadUnlessAWatermarkCoversIt(isCovered: Bool) throws {
+        try CoordinatedWorld(seed: 10).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            for node in test.nodes { try await node?.engine.setPurgeRule { _ in { _, _ in .min } } }
+            if isCovered { _ = try await node.repair() }
+            try await RepairSafetyTests.put([.deletePartition], at: 2, seconds: 1, on: [0], test)
+            #expect(try await node.repair().unverifiedRangeCount == 0)
+            #expect(try await RepairSafetyTests.areEqual(test) == !isCovered)
+        }
+    }
+
+    @Test func aCompactionFollowsWatermarksDownButNotUp() throws {
+        try CoordinatedWorld(seed: 11).run { test in
+            let watermarks: RepairWatermarks = try #require(test.nodes[0]).watermarks
+            let (table, tokens) = (ReplicaWorld.table, Token(1)...Token(1))
+            watermarks.note(table, tokens, repairedAtSeconds: 100)
+            let start: PurgeStart = try #require(
+                TombstonePurge(mode: .repair, graceSeconds: 0).start(table, watermarks, nowSeconds: 1_000))
+            watermarks.note(table, tokens, repairedAtSeconds: 900)
+            #expect(start(tokens, 1_000) == 100)
+            watermarks.forget(table)
+            #expect(start(tokens, 1_000) == .min)
+        }
+    }
+
+    /// A preview of the same range runs between the repair's comparison and its mark.
+    @Test(arguments: [false, true]) func aSecondCutDoesNotHideAStreamFromARunningRepair(hasStreamed: Bool) throws {
+        try CoordinatedWorld(seed: 12).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            let table: RepairTable = CoordinatedNode.repairTable(ReplicaWorld.table)
+            let target: RepairTarget = try #require(try node.plan(RepairOptions(keyspace: "ks"), [table]).targets.first)
+            let place = RepairPlace(table: table.id, tokens: try #require(target.range.tokens))
+            let answer: [UInt8] = try await LoopWork<[UInt8], any Error>("mark", on: node.host.loops[0], of: node.host)
+            {
+                func ask(_ verb: Verb, _ body: [UInt8]) async throws -> [UInt8] {
+                    try await node.messages.request(verb, body, to: node.id, timeout: .seconds(5))
+                }
+                _ = try await ask(.repairCut, CutRequest(place: place, extent: .range).encoded())
+                if hasStreamed {
+                    node.watermarks.holds.begin(table.id)
+                    node.watermarks.holds.end(table.id)
+                }
+                var manner = RepairManner()
+                manner.isPreview = true
+                try await RepairSession(
+                    target, manner, local: node.id, messenger: node.messages, host: node.host, loop: node.host.loops[0]
+                ).run()
+                let mark = RepairMark(place: place, watermarkSeconds: 1, cutSeconds: 2, owners: target.replicas)
+                return try await ask(.repairMark, mark.encoded())
+            }.value()
+            #expect(answer == [hasStreamed ? 2 : 1])
         }
     }
 
