@@ -214,10 +214,7 @@ package final class RepairSession {
         var mark: ReadMark?
         repeat {
             let body: [UInt8] = UnitsRequest(place: place, frame: frame, after: mark).encoded()
-            let pages = try await ask(.repairUnits, everybody, body) { (bytes) throws(DecodingError) in
-                try UnitPage(decoding: bytes.span.bytes)
-            }
-            let comparison = UnitComparison(pages)
+            let comparison: UnitComparison = try await comparePage(body)
             if let covered = comparison.covered, let mark, !mark.precedes(covered, isReversed: false) {
                 throw .participant(target.replicas[0], reason: "A page of hashes made no progress")
             }
@@ -226,9 +223,23 @@ package final class RepairSession {
             counts.differences = comparison.differences.count
             progress(counts, 0)
             if !comparison.differences.isEmpty { foundDifferences?(comparison.differences) }
+            let wasResolved: Bool = unresolvedCount == 0
             if !manner.isPreview { try await exchange(comparison.differences) }
+            if wasResolved, unresolvedCount > 0 {
+                // Usually a write was in flight, and has changed the hashes since. A busy range always has some.
+                try await send()
+                let later: [UnitDifference] = try await comparePage(body).differences
+                unresolvedCount = Set(later).intersection(comparison.differences).count
+            }
         } while mark != nil
         try await send()
+    }
+
+    private func comparePage(_ request: [UInt8]) async throws(RepairFailure) -> UnitComparison {
+        let pages: [UnitPage] = try await ask(.repairUnits, everybody, request) { (bytes) throws(DecodingError) in
+            try UnitPage(decoding: bytes.span.bytes)
+        }
+        return UnitComparison(pages)
     }
 
     /// Fetches every replica's version of the units that differ, and prepares what each replica lacks.

@@ -85,6 +85,30 @@ import Testing
         }
     }
 
+    /// The write reaches the last replica between the comparison of its row and the fetch.
+    @Test func aWriteInFlightDoesNotKeepARangeUnverified() throws {
+        try CoordinatedWorld(seed: 13).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            let (key, write): ([UInt8], [UInt8]) = (Array("k".utf8), ReplicaWorld.mutation("k", "v", at: 1))
+            let token = Token(ofKey: key.span.bytes)
+            for index in 1...2 { try await test.nodes[index]?.put(write) }
+            let plan = try node.plan(RepairOptions(keyspace: "ks"), [CoordinatedNode.repairTable(ReplicaWorld.table)])
+            let target: RepairTarget = try #require(plan.targets.first { $0.range.tokens?.contains(token) == true })
+            let loop: any Loop = node.host.loops[0]
+            let cut: Int64? = try await LoopWork<Int64?, any Error>("repair", on: loop, of: node.host) {
+                let session = RepairSession(
+                    target, RepairManner(), local: node.id, messenger: node.messages, host: node.host, loop: loop
+                ) { counts, _ in #expect(counts.rowsStreamed == 0) }
+                session.foundDifferences = { _ in
+                    _ = LoopWork<Void, any Error>("write", on: loop, of: node.host) { try await node.put(write) }
+                }
+                return try await session.run()
+            }.value()
+            #expect(cut != nil)
+            #expect(try await RepairSafetyTests.areEqual(test))
+        }
+    }
+
     @Test func aCompactionFollowsWatermarksDownButNotUp() throws {
         try CoordinatedWorld(seed: 11).run { test in
             let watermarks: RepairWatermarks = try #require(test.nodes[0]).watermarks
