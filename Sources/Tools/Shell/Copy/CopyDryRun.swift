@@ -108,6 +108,9 @@ struct CopyDryRun {
                 }
             }
             try Task.checkCancellation()
+            if input.isTyped, check.counts.parseErrors == 0, !session.terminal.isInputTerminal {
+                InputRows(inputLines: session.inputLines).end(hasFailed: false, in: session, isRow: source.isRow)
+            }
         } catch let fault as CopyCommand.Fault {
             check.fault = fault
         } catch {

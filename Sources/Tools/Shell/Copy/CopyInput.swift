@@ -9,8 +9,6 @@ struct CopyInput {
     }
 
     private static let chunkByteCount: Int = 256 * 1_024
-    /// A terminal drops the rest of a longer line (termios(3), canonical mode).
-    private static let terminalLineByteLimit: Int = 4_095
 
     private let source: Source
     private let options: CopyOptions
@@ -22,7 +20,6 @@ struct CopyInput {
     private var fileIndex = -1
     private var offset = 0
     private var isFinished = false
-    var isTerminal: Bool = false
     /// That of the current file, or of the input.
     var padding: CopyHeader.Padding = CopyHeader.Padding()
     /// Lines for standard error on how fields are matched with columns.
@@ -165,10 +162,10 @@ struct CopyInput {
             isFinished = bytes.isEmpty
         case .lines(let lines):
             if let line = lines.nextRow() {
-                if isTerminal, line.utf8.count == CopyInput.terminalLineByteLimit {
+                if lines.isTruncated(line) {
                     throw CopyCommand.Fault(
-                        message: "The terminal truncates lines at \(line.utf8.count) bytes. Import the rows from "
-                            + "'\(FieldExcerpt.of(line))' on from a file.")
+                        message: "The terminal truncates lines at \(InputLines.terminalLineByteLimit) bytes. "
+                            + "Import the rows from '\(FieldExcerpt.of(line))' on from a file.")
                 }
                 return reader.append(Array((line + lines.lineEnd).utf8))
             }

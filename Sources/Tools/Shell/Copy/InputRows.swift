@@ -79,7 +79,12 @@ struct InputRows {
         guard let line = inputLines.peek() else { return false }
         let code: String = TextSpans(line).withoutComments
         guard let word = code.split(whereSeparator: \.isWhitespace).first else { return true }
-        return (Completion.statementStarts + ["DESC"]).contains(word.dropLast(word.last == ";" ? 1 : 0).uppercased())
+        let name: String = String(word.dropLast(word.last == ";" ? 1 : 0))
+        switch ClientCommand.parse(name) {
+        case .unknownShortcut: return false
+        case nil: return Completion.statementStarts.contains(name.uppercased())
+        default: return true
+        }
     }
 }
 

@@ -106,7 +106,6 @@ extension ShellSession {
                     message: "Standard input uses the same encoding as the statements: set it with --encoding")
             }
             var input = CopyInput(lines: inputLines, disk: host.disk, options: options)
-            input.isTerminal = terminal.isInputTerminal
             if options.hasHeader, let names = try await input.next()?.map(\.text) {
                 table.columns = try header.columns(names, of: "STDIN")
                 input.padding = CopyHeader.Padding(names, columnCount: table.columns.count)

@@ -8,7 +8,11 @@ package final class InputLines: Sendable {
         var lines = LineSplitter()
         var fault: UnreadableText?
         var isInsideRows: Bool = false
+        var isLastReadTruncated: Bool = false
     }
+
+    /// A terminal drops the rest of a longer line (termios(3), canonical mode).
+    static let terminalLineByteLimit: Int = 4_095
 
     private let terminal: any ShellTerminal
     private let state: Mutex<State>
@@ -36,7 +40,15 @@ package final class InputLines: Sendable {
         while !terminal.hasInput(withinMilliseconds: 100) {
             if Task.isCancelled { return false }
         }
-        return receive(terminal.read())
+        let bytes: [UInt8] = terminal.read()
+        let isFull: Bool = bytes.firstIndex(of: 0x0A) == InputLines.terminalLineByteLimit && terminal.isInputTerminal
+        state.withLock { $0.isLastReadTruncated = isFull }
+        return receive(bytes)
+    }
+
+    /// Whether the terminal cut the line that was just taken. The start of that line may have come in earlier reads.
+    func isTruncated(_ line: String) -> Bool {
+        line.utf8.count >= InputLines.terminalLineByteLimit && state.withLock { $0.isLastReadTruncated }
     }
 
     /// Starts afresh in UTF-8, with the keys that the line editor has read but not used.

@@ -143,6 +143,28 @@ extension CopyStatementTests {
         #expect(try run([line], statements: "COPY ks.t FROM STDIN").status == 0)
     }
 
+    @Test func aTruncatedLineIsRefusedIfItsStartWasTypedAhead() throws {
+        let keys: [String] = ["COPY ks.t FROM STDIN;\r1,a", String(repeating: "a", count: 4_095) + "\n", "\\.\n"]
+        let run = try run(keys, isTerminal: true)
+        #expect(run.errors.contains("truncates") && keysAndTexts(run.log).isEmpty)
+    }
+
+    @Test func theLineLimitOfTheTerminalDoesNotApplyToRowsInAScript() throws {
+        let script: String = "COPY ks.t FROM STDIN;\n1," + String(repeating: "a", count: 4_093) + "\n\\.\n"
+        #expect(try run([], isTerminal: true, statements: script).status == 0)
+    }
+
+    @Test(arguments: ["", "2,b\n\\.\n"])
+    func aStatementCanFollowTheMaxRowsOfADryRun(rest: String) throws {
+        let run = try run(["COPY ks.t FROM STDIN WITH DRYRUN = true AND MAXROWS = 1;\n1,a\n\(rest)CONSISTENCY;\n"])
+        #expect(run.status == 0 && run.output.contains("level is ONE"))
+    }
+
+    @Test(arguments: ["\\x", "\\x;", "\\x on"])
+    func aShortcutCanFollowMaxRows(line: String) throws {
+        #expect(try run(["COPY ks.t FROM STDIN WITH MAXROWS = 1;\n1,a\n\(line)\n"]).output.contains("Expanded"))
+    }
+
     @Test func thePathOfStandardOutputGetsOnlyRows() throws {
         #expect(try run(["COPY ks.t TO '/dev/stdout';"], rows: [[[0, 0, 0, 1], nil]]).output == "1,\n")
     }
