@@ -282,9 +282,25 @@ def test_an_ambiguous_operation_is_refused_only_if_it_is_used(node, new_table, t
     martlet(node, "bench", *options, status=2)
 
 
-def test_the_clustering_values_of_distinct_keys_follow_the_partition_number(node, session, new_table, tmp_path):
-    table = new_table("k bigint, c bigint, PRIMARY KEY (k, c)")
-    for generator in ("martlet", "cassandra"):
-        stress(node, f"user profile={profile(tmp_path, table)} ops(insert=1) n=1 -pop generator={generator}")
-    first, second = session.execute(f"SELECT c FROM {table}")
-    assert first == second
+@pytest.mark.parametrize(
+    "columns",
+    [
+        "",
+        "{name: k, population: uniform(1..1M)}, {name: c, cluster: uniform(1..5)}",
+        "{name: c, cluster: fixed(3), population: seq(1..1M)}",
+        "{name: c, population: seq(1..9)}",
+    ],
+)
+def test_the_rows_of_distinct_keys_follow_the_partition_number(node, session, new_table, tmp_path, columns):
+    def rows(generator):
+        table = new_table("k bigint, c bigint, v int, PRIMARY KEY (k, c)")
+        path = profile(tmp_path, table, f"columnspec: [{columns}]")
+        stress(node, f"user profile={path} ops(insert=1) n=9 -pop generator={generator}")
+        return sorted(session.execute(f"SELECT c, v FROM {table}"))
+
+    assert rows("cassandra") == rows("martlet")
+
+
+def test_every_thread_follows_a_rising_ramp(node):
+    done = bench(node, "write", "--rate", "0.001..200", "--threads", 4, "--warmup", "0s", "--duration", "1s")
+    assert done["requests"] + done["backlog"] >= 95

@@ -141,8 +141,11 @@ struct LoadPhase: Sendable {
         report.series = measured.series
         report.histogramLog = measured.histogramLines
         report.wasStopped = stop.isWanted
-        report.isIncomplete = stop.hasTimedOut
-        if stop.isWanted, case .requests(let count) = plan.extent, report.requestCount + report.errorCount < count {
+        if stop.hasTimedOut {
+            report.isIncomplete = !plan.ignoresErrors
+        } else if stop.isWanted, case .requests(let count) = plan.extent,
+            report.requestCount + report.errorCount < count
+        {
             report.isIncomplete = true
         }
         report.setup?.serverProcesses = clocks.serverProcesses
@@ -164,8 +167,6 @@ struct LoadPhase: Sendable {
         }
         var seconds = SecondClock(clock, offsetSeconds: measured.seconds)
         var answeredAt: UInt64 = clock.startNanoseconds
-        // The server has nothing to answer between the requests of a low rate.
-        let pause: UInt64 = rate.map { UInt64(1e9 / $0) } ?? 0
         while !progress.isDone {
             try await host.time.sleep(for: LoadPhase.pollInterval)
             let elapsed: Duration = clock.elapsed
@@ -184,7 +185,7 @@ struct LoadPhase: Sendable {
             let counts: LoadCounts = await site.group.takeCounts()
             let expectsErrors: Bool = plan.ignoresErrors || !name.isEmpty
             if counts.hasProgress || expectsErrors && !counts.sentCounts.isEmpty { answeredAt = now }
-            if now &- answeredAt >= LoadPhase.silenceLimit + pause { stop.timeOut() }
+            if now &- answeredAt >= LoadPhase.silenceLimit + pause(rate, extent, after: elapsed) { stop.timeOut() }
             measured.counts.add(counts)
             measured.histogramLines += histogramLines(counts, seconds.interval(clock))
             measured.series.append(seconds.end(counts, clock))
@@ -203,6 +204,15 @@ struct LoadPhase: Sendable {
             measured.series.append(seconds.end(rest, clock))
             if isShown, !name.isEmpty { show(rest, measured.counts, measured.series, plan.extent) }
         }
+    }
+
+    /// Returns the nanoseconds between requests at the current rate, during which the server has nothing to answer.
+    private func pause(_ rate: Double?, _ extent: BenchPlan.Extent, after elapsed: Duration) -> UInt64 {
+        guard let rate else { return 0 }
+        guard let last = plan.lastRate, case .duration(let length) = extent else { return UInt64(1e9 / rate) }
+        let current: Double = max(min(rate, last), rate + (last - rate) * (elapsed / length))
+        // The workers of a ramp may send together, and the mean rate since then is at least half the current one.
+        return UInt64(2e9 * Double(workerCount) / current)
     }
 
     /// Stops sending and waits for the requests in flight.
@@ -304,7 +314,8 @@ struct LoadPhase: Sendable {
             var last: (requestsPerSecond: Double, after: Duration)?
             if let end = plan.lastRate, case .duration(let length) = extent { last = (end / Double(count), length) }
             // The workers take turns, instead of all sending at the same moment.
-            var offset: UInt64 = UInt64(Double(index) * 1e9 / rate)
+            // The offset delays a worker's whole ramp, so it follows the highest rate.
+            var offset: UInt64 = UInt64(Double(index) * 1e9 / max(rate, plan.lastRate ?? rate))
             // A counted run ends with its last response, so it would be one interval short and exceed its rate.
             if case .requests = extent { offset += UInt64(1e9 / rate) }
             load.pace = Pace(startNanoseconds: start &+ offset, requestsPerSecond: rate / Double(count), last: last)

@@ -195,6 +195,14 @@ package struct BenchPlan: Sendable {
 
     // What is usual for a workload, where nothing was chosen.
     var rowCount: Int { rows ?? (workload == .conditional ? 1_000 : 100_000) }
+    /// No request of a profile has a higher partition number.
+    var highestPartitionNumber: Int64 {
+        switch population {
+        case .drawn(let numbers): numbers.most
+        case .inTurn(let range, _): range.upperBound
+        case nil: Int64(rowCount)
+        }
+    }
     var columnCount: Int {
         switch workload {
         case .wide, .series, .counter: 1

@@ -137,7 +137,7 @@ package struct BenchReport: Sendable, Equatable {
     /// Whether somebody has ended it early.
     package var wasStopped = false
     var hasFailedDrop: Bool = false
-    /// Whether the run timed out, or was interrupted before it had sent its number of requests.
+    /// Whether the run timed out and errors are not ignored, or was interrupted before it had sent all its requests.
     package var isIncomplete: Bool = false
     /// Lines of an HdrHistogram log, if one was wanted.
     package var histogramLog: [HistogramLog.Line] = []

@@ -23,7 +23,7 @@ struct ProfileWorkload {
         }
         self.shape = PartitionShape(
             columns.filter { $0.kind == "clustering" }.map { profile.columns[$0.name]?.cluster ?? .fixed(1) },
-            keys: keys)
+            sharedKeys: SharedKeys(keys, highestNumber: plan.highestPartitionNumber), usesSequences: !keys.isEmpty)
     }
 
     /// Combines this profile with `others`, whose operations are named `specname.operation`.
@@ -70,6 +70,15 @@ struct ProfileWorkload {
         }
         let keyCount: Double = populations("partition_key").reduce(1) { $0 * Double($1.most - $1.least + 1) }
         let clustering: [ValueDistribution] = populations("clustering")
+        let (highest, limit): (Double, Double) = (Double(plan.highestPartitionNumber), Double(SharedKeys.numberLimit))
+        if plan.generator != .martlet, !clustering.isEmpty, highest > limit,
+            (limit / 10...highest * 10).contains(keyCount)
+        {
+            return [
+                "Partitions of \(profile.table) may be larger than cluster specifies, because keys repeat among the "
+                    + "partition numbers above \(SharedKeys.numberLimit). Use a larger key population."
+            ]
+        }
         guard plan.generator == .martlet, !clustering.isEmpty,
             keyCount <= Double(plan.rowCount) || clustering.contains(where: \.isSequence)
         else { return [] }

@@ -17,17 +17,16 @@ struct RequestSeed: Sendable {
 /// How many values each clustering column has below every value of the one before it, and so how many rows a partition.
 struct PartitionShape: Sendable {
     private let levels: [ValueDistribution]
-    /// The partition key columns if they determine the rows, as in cassandra-stress; empty if the partition number does.
-    private let keys: [StressValues]
-    /// Whether partition numbers share keys. If not, the rows follow from the number, as in existing tables.
-    private let hasSharedKeys: Bool
+    /// Nil if every partition number has its own rows.
+    private let sharedKeys: SharedKeys?
+    /// Whether a small `seq` population gives consecutive clustering values.
+    private let usesSequences: Bool
 
     static let single = PartitionShape([])
 
-    init(_ levels: [ValueDistribution], keys: [StressValues] = []) {
-        self.keys = keys
-        self.hasSharedKeys =
-            !keys.isEmpty && keys.reduce(1) { $0 * $1.populationSize } < Double(ColumnValues.usualPopulation.most)
+    init(_ levels: [ValueDistribution], sharedKeys: SharedKeys? = nil, usesSequences: Bool = false) {
+        self.sharedKeys = sharedKeys
+        self.usesSequences = usesSequences
         self.levels = levels.allSatisfy { $0 == .fixed(1) } ? [] : levels
     }
 
@@ -37,7 +36,7 @@ struct PartitionShape: Sendable {
 
     /// Returns what a partition's rows are derived from. With a small population, many numbers have the same key.
     func origin(of row: UInt64) -> UInt64 {
-        !hasSharedKeys ? row : keys.reduce(0) { scattered($0 ^ UInt64(bitPattern: $1.identity(of: row))) }
+        sharedKeys?.lowestNumber(sharingKeyWith: row) ?? row
     }
 
     private func valueCount(_ level: Int, _ row: UInt64) -> UInt64 {
@@ -63,8 +62,9 @@ struct PartitionShape: Sendable {
             for deeper in (level + 1)..<levels.count { path /= valueCount(deeper, seed.row) }
         }
         let start: UInt64 = scattered(origin(of: seed.row))
+        let isConsecutive: Bool = usesSequences && !isSingle && values.repeatsOften(inDraws: levels[level].most)
         values.write(
-            start &+ path &* 31 &+ UInt64(level), position: keys.isEmpty ? nil : (start >> 1) &+ path, to: &writer)
+            start &+ path &* 31 &+ UInt64(level), position: isConsecutive ? (start >> 1) &+ path : nil, to: &writer)
     }
 }
 
