@@ -13,7 +13,9 @@ import Synchronization
 /// It is for people and their tools to read. A repair neither fails nor waits long when it cannot be written.
 package final class RepairHistory: Sendable {
     private struct State {
-        var repaired: Set<String> = []
+        /// The IDs of tables, by range.
+        var requested: [String: Set<UUID>] = [:]
+        var repaired: [String: Set<UUID>] = [:]
         /// In a row.
         var failureCount = 0
     }
@@ -54,6 +56,11 @@ package final class RepairHistory: Sendable {
     /// The repair has begun.
     package func begin(_ report: RepairReport, _ plan: RepairPlan) {
         guard isKept else { return }
+        state.withLock { state in
+            for target in plan.targets {
+                state.requested[target.range.description, default: []].insert(target.table.id)
+            }
+        }
         let keyspaces: [String] = Set(plan.targets.map(\.table.keyspace)).sorted()
         let keyspace: String =
             report.options.keyspace.isEmpty ? keyspaces.joined(separator: ",") : report.options.keyspace
@@ -71,7 +78,12 @@ package final class RepairHistory: Sendable {
     /// All of it has ended.
     package func finish(_ report: RepairReport) async {
         guard isKept else { return }
-        let repaired: Set<String> = state.withLock { $0.repaired }
+        // A range is successful only once all its tables are repaired.
+        let ended: State = state.withLock { $0 }
+        let repaired: Set<String> = Set(
+            ended.repaired.filter { range, tables in
+                report.state == .completed || ended.requested[range]?.isSubset(of: tables) == true
+            }.keys)
         let finishedAt: Int64 = report.startedAtMicroseconds + report.durationMilliseconds * 1_000
         let common: [TermValue] = [RepairHistory.time(finishedAt), RepairHistory.texts(repaired)]
         let id: TermValue = .bytes(report.id.bytes)
@@ -95,7 +107,7 @@ package final class RepairHistory: Sendable {
         let target: RepairTarget = range.target
         let name: String = target.range.description
         let isTried: Bool = state.withLock { state in
-            if range.failure == nil { state.repaired.insert(name) }
+            if range.failure == nil { state.repaired[name, default: []].insert(target.table.id) }
             return state.failureCount < RepairHistory.failureLimit
         }
         guard isTried, let members = metadata.current else { return }

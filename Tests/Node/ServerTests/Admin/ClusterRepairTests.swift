@@ -97,6 +97,20 @@ import Testing
         }
     }
 
+    @Test func aRangeThatFailedInOneTableIsNotSuccessful() throws {
+        try drifted().run { cluster in
+            try await cluster.cql("CREATE KEYSPACE wide WITH replication = \(Self.simple.replacing("2", with: "4"))")
+            try await cluster.cql("CREATE TABLE wide.t (id int PRIMARY KEY)")
+            try await cluster.takeDown(3)
+            #expect(try await cluster.operate("/repair/cluster", ["keyspace": "k"]).state == .failed)
+            #expect(try await cluster.operate("/repair/cluster", [:]).state == .failed)
+            let rows: [String] = try await cluster.cql(
+                "SELECT JSON keyspace_name, successful_ranges FROM system_distributed.parent_repair_history", .quorum)
+            #expect(rows.count == 2 && rows.contains { $0.contains("wide") })
+            for row in rows { #expect(row.contains("(") != row.contains("wide"), "\(row)") }
+        }
+    }
+
     @Test func aCorruptCheckpointOnlyNeedsANewRepair() throws {
         try drifted().run { cluster in
             _ = try await cluster.operate("/repair/cluster", ["keyspace": "k"])
