@@ -275,10 +275,11 @@ package final class ContinuousRepair: Sendable {
     }
 
     private func candidate(_ target: RepairTarget, isMissed: Bool) -> RepairSchedule.Candidate {
-        let watermark: Int64 = parts.watermarks.watermark(table: target.table.id, range: target.range)
+        let verified: Int64 = parts.watermarks.verifiedAt(
+            target.table, range: target.range, nowSeconds: parts.host.time.wallSeconds)
         let key = RangeKey(table: target.table.id, range: target.range)
         var candidate: RepairSchedule.Candidate = RepairSchedule.Candidate(
-            target: target, verifiedAtSeconds: target.table.purge.cut(ofWatermark: watermark), isMissed: isMissed,
+            target: target, verifiedAtSeconds: verified, isMissed: isMissed,
             isPossible: isPossible(target), notBeforeSeconds: shared.withLock { $0.notBefore[key] } ?? .min)
         candidate.failedAtSeconds = shared.withLock { $0.failedAt[key] }
         return candidate
@@ -351,7 +352,7 @@ package final class ContinuousRepair: Sendable {
         for table in parts.tables() {
             for target in ContinuousRepair.ranges(of: table, topology) where target.replicas.contains(parts.local) {
                 let watermark: Int64 = parts.watermarks.watermark(table: table.id, range: target.range)
-                let verified: Int64 = table.purge.cut(ofWatermark: watermark)
+                let verified: Int64 = parts.watermarks.verifiedAt(table, range: target.range, nowSeconds: now)
                 let isMissed: Bool = target.range.tokens.map { parts.missed.contains(table.id, $0) } ?? false
                 var state: RangeStatus.State = schedule.isDue(verified, now) ? .due : .current
                 let made: Int64 = table.madeAtSeconds ?? startedAtSeconds

@@ -347,6 +347,7 @@ package final class RepairReplica: Sendable {
         open.end(place, of: coordinator, session: mark.session)
         let former: Int64 = watermarks.watermark(table: place.table, tokens: place.tokens)
         watermarks.note(place.table, place.tokens, repairedAtSeconds: mark.watermarkSeconds)
+        watermarks.noteCut(place.table, place.tokens, atSeconds: mark.cutSeconds)
         // Self-healing of other replicas needs the watermark that this one has purged by. Otherwise it is saved a little later.
         if former < purgedBefore(place.table) { try await watermarks.save() }
         missed?.clear(place.table, place.tokens, cutAtSeconds: mark.cutSeconds)

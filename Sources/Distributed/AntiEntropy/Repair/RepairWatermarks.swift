@@ -14,6 +14,8 @@ package final class RepairWatermarks: Sendable {
     /// The tables whose tombstones stay for now, whatever their watermarks are.
     package let holds: PurgeHolds
     private let known: TokenSecondsRecord
+    /// When the replicas were last compared. A watermark does not tell once the table's propagation delay has changed.
+    private let cuts: TokenSecondsRecord
     private let provisional: Mutex<[UUID: TokenRanges]> = Mutex([:])
     /// What repairs have noted since this process started. Unlike `known`, it is never voided.
     private let noted: Mutex<[UUID: TokenSeconds]> = Mutex([:])
@@ -22,10 +24,12 @@ package final class RepairWatermarks: Sendable {
     private let foreign: Mutex<[UUID: TokenRanges]> = Mutex([:])
 
     private static let magic: UInt32 = 0x4D4C_5257
+    private static let cutsMagic: UInt32 = 0x4D4C_5254
     /// Stands in for the watermark from an import until the next repair. It is saved and streamed like one.
     private static let imported: Int64 = 0
 
-    private init(_ known: TokenSecondsRecord, _ holds: PurgeHolds) {
+    private init(_ known: TokenSecondsRecord, _ cuts: TokenSecondsRecord, _ holds: PurgeHolds) {
+        self.cuts = cuts
         self.holds = holds
         self.known = known
     }
@@ -34,6 +38,7 @@ package final class RepairWatermarks: Sendable {
     package static func open(directory: String, disk: any Disk) async -> RepairWatermarks {
         RepairWatermarks(
             await TokenSecondsRecord.open(name: "watermarks", magic: magic, directory: directory, disk: disk),
+            await TokenSecondsRecord.open(name: "repair-times", magic: cutsMagic, directory: directory, disk: disk),
             await PurgeHolds.open(directory: directory, disk: disk))
     }
 
@@ -41,6 +46,23 @@ package final class RepairWatermarks: Sendable {
     package func note(_ table: UUID, _ tokens: ClosedRange<Token>, repairedAtSeconds seconds: Int64) {
         noted.withLock { $0[table, default: TokenSeconds()].raise(tokens, to: seconds) }
         known.change(table) { $0.raise(tokens, to: seconds) }
+    }
+
+    func noteCut(_ table: UUID, _ tokens: ClosedRange<Token>, atSeconds seconds: Int64) {
+        cuts.change(table) { $0.set(tokens, to: seconds) }
+    }
+
+    /// When all of a range was last verified; `TokenSeconds.never` if it has no watermark.
+    func verifiedAt(_ table: RepairTable, range: RingRange, nowSeconds: Int64) -> Int64 {
+        let watermark: Int64 = watermark(table: table.id, range: range)
+        if watermark == TokenSeconds.never { return watermark }
+        let own: TokenSeconds = cuts[table.id] ?? TokenSeconds()
+        if let cut = range.unwrapped.compactMap(\.tokens).map({ own.smallest(in: $0) }).min(), cut >= watermark {
+            return cut
+        }
+        // The watermark came with a stream, or from an older release.
+        let estimate: Int64 = table.purge.cut(ofWatermark: watermark)
+        return estimate > nowSeconds ? watermark : estimate
     }
 
     /// The latest watermark by which this process may have purged at a token, even if it was voided since.
@@ -168,6 +190,7 @@ package final class RepairWatermarks: Sendable {
     /// Forgets the tables that are not among these.
     package func keep(only tables: Set<UUID>) {
         known.keep(only: tables)
+        cuts.keep(only: tables)
         noted.withLock { noted in noted = noted.filter { tables.contains($0.key) } }
         foreign.withLock { foreign in foreign = foreign.filter { tables.contains($0.key) } }
         holds.keep(only: tables)
@@ -176,5 +199,6 @@ package final class RepairWatermarks: Sendable {
     /// Makes durable what has become known. On loop 0.
     package func save() async throws(MetadataError) {
         try await known.save { [self] in provisional.withLock { $0.mapValues(\.runs) } }
+        try await cuts.save()
     }
 }
