@@ -116,10 +116,10 @@ import Testing
             for index in 0..<100 {
                 let first = Token(ordinal: UInt64(index) << 57)
                 known.note(
-                    StreamWorld.table, first...Token(ordinal: first.ordinal + 9), repairedAtSeconds: Int64(index))
+                    StreamWorld.table, first...Token(ordinal: first.ordinal + 9), repairedAtSeconds: Int64(index + 1))
             }
             let some = TokenRanges([Token(ordinal: 0)...Token(ordinal: 5)])
-            #expect(known.watermarks(StreamWorld.table, some).smallest(in: some.runs[0]) == 0)
+            #expect(known.watermarks(StreamWorld.table, some).smallest(in: some.runs[0]) == 1)
             #expect(known.watermarks(StreamWorld.table, .all).runs.count > 150)
             #expect(known.watermarks(StreamWorld.table, .all, limit: 100).isEmpty)
         }
