@@ -105,7 +105,13 @@ package final class PaxosReplica: @unchecked Sendable {
             }
             let (next, refusedBy): (PaxosState, Ballot?) = acceptor.propose(request.proposal, stored.state)
             if request.proposal.isEmpty || refusedBy != nil { courtesy.finished(token, request.proposal.ballot) }
-            return (refusedBy, try await write(next, over: stored, request.table, request.key))
+            let position: LogPosition = try await write(next, over: stored, request.table, request.key)
+            // A ring change may have streamed the state while this waited for the disk, so the acceptance must not count.
+            // `otherPlacement` would tell the coordinator that the value is not stored here.
+            guard refusedBy != nil || isCurrent(request.placement, request.table, token) else {
+                throw .storage(.overloaded)
+            }
+            return (refusedBy, position)
         }
         if refusedBy == nil { try await waitUntilDurable(position) }
         return refusedBy
@@ -211,17 +217,18 @@ package final class PaxosReplica: @unchecked Sendable {
     private func agree(on stamp: PlacementStamp, _ table: UUID, _ token: Token) async throws(ReplicaError) {
         guard let placement else { return }
         guard shard.store.table(table) != nil else { throw .unknownTable(table) }
-        if placement.isCurrent(stamp.fingerprint ^ incarnation(of: table), table, token) { return }
+        if isCurrent(stamp, table, token) { return }
         guard await placement.catchUp(with: stamp) else { throw .otherPlacement }
         try checkPlacement(stamp, table, token)
     }
 
     /// The same for a message that had to wait for its turn.
     private func checkPlacement(_ stamp: PlacementStamp, _ table: UUID, _ token: Token) throws(ReplicaError) {
-        guard let placement else { return }
-        guard placement.isCurrent(stamp.fingerprint ^ incarnation(of: table), table, token) else {
-            throw .otherPlacement
-        }
+        guard isCurrent(stamp, table, token) else { throw .otherPlacement }
+    }
+
+    private func isCurrent(_ stamp: PlacementStamp, _ table: UUID, _ token: Token) -> Bool {
+        placement?.isCurrent(stamp.fingerprint ^ incarnation(of: table), table, token) ?? true
     }
 
     // MARK: The state

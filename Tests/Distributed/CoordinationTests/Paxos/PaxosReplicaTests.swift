@@ -71,6 +71,21 @@ import Testing
         }
     }
 
+    @Test func anAcceptanceDoesNotCountIfThePartitionMovedBeforeItWasWritten() throws {
+        let move = Hook<@Sendable () -> Void>()
+        let acceptor = PaxosAcceptor { ballot, floor in
+            move.function?()
+            return ballot >= floor
+        }
+        try PaxosWorld(seed: 1, nodes: 1, acceptor: acceptor).run { test in
+            let node = try #require(test.node(0))
+            move.set { node.views[node.shard("a")].take(Topology(members: [], local: ReplicaWorld.id(0))) }
+            _ = await #expect(throws: ReplicaError.storage(.overloaded)) {
+                try await PaxosReplicaTests.run(test) { try await $0.propose(PaxosReplicaTests.propose(1, "x")) }
+            }
+        }
+    }
+
     @Test func aDecisionIsAppliedBeforeTheProposalThatBringsItAlongIsAccepted() throws {
         let test = PaxosWorld(seed: 2, nodes: 1)
         try test.run { test in
