@@ -10,6 +10,8 @@ package struct SerializationHeader: Sendable {
         package var type: CQLType
         /// How long every value is; nil when each says its length.
         let valueByteCount: Int?
+        /// Where the header lists it.
+        let position: Int
         /// Whether the file is known to have no cell of it.
         var isUnused: Bool = false
         var isUnfrozenUserType: Bool { type.isMultiCell && !type.isCollection }
@@ -31,7 +33,7 @@ package struct SerializationHeader: Sendable {
     let minimumTTL: Int64
     package let partitionKey: [CQLType]
     package let clustering: [ClusteringColumn]
-    /// As rows number them: first those of one cell, then multi-cell ones, each by name.
+    /// As rows number them: first those of one cell, then multi-cell ones, each in the order of the header.
     package private(set) var statics: [Column]
     package private(set) var regulars: [Column]
 
@@ -66,11 +68,13 @@ package struct SerializationHeader: Sendable {
         if form.isCassandra3 { sortColumns() }
     }
 
-    /// Cassandra does not rely on the order in the header, and ScyllaDB writes another one.
+    /// Moves multi-cell columns to the end: ScyllaDB may list them among the others.
+    ///
+    /// Names do not give the order. Cassandra puts those with a non-ASCII first character first, and ScyllaDB last.
     private mutating func sortColumns() {
         func precedes(_ left: Column, _ right: Column) -> Bool {
             if left.type.isMultiCell != right.type.isMultiCell { return right.type.isMultiCell }
-            return left.name.utf8.lexicographicallyPrecedes(right.name.utf8)
+            return left.position < right.position
         }
         statics.sort(by: precedes)
         regulars.sort(by: precedes)
@@ -95,7 +99,8 @@ package struct SerializationHeader: Sendable {
         for _ in 0..<(try reader.readLength()) {
             let name: String = try text(&reader)
             let type: CQLType = try type(&reader).type
-            columns.append(Column(name: name, type: type, valueByteCount: type.cassandraValueByteCount))
+            columns.append(
+                Column(name: name, type: type, valueByteCount: type.cassandraValueByteCount, position: columns.count))
         }
         return columns
     }

@@ -66,6 +66,14 @@ import Testing
         #expect(try await values(file.files()) == [userValue])
     }
 
+    @Test(arguments: [true, false])
+    func aColumnWithANonASCIINameKeepsItsPosition(isFirst: Bool) async throws {
+        let file = File(
+            regulars: isFirst ? ["é": "UTF8Type", "v": "UTF8Type"] : ["v": "UTF8Type", "é": "UTF8Type"],
+            rows: File.row(File.cell([65]) + File.cell([66])))
+        #expect(try await values(file.files()) == [[isFirst ? 66 : 65]])
+    }
+
     @Test func aFrozenTypeMayDeclareAnUnfrozenCollection() async throws {
         let null: [UInt8] = [0xFF, 0xFF, 0xFF, 0xFF]
         let file = File(regulars: ["v": "UserType(moved,75,61:ListType(Int32Type))"], rows: File.row(File.cell(null)))
