@@ -39,7 +39,7 @@ struct InputRows {
             // The input may be endless, so it is skipped only if another COPY needs what follows.
             return
         }
-        if !hasFailed, isStatementNext(), let line = inputLines.peek() {
+        if !hasFailed, isStatementNext(isRow: isRow), let line = inputLines.peek() {
             if discardRowsIfTerminated() || !isRow(line) { return }
             session.complain(
                 "'\(FieldExcerpt.of(line))' after MAXROWS could be a row or a statement, so it and the following lines "
@@ -74,12 +74,15 @@ struct InputRows {
         return false
     }
 
-    private func isStatementNext() -> Bool {
+    private func isStatementNext(isRow: (String) -> Bool) -> Bool {
         while inputLines.peek()?.allSatisfy(\.isWhitespace) == true { _ = inputLines.next() }
         guard let line = inputLines.peek() else { return false }
         let code: String = TextSpans(line).withoutComments
         guard let word = code.split(whereSeparator: \.isWhitespace).first else { return true }
-        let name: String = String(word.dropLast(word.last == ";" ? 1 : 0))
+        // No space need follow the first word, as in `SELECT* FROM t;`.
+        let isCode: Bool = code.last { !$0.isWhitespace } == ";" && !isRow(line)
+        let name: String = String(
+            isCode ? word.prefix { !";*'\"".contains($0) } : word.dropLast(word.last == ";" ? 1 : 0))
         switch ClientCommand.parse(name) {
         case .unknownShortcut: return false
         case nil: return Completion.statementStarts.contains(name.uppercased())

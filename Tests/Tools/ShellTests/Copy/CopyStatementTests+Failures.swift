@@ -165,6 +165,12 @@ extension CopyStatementTests {
         #expect(try run(["COPY ks.t FROM STDIN WITH MAXROWS = 1;\n1,a\n\(line)\n"]).output.contains("Expanded"))
     }
 
+    @Test(arguments: ["TRACING;", "SELECT* FROM ks.t;\n"])
+    func aStatementAfterMaxRowsNeedsNoSpaceAfterItsFirstWord(start: String) throws {
+        let run = try run(["COPY ks.t FROM STDIN WITH MAXROWS = 1;\n1,a\n\(start)CONSISTENCY;\n"])
+        #expect(run.output.contains("level is ONE"))
+    }
+
     @Test func thePathOfStandardOutputGetsOnlyRows() throws {
         #expect(try run(["COPY ks.t TO '/dev/stdout';"], rows: [[[0, 0, 0, 1], nil]]).output == "1,\n")
     }
