@@ -45,8 +45,39 @@ struct InputRows {
                 "'\(FieldExcerpt.of(line))' after MAXROWS could be a row or a statement, so it and the following lines "
                     + "were skipped. End the rows with a line \\.")
             inputLines.isInsideRows = true
+        } else if !hasFailed {
+            return discardRowsAfterLimit(in: session, isRow: isRow)
         }
         inputLines.discardRows(waits: true)
+    }
+
+    /// Without `\.` the skipped lines may include statements, so that is reported.
+    private func discardRowsAfterLimit(in session: isolated ShellSession, isRow: (String) -> Bool) {
+        inputLines.isInsideRows = false
+        var count: Int = 0
+        var statement: String?
+        while !Task.isCancelled, let line = inputLines.next() {
+            if line == "\\." {
+                count = 0
+                // It may end the rows of a later COPY.
+                if statement.map(InputRows.readsInput) != true { statement = nil }
+                break
+            }
+            count += 1
+            guard line.utf8.contains(UInt8(ascii: ";")) else { continue }
+            let isCode: Bool = TextSpans(line).withoutComments.last { !$0.isWhitespace } == ";" && !isRow(line)
+            if isCode, statement == nil || InputRows.readsInput(line) { statement = line }
+        }
+        if let statement {
+            session.complain(
+                "'\(FieldExcerpt.of(statement))' was skipped with the rows after MAXROWS. End the rows with a line \\.")
+        } else if count > 0 {
+            session.say("[MAXROWS is reached; lines skipped up to the end of the input: \(count)]")
+        }
+    }
+
+    private static func readsInput(_ text: String) -> Bool {
+        CopyCommand.readsInput(LevelPrefix(text)?.statement ?? text)
     }
 
     private func discardTypedRows(hasFailed: Bool, in session: isolated ShellSession) {
@@ -67,8 +98,7 @@ struct InputRows {
         while let line = inputLines.next() {
             if line == "\\." { return true }
             script += (line + inputLines.lineEnd).utf8
-            let texts: [String] = reader.append(line: line).map { LevelPrefix($0.text)?.statement ?? $0.text }
-            if texts.contains(where: CopyCommand.readsInput) { break }
+            if reader.append(line: line).map(\.text).contains(where: InputRows.readsInput) { break }
         }
         inputLines.put(script + inputLines.takeRest())
         return false

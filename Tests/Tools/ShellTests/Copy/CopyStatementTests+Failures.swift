@@ -171,6 +171,17 @@ extension CopyStatementTests {
         #expect(run.output.contains("level is ONE"))
     }
 
+    @Test(arguments: ["2,b\nCONSISTENCY;\n", "SELECT*\nFROM ks.t;\n", "2,b\nCOPY ks.t FROM STDIN;\n3,c\n\\.\n"])
+    func aStatementThatIsSkippedAfterMaxRowsIsAnError(rest: String) throws {
+        let run = try run(["COPY ks.t FROM STDIN WITH MAXROWS = 1;\n1,a\n\(rest)"])
+        #expect(run.status == 2 && run.errors.contains("was skipped"))
+    }
+
+    @Test func rowsThatAreSkippedAfterMaxRowsAreCounted() throws {
+        let run = try run(["COPY ks.t FROM STDIN WITH MAXROWS = 1;\n1,a\n2,b;\n3,c\n"])
+        #expect(run.status == 0 && run.output.contains("end of the input: 2"))
+    }
+
     @Test func thePathOfStandardOutputGetsOnlyRows() throws {
         #expect(try run(["COPY ks.t TO '/dev/stdout';"], rows: [[[0, 0, 0, 1], nil]]).output == "1,\n")
     }
