@@ -312,9 +312,7 @@ package final class DamageMender: Sendable {
             }
         }
         // A source that has given tokens up meanwhile may have cleaned them up before it was asked.
-        guard let later = try? self.plan(file.table, lost), later.sources.elementsEqual(plan.sources, by: ==),
-            later.unstreamed == plan.unstreamed
-        else {
+        guard let later = try? self.plan(file.table, lost), later.hasSameSources(as: plan) else {
             attempt.obstacle = Interruption(description: "the ring changed while the data was being fetched")
             return nil
         }

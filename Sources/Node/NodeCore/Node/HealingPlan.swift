@@ -117,6 +117,13 @@ struct HealingPlan: Sendable {
         return runs.sorted { $0.key < $1.key }.map { ($0.key, TokenRanges($0.value)) }
     }
 
+    /// Whether the sources have not changed since an earlier plan. Equal lists do not prove that: a node can lose a range
+    /// and regain it.
+    func hasSameSources(as earlier: HealingPlan) -> Bool {
+        topology.epoch == earlier.topology.epoch && unstreamed == earlier.unstreamed
+            && sources.elementsEqual(earlier.sources, by: ==)
+    }
+
     /// What keeps the tokens from being complete; nil if nothing does. An obstacle that waiting can remove comes first.
     /// Unstreamed tokens do not hold up the others.
     ///

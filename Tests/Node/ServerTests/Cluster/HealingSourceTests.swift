@@ -52,6 +52,44 @@ import Testing
         }
     }
 
+    @Test func aSourceThatLosesAndRegainsARangeIsAskedAgain() throws {
+        try OperatedCluster.run(["a", "a", "a", "a"], replication: "3", settings: ["num_tokens": "1"]) { nodes in
+            func move(_ index: Int, to token: Int64) async throws {
+                _ = try await nodes.ring(at: index) { try await $0.move(to: [Token(token)]) }
+                try await nodes.settle(at: index)
+            }
+            func throttle(_ index: Int, _ rate: Int) async throws {
+                try await nodes[index].carryOut {
+                    await $0.parts.streams.source.setThroughput(bytesPerSecond: rate, interDatacenter: rate)
+                }
+            }
+            // Sources are asked in this order. The second replicates the negative tokens, the third the positive ones.
+            let sources = try [1, 2, 3].sorted { try nodes.id($0) < nodes.id($1) }
+            for (index, token) in zip([0] + sources, [0, 10, 20, Int64.max - 1]) { try await move(index, to: token) }
+            try await nodes.query("ALTER TABLE k.t ADD padding text")
+            var random = SeededGenerator(seed: 1)
+            let padding = String(decoding: random.bytes(2_000_000).map { 97 + $0 % 26 }, as: UTF8.self)
+            // This key has a positive token.
+            try await nodes.query("UPDATE k.t SET padding = '\(padding)' WHERE id = 7", at: 0, .all)
+            try await nodes.kill(sources[0])
+            try await nodes.fill(.quorum)
+            try await nodes.restart(sources[0])
+            for index in [sources[0], sources[2]] { try await throttle(index, 16_384) }
+            try await nodes.loseFiles(of: 0)
+            try await nodes.wait(10)
+            try await move(sources[2], to: -10)
+            try await nodes[sources[1]].command(.work, "/cleanup", [], from: nodes.cluster.clients)
+            try await throttle(sources[0], 0)
+            try await nodes.wait(10)
+            try await move(sources[2], to: .max - 1)
+            #expect(try nodes.isIncomplete(0))
+            try await throttle(sources[2], 0)
+            try await nodes.wait(60)
+            try await nodes.kill(sources[1])
+            #expect(try await nodes.count(.quorum) == OperatedCluster.rowCount)
+        }
+    }
+
     @Test func rangesThatWereHealedWithoutADeadNodeAreMarkedForRepair() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
             let dead = try nodes.id(2)
