@@ -76,6 +76,12 @@ package final class NodeReplica: Sendable {
                 }
                 return
             }
+            // Other replicas may purge a tombstone that covers this row. Self-healing allows for that only after a repair.
+            if let table = UUID(hint.mutation.span.bytes), let watermark = shard.repairWatermark?(table, token),
+                hint.createdMicroseconds / 1_000_000 < watermark
+            {
+                shard.missed?.note(table, token)
+            }
             // The partition may have moved while the hint waited.
             if !handover.isEmpty, handover[index].isForThisNode(hint) { handover[index].passOn(hint) }
         }

@@ -1,5 +1,6 @@
 import Administration
 import Cluster
+import Coordination
 import DataModel
 import Environment
 import Primitives
@@ -73,6 +74,23 @@ import Testing
             try await nodes.restart(0)
             try await nodes.wait(30)
             #expect(try await nodes.count(.all) == 0)
+        }
+    }
+
+    @Test(arguments: [false, true]) func aHintFromBeforeTheWatermarkAsksForAnotherRepair(isRepaired: Bool) throws {
+        try OperatedCluster.run(["a", "a"], replication: "2", settings: ["hinted_handoff_enabled": "true"]) { nodes in
+            let table = try table(nodes)
+            try await nodes[0].carryOut { await $0.parts.delivery.pause() }
+            await nodes[1].stop()
+            try await nodes.wait(15)
+            try await nodes.fill(.one)
+            try await nodes.restart(1)
+            let seconds: Int64 = nodes[1].machine.host.time.wallSeconds - (isRepaired ? 0 : 60)
+            try watermarks(nodes, 1).note(table, .minimum ... .maximum, repairedAtSeconds: seconds)
+            try await nodes[0].carryOut { await $0.parts.delivery.resume() }
+            try await nodes.wait(30)
+            #expect(try await nodes.count(at: 1, .nodeLocal) == OperatedCluster.rowCount)
+            #expect(nodes[1].running?.parts.repair.missed.contains(table, .minimum ... .maximum) == isRepaired)
         }
     }
 
