@@ -52,6 +52,14 @@ package final class RepairWatermarks: Sendable {
         cuts.change(table) { $0.set(tokens, to: seconds) }
     }
 
+    /// When this node took part in the repair that gave some tokens a watermark; nil if it has another one there.
+    package func cut(of table: UUID, _ tokens: ClosedRange<Token>, watermark: Int64) -> Int64? {
+        guard let own = known[table], own.smallest(in: tokens) == watermark, own.largest(in: tokens) == watermark,
+            let cut = cuts[table]?.smallest(in: tokens), cut >= watermark
+        else { return nil }
+        return cut
+    }
+
     /// When all of a range was last verified; `TokenSeconds.never` if it has no watermark.
     func verifiedAt(_ table: RepairTable, range: RingRange, nowSeconds: Int64) -> Int64 {
         let watermark: Int64 = watermark(table: table.id, range: range)

@@ -330,7 +330,7 @@ package final class DamageMender: Sendable {
         }
         let runs: [HealingProof.Run]? = table(file.table).map {
             plan.proof(
-                fetched, $0.purge, imported: parts.repair.watermarks.unrepairedImports(of: file.table),
+                fetched, of: $0, parts.repair.watermarks,
                 nowSeconds: parts.host.time.wallSeconds)
         }
         return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(Site(file)) })

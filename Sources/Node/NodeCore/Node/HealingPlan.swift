@@ -181,11 +181,10 @@ struct HealingPlan: Sendable {
     ///
     /// Only a replica's own watermark counts, and only where it is complete: it proves that this replica has every
     /// earlier write.
-    ///
-    /// - Parameter imported: see `RepairWatermarks.unrepairedImports`.
-    func proof(_ fetched: [NodeID: SalvagedRanges], _ purge: TombstonePurge, imported: TokenRanges, nowSeconds: Int64)
+    func proof(_ fetched: [NodeID: SalvagedRanges], of table: RepairTable, _ own: RepairWatermarks, nowSeconds: Int64)
         -> [HealingProof.Run]
     {
+        let purge: TombstonePurge = table.purge
         let graceStart: Int64 = purge.purgedBefore(nowSeconds: nowSeconds)
         var best = TokenSeconds()
         for (node, tokens) in sources {
@@ -197,11 +196,12 @@ struct HealingPlan: Sendable {
                 }
             }
         }
-        for tokens in imported.runs { best.set(tokens, to: TokenSeconds.never) }
+        for tokens in own.unrepairedImports(of: table.id).runs { best.set(tokens, to: TokenSeconds.never) }
         return best.seconds(in: .minimum ... .maximum).filter { $0.seconds > 0 }.map { tokens, seconds in
             let purged: Int64 = min(seconds, graceStart)
+            let cut: Int64 = own.cut(of: table.id, tokens, watermark: seconds) ?? purge.cut(ofWatermark: seconds)
             return HealingProof.Run(
-                tokens: tokens, purgedBeforeSeconds: purged, delaySeconds: purge.cut(ofWatermark: seconds) &- purged)
+                tokens: tokens, purgedBeforeSeconds: purged, delaySeconds: cut &- purged)
         }
     }
 

@@ -24,6 +24,10 @@ import Testing
             let table = try #require(repair.tables().first { $0.keyspace == "k" })
             let verified = repair.watermarks.verifiedAt(table, range: .wholeRing, nowSeconds: time.wallSeconds)
             #expect((start - 1...end).contains(verified))
+            let tokens = Token(1)...Token(1)
+            let watermark = repair.watermarks.watermark(table: table.id, tokens: tokens)
+            #expect(repair.watermarks.cut(of: table.id, tokens, watermark: watermark) == watermark + 3_600)
+            #expect(repair.watermarks.cut(of: table.id, tokens, watermark: watermark - 1) == nil)
         }
     }
 }
