@@ -164,9 +164,14 @@ extension RingOperations {
         if passed[change.id] ?? 0 < change.stepEpoch { return try await pass(change, in: metadata) }
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard let present = before.change(change.id) else { return nil }
-            if present.handedOver.isEmpty { return try before.dropping(change.id, after: change.stepEpoch) }
+            let plan: ChangePlan = ChangePlan(of: present, in: before, isAlive: self.isAlive)
+            if present.handedOver.isEmpty {
+                var after: ClusterMetadata = try before.dropping(change.id, after: change.stepEpoch)
+                plan.retainPending(in: &after)
+                return after
+            }
             var after: ClusterMetadata = try before.givingBack(change.id, after: change.stepEpoch)
-            ChangePlan(of: present, in: before, isAlive: self.isAlive).retainGivenBack(in: &after)
+            plan.retainGivenBack(in: &after)
             return after
         }
     }
