@@ -107,7 +107,13 @@ package final class RepairHistory: Sendable {
         let target: RepairTarget = range.target
         let name: String = target.range.description
         let isTried: Bool = state.withLock { state in
-            if range.failure == nil { state.repaired[name, default: []].insert(target.table.id) }
+            if range.failure == nil {
+                state.repaired[name, default: []].insert(target.table.id)
+            } else {
+                // It may have succeeded on its former replicas, in this repair or before it was resumed.
+                state.repaired[name]?.remove(target.table.id)
+                state.requested[name]?.insert(target.table.id)
+            }
             return state.failureCount < RepairHistory.failureLimit
         }
         guard isTried, let members = metadata.current else { return }

@@ -111,6 +111,23 @@ import Testing
         }
     }
 
+    @Test func aRangeThatFailedOnItsNewReplicasIsNotSuccessful() throws {
+        try drifted().run { cluster in
+            try await cluster.beginSlowRepair()
+            try await cluster.cql("ALTER KEYSPACE k WITH replication = \(Self.simple.replacing("2", with: "4"))")
+            try await cluster.clients.sleep(for: .seconds(10))
+            try await cluster.takeDown(3)
+            let report: JSONValue = try await cluster.look("/repairs")["repairs"].elements[0]
+            let failures: [String] = report["failures"].elements.map(\.plainText)
+            try #require(report["state"] == .string("failed"))
+            let rows: [String] = try await cluster.cql(
+                "SELECT successful_ranges FROM system_distributed.parent_repair_history", .quorum)
+            for range in try #require(rows.first).split(separator: "'") where range.hasPrefix("(") {
+                #expect(!failures.contains { $0.contains(range) })
+            }
+        }
+    }
+
     @Test func aCorruptCheckpointOnlyNeedsANewRepair() throws {
         try drifted().run { cluster in
             _ = try await cluster.operate("/repair/cluster", ["keyspace": "k"])
