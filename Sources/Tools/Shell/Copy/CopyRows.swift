@@ -13,6 +13,8 @@ struct BoundBytes: CQLEncodable {
 struct CopyRow: Sendable {
     let fields: [CSVField]
     let values: [BoundValue]
+    /// Whether a non-frozen list has elements. Writing the row twice with one timestamp would duplicate them.
+    let hasListElements: Bool
 
     var byteCount: Int {
         values.reduce(0) { sum, value in
@@ -52,6 +54,7 @@ struct CopyRows {
         }
         var bound: [BoundValue] = []
         bound.reserveCapacity(markers.count + 1)
+        var hasListElements: Bool = false
         for marker in markers {
             let bytes: [UInt8]?
             do {
@@ -62,6 +65,7 @@ struct CopyRows {
                 throw CopyValues.Fault(message: "\(error.message) (column \(marker.column.name)\(advice))")
             }
             if let bytes {
+                if marker.column.isNonFrozenList, bytes != CollectionValue.list([]) { hasListElements = true }
                 bound.append(.bytes(bytes))
             } else if marker.column.isCounter {
                 bound.append(.bytes([UInt8](repeating: 0, count: 8)))
@@ -77,7 +81,7 @@ struct CopyRows {
             let bytes: [UInt8] = withUnsafeBytes(of: timestamp.bigEndian) { [UInt8]($0) }
             bound.append(.bytes(bytes))
         }
-        return CopyRow(fields: fields, values: bound)
+        return CopyRow(fields: fields, values: bound, hasListElements: hasListElements)
     }
 
     /// Whether a line is a valid row, or begins a row with a line break in quotes.

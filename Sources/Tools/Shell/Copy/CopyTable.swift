@@ -18,6 +18,8 @@ struct CopyColumn: Comparable, Sendable {
     let kind: Kind
     let position: Int
     let isCounter: Bool
+    /// Only the schema says this: the protocol has one type for frozen and non-frozen lists.
+    var isNonFrozenList: Bool = false
 
     /// Compares bytes: names that are only canonically equivalent are different names.
     func isNamed(_ other: String) -> Bool { name.utf8.elementsEqual(other.utf8) }

@@ -66,7 +66,8 @@ extension ShellSession {
                 CopyColumn(
                     name: try row["column_name", as: String.self] ?? "", kind: CopyColumn.Kind(kind),
                     position: Int(try row["position", as: Int32.self] ?? 0),
-                    isCounter: try row["type", as: String.self] == "counter"))
+                    isCounter: try row["type", as: String.self] == "counter",
+                    isNonFrozenList: try row["type", as: String.self]?.hasPrefix("list<") == true))
         }
         return columns.sorted()
     }

@@ -44,16 +44,18 @@ private struct RowWriting: Sendable {
             let entries: [Driver.BatchStatement] = rows.map {
                 Driver.BatchStatement(statement, bound: $0.values)
             }
-            let error: (any Error)? = await error {
+            let error: (any Error)? = await error(writing: rows) {
                 _ = try await client.batch(entries, type: isCounter ? .counter : .unlogged, options: options)
             }
             guard let error else { return [] }
             // Counters that have been added to perhaps must not be added to again.
-            if isCounter || stop.isMade { return rows.map { (fields: $0.fields, error: error) } }
+            if isCounter || stop.isMade || mayDuplicateElements(of: rows, after: error) {
+                return rows.map { (fields: $0.fields, error: error) }
+            }
         }
         var failures: [(fields: [CSVField], error: any Error)] = []
         for (index, row) in rows.enumerated() {
-            let error: (any Error)? = await error {
+            let error: (any Error)? = await error(writing: [row]) {
                 _ = try await client.execute(
                     statement, values: row.values.map { BoundBytes(value: $0) }, options: options)
             }
@@ -66,7 +68,7 @@ private struct RowWriting: Sendable {
     }
 
     /// Tries again while the server has too much to do; the error of the last attempt, nil when one succeeded.
-    private func error(_ attempt: () async throws -> Void) async -> (any Error)? {
+    private func error(writing rows: [CopyRow], _ attempt: () async throws -> Void) async -> (any Error)? {
         var count = 1
         while true {
             do {
@@ -74,10 +76,19 @@ private struct RowWriting: Sendable {
                 return nil
             } catch {
                 guard count < attemptLimit, !stop.isMade, isWorthAnotherAttempt(error) else { return error }
+                if mayDuplicateElements(of: rows, after: error) { return error }
                 let pause: Duration = .milliseconds(50 << min(count, 6))
                 guard (try? await time.sleep(for: pause)) != nil else { return error }
                 count += 1
             }
+        }
+    }
+
+    /// Whether the rows have list elements that may have been written despite the error.
+    private func mayDuplicateElements(of rows: [CopyRow], after error: any Error) -> Bool {
+        switch error {
+        case CQLError.invalid, CQLError.unavailable, CQLError.overloaded: false
+        default: rows.contains(where: \.hasListElements)
         }
     }
 

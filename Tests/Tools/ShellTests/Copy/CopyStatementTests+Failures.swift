@@ -1,3 +1,4 @@
+import CQL
 import DataModel
 import Synchronization
 import Testing
@@ -23,6 +24,16 @@ extension CopyStatementTests {
     func theStatementAfterTheRowsIsExecuted(rest: String) throws {
         let run = try run(["COPY ks.t FROM STDIN WITH \(rest)\nCOPY ks.t FROM STDIN;\n3,c\n\\.\n"])
         #expect(keysAndTexts(run.log) == ["1 a", "3 c"])
+    }
+
+    @Test(arguments: [(true, "[7]", 1), (true, "[]", 2), (true, "", 2), (false, "[7]", 2)])
+    func aTimeoutIsNotRetriedIfThatCouldDuplicateListElements(isMultiCell: Bool, list: String, attempts: Int) throws {
+        let run = try run(
+            ["COPY ks.t FROM '/a' WITH MAXATTEMPTS = 2 AND ERRFILE = 'e';"], files: ["/a": "1,\(list)\n"],
+            valueType: .list(.int, isMultiCell: isMultiCell),
+            refusal: .writeTimeout(.simple, .all, received: 1, required: 2), refusing: { _ in true })
+        #expect(run.log.executed.withLock { $0.count } == attempts)
+        #expect(try run.files.read("e") == Array("1,\(list)\n".utf8))
     }
 
     @Test func theErrorFileCanBeImportedWithTheSameEncoding() throws {

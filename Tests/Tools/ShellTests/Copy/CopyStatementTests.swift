@@ -20,12 +20,13 @@ import Testing
         stored: FakeFiles = FakeFiles(), rows: [[[UInt8]?]] = [], interruptedAt interruption: Int? = nil,
         isTerminal: Bool = false,
         isEndless: Bool = false, keyType: CQLType = .int, statements: String? = nil,
+        valueType: CQLType = .text, refusal: CQLError = .invalid(message: "no"),
         refusing: @escaping @Sendable ([[UInt8]?]) -> Bool = { _ in false }
     ) throws -> (status: Int32, output: String, errors: String, files: FakeFiles, log: Log) {
         let log = Log()
         let terminal = FakeTerminal(script, isTerminal: isTerminal, interruptsAtEnd: isEndless)
         var behaviour = FakeBehaviour()
-        behaviour.markerTypes = [keyType, .text, .bigint]
+        behaviour.markerTypes = [keyType, valueType, .bigint]
         behaviour.partitionKeyIndexes = [0]
         behaviour.answer = { request in
             if request.text.contains("system_schema.columns") {
@@ -36,7 +37,7 @@ import Testing
                         (name: "type", type: .text),
                     ],
                     [
-                        [text("v"), text("regular"), int(-1), text("text")],
+                        [text("v"), text("regular"), int(-1), text(valueType.cqlName)],
                         [text("k"), text("partition_key"), int(0), text("int")],
                     ])
             }
@@ -54,7 +55,7 @@ import Testing
                 return executed.count
             }
             if count == interruption { terminal.interrupt() }
-            return refusing(request.values) ? .error(.invalid(message: "no")) : .void
+            return refusing(request.values) ? .error(refusal) : .void
         }
         let fake = try FakeWorld(behaviour)
         var options = ShellOptions()
