@@ -78,7 +78,7 @@ extension ShellSession {
         errorPlace = first.place
         switch first.answer.result.withLock({ $0 }) {
         case .success(let result): showWarnings(result.warnings)
-        case .failure(CQLError.overloaded): await runAlone(first)
+        case .failure(CQLError.overloaded) where StatementOrder.mayBeResent(first.text): await runAlone(first)
         case .failure(let error): await complain(error, of: first.text)
         case nil: complain(ErrorText.text(CancellationError()))
         }

@@ -21,6 +21,13 @@ package enum StatementOrder {
         }
     }
 
+    /// Whether a free statement may be sent again after Overloaded. A batch or an IN may have written some of its
+    /// partitions, and writing a list twice with one timestamp duplicates its elements.
+    static func mayBeResent(_ text: String) -> Bool {
+        let words: [Substring] = text.uppercased().split { !$0.isLetter }
+        return !text.contains("[") || words.first == "INSERT" || words.first != "BEGIN" && !words.contains("IN")
+    }
+
     private static func isFree(_ modification: Modification) -> Bool {
         switch modification {
         case .insert(let insert): !insert.ifNotExists

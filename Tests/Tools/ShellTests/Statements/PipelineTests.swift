@@ -82,6 +82,14 @@ import Testing
         #expect(run.log.timestamps.last == run.log.timestamps[2])
     }
 
+    @Test(arguments: [
+        ("UPDATE t SET l = [1] WHERE k = 1;", 2), ("UPDATE t SET l = [1] WHERE k IN (1, 2);", 1),
+        ("BEGIN UNLOGGED BATCH INSERT INTO t (k, l) VALUES (1, [1]); APPLY BATCH;", 1),
+    ])
+    func listsOfSeveralPartitionsAreNotSentAgain(text: String, attempts: Int) throws {
+        #expect(try run(text) { _ in .error(.overloaded(message: "busy")) }.log.texts.count == attempts)
+    }
+
     @Test func aLostConnectionFailsWhatWasOnItsWayAndIsMadeAnew() throws {
         let run = try self.run(insertions(3).map { $0 + ";\n" }.joined() + "SELECT * FROM t;") { request in
             if request.text.hasSuffix("1)") { return .hangUp }
