@@ -40,6 +40,8 @@ package final class RepairHistory: Sendable {
     private let host: Host
     private let local: NodeID
     private let isKept: Bool
+    /// When the repair began.
+    private let placementEpoch: UInt64?
     private let state = Mutex(State())
 
     /// What only looks leaves no history.
@@ -48,6 +50,7 @@ package final class RepairHistory: Sendable {
         self.metadata = parts.metadata
         self.host = parts.host
         self.local = NodeID(parts.local.hostID)
+        self.placementEpoch = parts.metadata.current?.placementEpoch
         self.isKept = !options.manner.isPreview
     }
 
@@ -78,11 +81,12 @@ package final class RepairHistory: Sendable {
     /// All of it has ended.
     package func finish(_ report: RepairReport) async {
         guard isKept else { return }
-        // A range is successful only once all its tables are repaired.
+        // A range is successful only once all its tables are repaired, on its present replicas.
+        let hasSameReplicas: Bool = metadata.current?.placementEpoch == placementEpoch
         let ended: State = state.withLock { $0 }
         let repaired: Set<String> = Set(
             ended.repaired.filter { range, tables in
-                report.state == .completed || ended.requested[range]?.isSubset(of: tables) == true
+                report.state == .completed || hasSameReplicas && ended.requested[range]?.isSubset(of: tables) == true
             }.keys)
         let finishedAt: Int64 = report.startedAtMicroseconds + report.durationMilliseconds * 1_000
         let common: [TermValue] = [RepairHistory.time(finishedAt), RepairHistory.texts(repaired)]
@@ -110,7 +114,7 @@ package final class RepairHistory: Sendable {
             if range.failure == nil {
                 state.repaired[name, default: []].insert(target.table.id)
             } else {
-                // It may have succeeded on its former replicas, in this repair or before it was resumed.
+                // It may have succeeded before the repair was resumed.
                 state.repaired[name]?.remove(target.table.id)
                 state.requested[name]?.insert(target.table.id)
             }
