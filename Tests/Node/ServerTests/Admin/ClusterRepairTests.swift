@@ -118,13 +118,10 @@ import Testing
             try await cluster.clients.sleep(for: .seconds(10))
             try await cluster.takeDown(3)
             let report: JSONValue = try await cluster.look("/repairs")["repairs"].elements[0]
-            let failures: [String] = report["failures"].elements.map(\.plainText)
             try #require(report["state"] == .string("failed"))
             let rows: [String] = try await cluster.cql(
                 "SELECT successful_ranges FROM system_distributed.parent_repair_history", .quorum)
-            for range in try #require(rows.first).split(separator: "'") where range.hasPrefix("(") {
-                #expect(!failures.contains { $0.contains(range) })
-            }
+            #expect(rows.count == 1 && !rows[0].contains("("), "\(rows)")
         }
     }
 
