@@ -147,9 +147,11 @@ struct CopyBatch {
     mutating func add(_ row: CopyRow) -> [CopyRow]? {
         let size: Int = row.byteCount
         let isSame: Bool = rows.last.map { source.isSamePartition($0, row) } ?? false
+        // A batch of several partitions can be refused after some were written, and lists must not be written twice.
+        let limit: Int = row.hasListElements || rows.contains(where: \.hasListElements) ? 1 : partitionLimit
         let isFull: Bool =
             rows.count >= CopyBatch.rowLimit || byteCount + size > CopyBatch.byteLimit
-            || !isSame && partitionCount >= partitionLimit
+            || partitionCount + (isSame ? 0 : 1) > max(limit, 1)
         let full: [CopyRow]? = isFull && !rows.isEmpty ? take() : nil
         if !isSame || rows.isEmpty { partitionCount += 1 }
         rows.append(row)

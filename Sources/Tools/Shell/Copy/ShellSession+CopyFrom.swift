@@ -87,9 +87,8 @@ private struct RowWriting: Sendable {
     /// Whether the rows have list elements that may have been written despite the error.
     private func mayDuplicateElements(of rows: [CopyRow], after error: any Error) -> Bool {
         switch error {
-        case CQLError.invalid: false
-        // A batch can be refused after some of its partitions were written.
-        case CQLError.unavailable where rows.count == 1, CQLError.overloaded where rows.count == 1: false
+        // `CopyBatch` keeps such rows to one partition, which these errors refuse as a whole.
+        case CQLError.invalid, CQLError.unavailable, CQLError.overloaded: false
         default: rows.contains(where: \.hasListElements)
         }
     }

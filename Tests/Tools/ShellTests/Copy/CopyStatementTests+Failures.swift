@@ -193,6 +193,15 @@ extension CopyStatementTests {
         #expect(run.status == 0 && run.output.contains("end of the input: 2"))
     }
 
+    @Test func aRefusedPartitionNeitherFailsNorRepeatsTheListsOfOthers() throws {
+        let run = try run(
+            ["COPY ks.t FROM '/a' WITH MAXATTEMPTS = 2 AND ERRFILE = 'e';"], files: ["/a": "1,[7]\n2,[7]\n3,[7]\n"],
+            valueType: .list(.int, isMultiCell: true), refusal: .overloaded(message: "busy"),
+            refusing: { $0[0] == [0, 0, 0, 2] })
+        #expect(run.log.executed.withLock { $0.compactMap { $0[0]?.last }.sorted() } == [1, 2, 2, 3])
+        #expect(try run.files.read("e") == Array("2,[7]\n".utf8))
+    }
+
     @Test func thePathOfStandardOutputGetsOnlyRows() throws {
         #expect(try run(["COPY ks.t TO '/dev/stdout';"], rows: [[[0, 0, 0, 1], nil]]).output == "1,\n")
     }
