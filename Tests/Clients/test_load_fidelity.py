@@ -301,6 +301,32 @@ def test_the_rows_of_distinct_keys_follow_the_partition_number(node, session, ne
     assert rows("cassandra") == rows("martlet")
 
 
+@pytest.mark.parametrize("generator", ["martlet", "cassandra"])
+@pytest.mark.parametrize(
+    "clustering, values, numbers",
+    [
+        ("cluster: fixed(1)", "v int,", "5..9"),
+        ("cluster: fixed(3)", "v int,", "5..9"),
+        ("cluster: fixed(10), population: seq(1..400)", "v int,", "1..1"),
+        ("cluster: fixed(200), population: seq(1..200)", "", "1..1"),
+    ],
+)
+def test_a_table_keeps_its_row_layout(node, session, new_table, tmp_path, generator, clustering, values, numbers):
+    """With a fixed key, the martlet generator writes what the cassandra generator of release 1.8 wrote."""
+    table = new_table(f"k bigint, c bigint, {values} PRIMARY KEY (k, c)")
+    rest = f"""columnspec: [{{name: k, population: fixed(1)}}, {{name: c, {clustering}}}]
+queries: {{one: {{cql: 'SELECT * FROM {table} WHERE k = ? AND c = ?', fields: samerow}}}}"""
+    command = f"user profile={profile(tmp_path, table, rest)} n=20"
+    stress(node, f"{command} ops(insert=1) -pop seq={numbers} generator={generator}")
+    written = row_count(session, table)
+    output = stress(node, f"{command} ops(one=1) -pop seq={numbers}")
+    assert "found no row" not in output
+    assert ("row layout" in output) == (generator == "martlet")
+    stress(node, f"{command} ops(insert=1) -pop seq={numbers}")
+    assert row_count(session, table) == written
+    assert "row layout" not in stress(node, f"{command} ops(insert=1) truncate=once -pop seq={numbers}")
+
+
 def test_every_thread_follows_a_rising_ramp(node):
     done = bench(node, "write", "--rate", "0.001..200", "--threads", 4, "--warmup", "0s", "--duration", "1s")
     assert done["requests"] + done["backlog"] >= 95

@@ -13,7 +13,7 @@ struct LoadSchema: Sendable {
         for given in plan.profiles {
             let profile: LoadProfile = try await make(given)
             try await checkGenerator(profile)
-            parts.append(ProfileWorkload(profile, plan, columns: try await columns(profile.keyspace, profile.table)))
+            parts.append(try await part(for: profile))
         }
         if let first = parts.first { return try first.workload(with: Array(parts.dropFirst())) }
         var plan: BenchPlan = self.plan
@@ -105,6 +105,29 @@ struct LoadSchema: Sendable {
     /// Takes a name as it is written if that exists, and otherwise as CQL reads it.
     private static func spelling(of name: String, among known: [String]) -> String {
         [name, name.lowercased(), name.filter { $0 != "\"" }].first(where: known.contains) ?? name
+    }
+
+    /// Returns a profile's workload in the row layout that its table has.
+    private func part(for profile: LoadProfile) async throws -> ProfileWorkload {
+        let columns: [TableColumn] = try await columns(profile.keyspace, profile.table)
+        var current: ProfileWorkload = ProfileWorkload(profile, plan, columns: columns)
+        if plan.truncates { return current }
+        var legacy: ProfileWorkload = ProfileWorkload(profile, plan, columns: columns, hasLegacyLayout: true)
+        legacy.layoutWarnings = [
+            "\(profile.table) has the row layout of release 1.8, so this run uses it too. Partitions may not have the "
+                + "size that cluster specifies until you truncate the table."
+        ]
+        do {
+            let probe: RowLayoutProbe = RowLayoutProbe(current: current, legacy: legacy, plan, control: control)
+            if try await probe.findsLegacyRows() { return legacy }
+        } catch let error where error is CQLError || error is ClientError {
+            // The run itself may still work, for example for a role that can only write.
+            current.layoutWarnings = [
+                "The row layout of \(profile.table) could not be checked, so rows written by release 1.8 may not be "
+                    + "found: \((error as? CQLError)?.message ?? "\(error)")"
+            ]
+        }
+        return current
     }
 
     /// Refuses to read a predefined table whose keys come from another generator.

@@ -6,14 +6,18 @@ struct ProfileWorkload {
     private let profile: LoadProfile
     private let plan: BenchPlan
     private let columns: [TableColumn]
-    private let shape: PartitionShape
+    let shape: PartitionShape
+    var layoutWarnings: [String] = []
 
-    init(_ profile: LoadProfile, _ plan: BenchPlan, columns: [TableColumn]) {
+    /// - Parameter hasLegacyLayout: see `RowLayoutProbe`.
+    init(_ profile: LoadProfile, _ plan: BenchPlan, columns: [TableColumn], hasLegacyLayout: Bool = false) {
         self.profile = profile
         self.plan = plan
         self.columns = columns
         var keys: [StressValues] = []
-        if profile.standardTable == nil, let multiplier = plan.generator.multiplier(revisitCount: plan.revisitCount) {
+        if !hasLegacyLayout, profile.standardTable == nil,
+            let multiplier = plan.generator.multiplier(revisitCount: plan.revisitCount)
+        {
             keys = columns.filter { $0.kind == "partition_key" }.map { key in
                 // The type does not affect which partition numbers share a key.
                 StressValues(
@@ -53,8 +57,30 @@ struct ProfileWorkload {
             name: "user " + all.map(\.profile.table).joined(separator: ", "), schema: [], keyspace: profile.keyspace,
             table: profile.table, usesKeyspace: true, filling: filling, operations: operations,
             needsRows: operations.contains { $0.answer.isRows }, population: plan.population, shape: shape,
-            warnings: all.flatMap { $0.warnings + $0.shapeWarnings },
+            warnings: all.flatMap { $0.warnings + $0.shapeWarnings + $0.layoutWarnings },
             truncations: plan.truncates ? all.map(\.truncation) : [])
+    }
+
+    /// Whether any clustering column takes consecutive values of a `seq` population.
+    var hasConsecutiveValues: Bool {
+        columns.contains { column in
+            guard case .clustering(let values, let level, _, _) = source(column.name, .bigint) else { return false }
+            return profile.columns[column.name]?.population.isSequence == true
+                && shape.isConsecutive(values, level: level)
+        }
+    }
+
+    /// Reads one row: its primary key, then the regular columns other than counters.
+    var rowSelection: String {
+        let keys: [String] = names("partition_key") + names("clustering")
+        let others: [String] = columns.contains { $0.type == "counter" } ? [] : names("regular")
+        return "SELECT \((keys + others).joined(separator: ", ")) FROM \(CQLIdentifier.quoted(profile.table)) WHERE "
+            + keys.map { "\($0) = ?" }.joined(separator: " AND ")
+    }
+
+    /// Returns what an insert writes to these columns.
+    func values(of columns: [ColumnSpecification]) -> [MarkerValue] {
+        columns.map { MarkerValue(source($0.name, $0.type), type: $0.type) }
     }
 
     private var truncation: String {

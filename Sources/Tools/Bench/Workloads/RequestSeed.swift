@@ -32,6 +32,7 @@ struct PartitionShape: Sendable {
 
     /// Whether all partitions have one row.
     var isSingle: Bool { levels.isEmpty }
+    var hasSharedKeys: Bool { sharedKeys != nil }
     var greatestRowCount: Double { levels.reduce(1) { $0 * Double($1.most) } }
 
     /// Returns what a partition's rows are derived from. With a small population, many numbers have the same key.
@@ -62,9 +63,13 @@ struct PartitionShape: Sendable {
             for deeper in (level + 1)..<levels.count { path /= valueCount(deeper, seed.row) }
         }
         let start: UInt64 = scattered(origin(of: seed.row))
-        let isConsecutive: Bool = usesSequences && !isSingle && values.repeatsOften(inDraws: levels[level].most)
-        values.write(
-            start &+ path &* 31 &+ UInt64(level), position: isConsecutive ? (start >> 1) &+ path : nil, to: &writer)
+        let position: UInt64? = isConsecutive(values, level: level) ? (start >> 1) &+ path : nil
+        values.write(start &+ path &* 31 &+ UInt64(level), position: position, to: &writer)
+    }
+
+    /// Whether a clustering column takes consecutive values, provided that its population is a `seq`.
+    func isConsecutive(_ values: ColumnValues, level: Int) -> Bool {
+        usesSequences && !isSingle && values.repeatsOften(inDraws: levels[level].most)
     }
 }
 
