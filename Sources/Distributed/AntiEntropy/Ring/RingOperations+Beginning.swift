@@ -105,8 +105,8 @@ extension RingOperations {
             change.uncleared = Set(uncleared + released).sorted()
             begun.set(change)
             begun.keepLiveVoters(of: before, isAlive: self.isAlive)
-            if change.kind == .leave || change.kind == .move {
-                // The node gives up its vote. Without a majority, the change could neither end nor be aborted.
+            if change.kind == .leave || change.kind == .move || change.kind == .remove && !change.isForced {
+                // The voters may change. Without a majority, the change could neither end nor be aborted.
                 let down: [NodeID] = begun.voters.filter { !self.isAlive($0) }
                 if begun.voters != before.voters, begun.hasLostMajority(without: Set(down)) {
                     throw RingFailure.noBarrier(down)

@@ -156,7 +156,9 @@ extension RingOperations {
         let down: [NodeID] = drivenThroughout.contains(change.id) ? members.filter { !isAlive($0) } : members
         let bypassed: Set<NodeID> = bypassed[change.id, default: []].union(down)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
-            try before.ending(change.id, after: change.stepEpoch, bypassed: bypassed)
+            var after: ClusterMetadata = try before.ending(change.id, after: change.stepEpoch, bypassed: bypassed)
+            after.keepLiveVoters(of: before, isAlive: self.isAlive)
+            return after
         }
     }
 
@@ -168,6 +170,7 @@ extension RingOperations {
             if present.handedOver.isEmpty {
                 var after: ClusterMetadata = try before.dropping(change.id, after: change.stepEpoch)
                 plan.retainPending(in: &after)
+                after.keepLiveVoters(of: before, isAlive: self.isAlive)
                 return after
             }
             var after: ClusterMetadata = try before.givingBack(change.id, after: change.stepEpoch)

@@ -64,7 +64,11 @@ extension RingOperations {
 
 extension ClusterMetadata {
     /// When fewer voters remain than there were, gives their seats to those that are up: the others could be a majority.
+    /// If most of the new voters are still down, prefers any live member, as far as datacenters and racks leave a choice.
     mutating func keepLiveVoters(of before: ClusterMetadata, isAlive: (NodeID) -> Bool) {
         if voters.count < before.voters.count { voters = chosenVoters(preferring: before.voters.filter(isAlive)) }
+        guard voters != before.voters, voters.count(where: isAlive) < majority else { return }
+        let preferred: [NodeID] = chosenVoters(preferring: survivors([]).filter(isAlive))
+        if preferred.count(where: isAlive) >= majority { voters = preferred }
     }
 }

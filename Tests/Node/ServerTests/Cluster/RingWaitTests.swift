@@ -57,4 +57,29 @@ import Testing
             try await nodes.query("ALTER TABLE k.t ADD w int")
         }
     }
+
+    /// The sixth node raises the number of voters from three to five.
+    @Test func aJoinDoesNotPassTheMajorityToNodesThatAreDown() throws {
+        try OperatedCluster.run(["a", "a", "b", "b", "b", "b"], running: 5, replication: "'a': 1") { nodes in
+            try await nodes.kill(2, 3, 4)
+            try await nodes[5].start()
+            try await nodes.wait(20)
+            try await nodes.query("ALTER TABLE k.t ADD w int")
+        }
+    }
+
+    /// Five nodes have one voter in each of three datacenters.
+    @Test func aRemovalDoesNotPassTheMajorityToNodesThatAreDown() throws {
+        try OperatedCluster.run(["a", "a", "a", "b", "c", "a"], replication: "'a': 3") { nodes in
+            let voters = try #require(nodes[0].running?.parts.metadata.current).voters
+            let index = try #require(try (0..<6).first { !voters.contains(try nodes.id($0)) })
+            let (dead, down) = (try nodes.id(index), [try nodes.id(3), try nodes.id(4)].sorted())
+            try await nodes.kill(index, 3, 4)
+            await #expect(throws: RingFailure.noBarrier(down)) { try await nodes.ring { try await $0.remove(dead) } }
+            try await nodes.query("ALTER TABLE k.t ADD w int")
+            for node in down + [dead] {
+                #expect(try await nodes.ring { try await $0.end(of: $0.remove(node)) } == .done)
+            }
+        }
+    }
 }
