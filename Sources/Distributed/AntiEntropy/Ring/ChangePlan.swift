@@ -106,15 +106,15 @@ package struct ChangePlan: Sendable {
     /// Has the new replicas retain the ranges that an abort returns to replicas of which most are down. If those are lost,
     /// nobody else need have the rows.
     func retainGivenBack(in metadata: inout ClusterMetadata) {
-        retain(change.handedOver, in: &metadata) { _, move in areMostDown(move.before) }
+        retain(change.handedOver, isPartial: false, in: &metadata) { _, move in areMostDown(move.before) }
     }
 
-    /// Has the live pending replicas retain their ranges when a change is aborted because of a dead node, and the rest of a
-    /// quorum with which they acknowledged writes may be down. They normally regain the ranges in the changes that follow.
+    /// Has the live pending replicas retain their ranges when a change is aborted, and the rest of a quorum with which they
+    /// acknowledged writes may be down.
     func retainPending(in metadata: inout ClusterMetadata) {
-        let beginsAgain: Bool = change.target.map(metadata.queuedReplications.contains) == true
-        guard beginsAgain || (change.kind == .leave || change.kind == .move) && !isAlive(change.node) else { return }
-        retain(.wholeRing, in: &metadata) { node, move in
+        let hasDied: Bool = (change.kind == .leave || change.kind == .move) && !isAlive(change.node)
+        guard change.kind == .replication || hasDied else { return }
+        retain(.wholeRing, isPartial: true, in: &metadata) { node, move in
             let datacenter: String? = topology.member(node)?.datacenter
             let near: [NodeID] = move.before.filter { topology.member($0)?.datacenter == datacenter }
             return isAlive(node) && (areMostDown(move.before) || areMostDown(near))
@@ -124,7 +124,8 @@ package struct ChangePlan: Sendable {
     private func areMostDown(_ nodes: [NodeID]) -> Bool { nodes.count(where: isAlive) * 2 < nodes.count }
 
     private func retain(
-        _ tokens: RangeSet, in metadata: inout ClusterMetadata, where isNeeded: (_ gainer: NodeID, RangeMove) -> Bool
+        _ tokens: RangeSet, isPartial: Bool, in metadata: inout ClusterMetadata,
+        where isNeeded: (_ gainer: NodeID, RangeMove) -> Bool
     ) {
         guard metadata.formats >= .replicationChanges else { return }
         for group in groups {
@@ -137,7 +138,7 @@ package struct ChangePlan: Sendable {
                 let needed: RangeSet = RangeSet(ranges).intersection(tokens)
                 for name in metadata.keyspacesWithData(among: group.keyspaces) {
                     let kept: RangeSet = needed.subtracting(metadata.gainedRanges(of: name, by: node))
-                    metadata.retained[name, node].unstreamed = metadata.retained[name, node].unstreamed.union(kept)
+                    metadata.retained[name, node].addUnstreamed(kept, isPartial: isPartial)
                 }
             }
         }

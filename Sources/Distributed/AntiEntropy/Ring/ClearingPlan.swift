@@ -26,7 +26,7 @@ struct ClearingPlan {
             let ranges: RangeSet = RangeSet(moves.map(\.range))
             let unfetched: [RangeMove] = moves.filter { skipsStreams || plan.lost.isSuperset(of: $0.before) }
             let unconfirmed: RangeSet = RangeSet(
-                group.keyspaces.flatMap { begun.retained[$0, node].unconfirmed.ranges })
+                group.keyspaces.flatMap { begun.retained[$0, node].deletable.ranges })
             gained = gained.union(ranges)
             stale = stale.union(unconfirmed.intersection(ranges))
             urgent = urgent.union(unconfirmed.intersection(RangeSet(unfetched.map(\.range))))
@@ -41,7 +41,7 @@ struct ClearingPlan {
     private static func spared(by node: NodeID, in metadata: ClusterMetadata) -> RangeSet {
         guard metadata.retained.entries.keys.contains(where: { $0.node == node }) else { return RangeSet() }
         return metadata.ranges(ownedBy: node).reduce(RangeSet()) { spared, owned in
-            spared.union(metadata.retained[owned.key, node].unconfirmed.subtracting(owned.value))
+            spared.union(metadata.retained[owned.key, node].deletable.subtracting(owned.value))
         }
     }
 }

@@ -109,7 +109,7 @@ extension RingOperations {
             var after: ClusterMetadata = before
             for name in before.keyspaces(unstreamedAt: local) where keyspaces?.contains(name) ?? true {
                 guard !before.isChangingReplication(of: name) else { throw RingFailure.interrupted }
-                after.retained[name, local].unstreamed = RangeSet()
+                after.retained[name, local].subtract(before.retained[name, local].unstreamed)
             }
             return after.retained == before.retained ? nil : after
         }
@@ -206,7 +206,7 @@ struct RebuildPlan: Sendable {
     {
         metadata.retained.entries.contains { key, entry in
             key.keyspace == keyspace && !placed.replicas.contains(key.node)
-                && !entry.unconfirmed.intersection(RangeSet([placed.range])).isEmpty
+                && !entry.deletable.intersection(RangeSet([placed.range])).isEmpty
         }
     }
 

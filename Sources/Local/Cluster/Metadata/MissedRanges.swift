@@ -85,7 +85,7 @@ extension ClusterMetadata {
         for keyspace in keyspacesWithData(among: keyspaces) {
             var entry: RetainedRanges.Entry = retained[keyspace, node]
             // Rows that it never streamed away may be nowhere else.
-            entry.unconfirmed = entry.unconfirmed.union(ranges).subtracting(entry.unstreamed)
+            entry.unconfirmed = entry.unconfirmed.union(ranges).subtracting(entry.unstreamed.intersection(ranges))
             retained[keyspace, node] = entry
             missed[keyspace, node] = missed[keyspace, node].union(ranges)
         }

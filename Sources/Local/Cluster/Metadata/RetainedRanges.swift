@@ -23,6 +23,17 @@ package struct RetainedRanges: Hashable, Sendable {
 
         package var isEmpty: Bool { unstreamed.isEmpty && unconfirmed.isEmpty }
 
+        /// The unstreamed ranges of which the node was only a pending replica, so it may lack older rows. They are in both lists.
+        package var partial: RangeSet { unstreamed.intersection(unconfirmed) }
+
+        /// The ranges that `nodetool cleanup` deletes without `--force`.
+        package var deletable: RangeSet { unconfirmed.subtracting(unstreamed) }
+
+        package mutating func addUnstreamed(_ ranges: RangeSet, isPartial: Bool) {
+            if isPartial { unconfirmed = unconfirmed.union(ranges.subtracting(unstreamed)) }
+            unstreamed = unstreamed.union(ranges)
+        }
+
         package mutating func subtract(_ ranges: RangeSet) {
             unstreamed = unstreamed.subtracting(ranges)
             unconfirmed = unconfirmed.subtracting(ranges)

@@ -10,7 +10,8 @@ import Storage
 /// quorum that this node was part of, or when all replicas have answered and one of them is complete.
 ///
 /// Former replicas that never streamed the tokens away are asked too. For tokens that this node has only just gained, they
-/// stand in for a complete replica: several changes without streaming may have left none.
+/// stand in for a complete replica: several changes without streaming may have left none. A node that was only a pending
+/// replica does not stand in.
 struct HealingPlan: Sendable {
     /// Why lost tokens cannot be declared complete.
     enum Obstacle: Error, Equatable {
@@ -22,8 +23,8 @@ struct HealingPlan: Sendable {
         case onlyReplica
     }
 
-    /// A node, and the tokens that it has.
-    typealias Holder = (node: NodeID, tokens: TokenRanges)
+    /// A node, and the tokens that it retains. It may lack older rows of those in `partial`.
+    typealias Holder = (node: NodeID, tokens: TokenRanges, partial: TokenRanges)
 
     /// Lost tokens that have the same replicas.
     private struct Piece {
@@ -76,9 +77,9 @@ struct HealingPlan: Sendable {
                     return !set.isHandedOver && set.transition?.strategy.factor(in: datacenter) == 0
                         && !topology.members(in: datacenter).contains { $0.id == local || isAlive($0.id) }
                 }
-                let former: [Holder] = keepers.compactMap { node, kept -> Holder? in
+                let former: [Holder] = keepers.compactMap { node, kept, partial -> Holder? in
                     let common = TokenRanges(tokens.runs.flatMap { kept.clamped(to: $0).runs })
-                    return node == local || givenUp.contains(node) || common.isEmpty ? nil : (node, common)
+                    return node == local || givenUp.contains(node) || common.isEmpty ? nil : (node, common, partial)
                 }
                 pieces.append(
                     Piece(
@@ -108,11 +109,11 @@ struct HealingPlan: Sendable {
     }
 
     /// The other replicas and the keepers in ascending order, each with the lost tokens that it has.
-    var sources: [Holder] {
+    var sources: [(node: NodeID, tokens: TokenRanges)] {
         var runs: [NodeID: [ClosedRange<Token>]] = [:]
         for piece in pieces {
             for node in piece.replicas where node != local { runs[node, default: []] += piece.tokens.runs }
-            for (node, tokens) in piece.keepers { runs[node, default: []] += tokens.runs }
+            for (node, tokens, _) in piece.keepers { runs[node, default: []] += tokens.runs }
         }
         return runs.sorted { $0.key < $1.key }.map { ($0.key, TokenRanges($0.value)) }
     }
@@ -152,9 +153,9 @@ struct HealingPlan: Sendable {
                 missing.formUnion(piece.keepers.map(\.node).filter { isLocal($0) && lacking[$0] == nil })
             }
             if isGained, !incomplete.isEmpty {
-                for (node, tokens) in piece.keepers {
+                for (node, tokens, partial) in piece.keepers {
                     if lacking[node] == nil { missing.insert(node) }
-                    whole = whole.union(TokenRanges(HealingPlan.complete(tokens, lacking[node])))
+                    whole = whole.union(TokenRanges(HealingPlan.complete(tokens, lacking[node]?.union(partial))))
                 }
             }
             if others.isEmpty {

@@ -115,8 +115,9 @@ extension NodeStart {
                 gossip: data.gossip, givenUp: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
                 keepers: { [metadata = streams.metadata] keyspace in
                     guard let current = metadata.current else { return [] }
-                    return current.members.map {
-                        ($0.id, TokenRanges(current.retained[keyspace, $0.id].unstreamed.ranges))
+                    return current.members.map { member in
+                        let entry: RetainedRanges.Entry = current.retained[keyspace, member.id]
+                        return (member.id, TokenRanges(entry.unstreamed.ranges), TokenRanges(entry.partial.ranges))
                     }
                 },
                 hasMissedRanges: { [metadata = streams.metadata, local = streams.local] in

@@ -6,7 +6,7 @@ import Testing
 
 @testable import NodeCore
 
-/// Writes on pending replicas, when their change is aborted so that a dead node can be removed or replaced.
+/// Writes on pending replicas, when their change is aborted while old replicas are down.
 @Suite struct InterruptedReplicationTests {
     private func throttle(_ nodes: OperatedCluster, to bytesPerSecond: Int) async throws {
         for node in nodes.cluster.nodes where node.isUp {
@@ -77,15 +77,79 @@ import Testing
         }
     }
 
-    @Test func aChangeThatIsUndoneRetainsNothing() throws {
+    @Test func aChangeThatIsUndoneRetainsNothingWhileTheOldReplicasAreUp() throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1") { nodes in
+            try await begin("'a': 1, 'b': 1", nodes)
+            try await nodes.fill(.all)
+            try await nodes.alter("'b': 1")
+            try await nodes.settle()
+            try await expectAllRows(nodes)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func aPendingReplicaKeepsItsWritesWhenItsChangeIsUndone(isOldReplicaLost: Bool) throws {
+        try OperatedCluster.run(["a", "b", "c", "b"], running: 3, replication: "'b': 1") { nodes in
             try await begin("'a': 1, 'b': 1", nodes)
             try await nodes.fill(.all)
             try await nodes.kill(1)
             try await nodes.alter("'b': 1")
             try await nodes.settle()
-            try await nodes.restart(1)
+            try await nodes.letCleanupRun()
+            if isOldReplicaLost { try await nodes.replace(1, by: 3) } else { try await nodes.restart(1) }
+            try await nodes.wait(3)
+            try await nodes.ring(at: isOldReplicaLost ? 3 : 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
             try await expectAllRows(nodes)
+        }
+    }
+
+    @Test func aPendingReplicaKeepsItsWritesWhenAnotherChangeSupersedesItsOwn() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1") { nodes in
+            try await begin("'a': 1, 'b': 1", nodes)
+            try await nodes.fill(.all)
+            let dead = try nodes.id(1)
+            try await nodes.kill(1)
+            try await nodes.alter("'a': 1")
+            try await nodes.letCleanupRun()
+            try await nodes.ring { _ = try await $0.remove(dead, isForced: true) }
+            try await expectAllRows(nodes)
+        }
+    }
+
+    @Test func aRangeStaysPartialWhenItsNodeGainsAnother() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            var metadata = try #require(nodes[0].running?.parts.metadata.current)
+            let (node, kept) = (try nodes.id(0), RangeSet([RingRange(after: Token(0), through: Token(9))]))
+            metadata.retained["k", node].addUnstreamed(kept, isPartial: true)
+            metadata.noteGained(RangeSet.wholeRing.subtracting(kept), by: node, of: ["k"])
+            #expect(metadata.retained["k", node].partial == kept)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func aFormerPendingReplicaDoesNotStandInForACompleteOne(wasPending: Bool) throws {
+        try OperatedCluster.run(["a", "a", "b", "b"], replication: "'a': 1, 'b': 1") { nodes in
+            try await nodes.fill(.all)
+            if wasPending {
+                try await nodes.fillLarge()
+                try await throttle(nodes, to: 8_192)
+                let change = try await nodes.ring(at: 1) { try await $0.decommission(isForced: false) }
+                try await nodes.kill(1)
+                try await nodes.ring { ring in
+                    try await ring.abort(change)
+                    for report in await ring.reports { _ = try await ring.goOnWithoutMissingReplicas(report) }
+                    _ = try await ring.end(of: change)
+                }
+                try await nodes.restart(1)
+                try await throttle(nodes, to: 0)
+            }
+            let dead = try nodes.id(2)
+            try await nodes.kill(2)
+            try await nodes.loseFiles(of: 1)
+            try await nodes.ring { try await $0.assassinate(dead) }
+            try await nodes.wait(60)
+            #expect(try nodes.isIncomplete(3))
+            await #expect(throws: (any Error).self) { try await nodes.count(.all) }
         }
     }
 }
