@@ -24,7 +24,7 @@ final class OpenRepairs: Sendable {
         let session: UInt64?
     }
 
-    /// Previews and failed repairs never end here. Beyond this many, the older half is forgotten.
+    /// Partial and failed repairs never end here. Beyond this many, the older half is forgotten.
     static let countLimit = 4_096
 
     private let repairs = Mutex<[Key: Repair]>([:])

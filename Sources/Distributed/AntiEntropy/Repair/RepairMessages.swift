@@ -105,8 +105,11 @@ package struct CutRequest: Equatable, Sendable {
     package var extent: Extent
     /// Distinguishes one coordinator's repairs of the same range; nil from older releases.
     var session: UInt64?
+    /// Whether neither rows nor a mark will follow. Sent only with a session.
+    var isPreview: Bool
 
-    package init(place: RepairPlace, extent: Extent, session: UInt64? = nil) {
+    package init(place: RepairPlace, extent: Extent, session: UInt64? = nil, isPreview: Bool = false) {
+        self.isPreview = isPreview
         self.session = session
         self.place = place
         self.extent = extent
@@ -116,7 +119,10 @@ package struct CutRequest: Equatable, Sendable {
         var writer = ByteWriter(capacity: 40)
         place.write(to: &writer)
         writer.write(extent.rawValue)
-        if let session { writer.write(session) }
+        if let session {
+            writer.write(session)
+            if isPreview { writer.write(UInt8(1)) }
+        }
         return writer.array()
     }
 
@@ -129,6 +135,7 @@ package struct CutRequest: Equatable, Sendable {
         }
         self.extent = extent
         self.session = reader.isAtEnd ? nil : try reader.readUInt64()
+        self.isPreview = reader.isAtEnd ? false : try reader.readUInt8() == 1
     }
 }
 

@@ -153,7 +153,7 @@ package final class RepairReplica: Sendable {
         let repair = OpenRepairs.Repair(
             holdGeneration: watermarks.holds.generation(of: place.table, nowSeconds: host.time.wallSeconds),
             startedAtNanoseconds: host.time.monotonicNanoseconds, startedAtSeconds: host.time.wallSeconds)
-        open.begin(place, of: coordinator, session: request.session, repair)
+        if !request.isPreview { open.begin(place, of: coordinator, session: request.session, repair) }
         switch request.extent {
         case .nothing: break
         case .range: try await flush(place.table, place.tokens)

@@ -138,7 +138,8 @@ package final class RepairSession {
         cutSeconds = recent ?? host.time.wallSeconds
         let extent: CutRequest.Extent = recent != nil ? .nothing : self.cuts == nil ? .range : .table
         let body: [UInt8] = CutRequest(
-            place: RepairPlace(table: target.table.id, tokens: tokens), extent: extent, session: session
+            place: RepairPlace(table: target.table.id, tokens: tokens), extent: extent, session: session,
+            isPreview: manner.isPreview
         ).encoded()
         let cuts: [RepairMessage.Cut] = try await ask(.repairCut, everybody, body) { (bytes) throws(DecodingError) in
             try RepairMessage.Cut(decoding: bytes.span.bytes)

@@ -59,6 +59,9 @@ import Testing
             let request = try await prepare(nodes).request
             try await nodes.kill(0)
             try await nodes.restart(0)
+            // A preview opens no repair that the rows could belong to.
+            let query = [("keyspace", "k"), ("kind", "preview")]
+            try await nodes[2].command(.work, "/repair/cluster", query, from: nodes.cluster.clients)
             let refusal = await #expect(throws: MessageFailure.self) { try await ask(nodes, .repairApply, request) }
             #expect(String(describing: refusal).contains("purged tombstones"))
         }
