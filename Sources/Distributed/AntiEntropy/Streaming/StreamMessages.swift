@@ -161,6 +161,30 @@ extension StreamMessages.Opened {
     }
 }
 
+extension StreamMessages {
+    ///     deletions := (max timestamp i64 · first deletion i64)*
+    static func encode(_ deletions: [DeletionSummary]) -> [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: 16 * deletions.count)
+        for summary in deletions {
+            writer.write(summary.maxTimestamp)
+            writer.write(summary.firstDeletionSeconds)
+        }
+        return writer.array()
+    }
+
+    static func deletions(in body: [UInt8], count: Int) throws(StorageError) -> [DeletionSummary] {
+        var reader: ByteReader = ByteReader(body.span.bytes)
+        var found: [DeletionSummary] = []
+        do throws(DecodingError) {
+            for _ in 0..<count {
+                found.append(
+                    DeletionSummary(maxTimestamp: try reader.readInt64(), firstDeletionSeconds: try reader.readInt64()))
+            }
+        } catch { throw .decoding(error) }
+        return found
+    }
+}
+
 extension StreamMessages.FilePiece {
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 32)

@@ -24,8 +24,9 @@ struct StreamPeer: Sendable {
     let settings: StreamSettings
     let control: PullControl
 
+    /// - Parameter isOptional: whether older releases lack the verb. Their answer counts as empty.
     /// - Throws: `StreamTrouble`.
-    func ask(_ verb: Verb, _ body: [UInt8]) async throws -> [UInt8] {
+    func ask(_ verb: Verb, _ body: [UInt8], isOptional: Bool = false) async throws -> [UInt8] {
         var pause: Duration = settings.pause
         var start: UInt64 = host.time.monotonicNanoseconds
         while true {
@@ -35,6 +36,7 @@ struct StreamPeer: Sendable {
                 return try await messenger.request(verb, body, to: node, timeout: settings.requestTimeout)
             } catch { failure = error }
             switch failure {
+            case .refused(_, TransportFailure.noHandler, _) where isOptional: return []
             case .refused(_, StreamRefusal.gone, _): throw StreamTrouble.gone
             case .refused(_, StreamRefusal.unknownTable, _): throw StreamTrouble.unknownTable
             case .refused(_, StreamRefusal.incomplete, let reason): throw StreamTrouble.incomplete(reason: reason)

@@ -75,6 +75,7 @@ package final class StreamSource: @unchecked Sendable {
         messenger.handle(.streamOpen) { [self] in try await answering($0, open) }
         messenger.handle(.streamFile) { [self] in try await answering($0, piece) }
         messenger.handle(.streamRows) { [self] in try await answering($0, rows) }
+        messenger.handle(.streamDeletions) { [self] in try await answering($0, deletions) }
         messenger.handle(.streamClose) { [self] in try await answering($0, close) }
         messenger.handle(.streamTruncated) { [self] in try await answering($0, truncatedThere) }
     }
@@ -179,11 +180,16 @@ package final class StreamSource: @unchecked Sendable {
         return session
     }
 
-    private func close(_ message: IncomingMessage) throws -> [UInt8] {
+    private func sessionID(in message: IncomingMessage) throws(Refusal) -> UUID {
         let body: [UInt8] = message.body
         guard body.count == 16, let id = UUID(body.span.bytes) else {
             throw Refusal(code: StreamRefusal.malformed, reason: "no id of a session")
         }
+        return id
+    }
+
+    private func close(_ message: IncomingMessage) throws -> [UInt8] {
+        let id: UUID = try sessionID(in: message)
         guard let session = sessions[id], session.peer == message.sender else { return [] }
         sessions[id] = nil
         if let path = session.unacceptedPath { verify(path, of: session.request.table) }
@@ -204,6 +210,10 @@ package final class StreamSource: @unchecked Sendable {
     }
 
     // MARK: Data
+
+    private func deletions(_ message: IncomingMessage) throws -> [UInt8] {
+        StreamMessages.encode(try session(sessionID(in: message), of: message.sender).capture.deletions)
+    }
 
     private func piece(_ message: IncomingMessage) async throws -> [UInt8] {
         let request = try StreamMessages.FilePiece(message.body)

@@ -110,6 +110,7 @@ struct TablePull: Sendable {
                     (past, missing) = (nil, ranges)
                 }
                 if past == nil { past = StreamedPast(opened) } else { past?.add(StreamedPast(opened), missing) }
+                try await takeDeletions(opened, session, into: ingest)
                 try await takeFiles(opened, session, missing, into: ingest, &finished) { idleCount = 0 }
                 try await takeRows(lanes, session, opened, into: ingest)
                 await close(session)
@@ -200,6 +201,15 @@ struct TablePull: Sendable {
     }
 
     // MARK: Data
+
+    /// Fetches what self-healing must know if a streamed SSTable is lost. Only whole files can bring shadowed rows.
+    private func takeDeletions(_ opened: StreamMessages.Opened, _ session: UUID, into ingest: TableIngest) async throws
+    {
+        if opened.files.isEmpty { return }
+        let answer: [UInt8] = try await peer.ask(.streamDeletions, session.bytes, isOptional: true)
+        if answer.isEmpty { return }
+        try await ingest.inherit(StreamMessages.deletions(in: answer, count: opened.files.count + 1), of: opened.files)
+    }
 
     private func takeFiles(
         _ opened: StreamMessages.Opened, _ session: UUID, _ missing: TokenRanges, into ingest: TableIngest,

@@ -48,6 +48,7 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     case streamRows = 86
     case streamClose = 87
     case streamTruncated = 88
+    case streamDeletions = 89
 
     // Changes of the ring.
     case ringBarrier = 96

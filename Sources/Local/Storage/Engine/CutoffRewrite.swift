@@ -2,7 +2,9 @@ import DataModel
 import Environment
 import Primitives
 
-/// Copies an SSTable without the cells up to a timestamp in some tokens. Partition and range tombstones stay.
+/// Copies an SSTable without the live cells up to a timestamp in some tokens.
+///
+/// Tombstones and expired cells stay: they may shadow rows in SSTables that are not rewritten.
 struct CutoffRewrite {
     let file: LiveSSTable
     /// Ascending.
@@ -21,7 +23,7 @@ struct CutoffRewrite {
             in: shard.directory.folder, disk: shard.host.disk, options: options)
         let description: SSTableDescription?
         do throws(StorageError) {
-            try await copy(to: writer)
+            try await copy(to: writer, nowSeconds: shard.host.time.wallSeconds)
             description = try await writer.finish()
         } catch {
             await writer.abort()
@@ -36,7 +38,7 @@ struct CutoffRewrite {
         return copy
     }
 
-    private func copy(to writer: SSTableWriter) async throws(StorageError) {
+    private func copy(to writer: SSTableWriter, nowSeconds: Int64) async throws(StorageError) {
         let source: any SourceCursor = file.table.makeCursor(
             ReadCommand(partitions: .all), cache: nil, avoiding: unreadable)
         let cursor = ReadCursor(sources: [source], isReversed: false)
@@ -61,13 +63,13 @@ struct CutoffRewrite {
                     shadow = Deletion(timestamp: cutoff.timestamp, localSeconds: 0)
                 }
                 if !cursor.partitionDeletion.isNone || !cursor.rangeDeletions.isEmpty { beginPartition() }
-                if try CutoffRewrite.keep(cursor.staticRow, above: shadow, in: &scratch) {
+                if try CutoffRewrite.keep(cursor.staticRow, above: shadow, at: nowSeconds, in: &scratch) {
                     beginPartition()
                     try writer.setStaticRow(scratch.unsafeBytes)
                 }
                 for range in cursor.rangeDeletions { writer.addRangeDeletion(range) }
             case .row:
-                if try CutoffRewrite.keep(cursor.row, above: shadow, in: &scratch) {
+                if try CutoffRewrite.keep(cursor.row, above: shadow, at: nowSeconds, in: &scratch) {
                     beginPartition()
                     try writer.addRow(clustering: cursor.clustering, row: scratch.unsafeBytes)
                 }
@@ -83,12 +85,26 @@ struct CutoffRewrite {
 
     /// Puts what is left of a row into `scratch`; false if nothing is.
     private static func keep(
-        _ row: UnsafeRawBufferPointer, above shadow: Deletion, in scratch: inout ByteWriter
+        _ row: UnsafeRawBufferPointer, above shadow: Deletion, at nowSeconds: Int64, in scratch: inout ByteWriter
     ) throws(StorageError) -> Bool {
         if row.isEmpty { return false }
         scratch.removeAll()
         do throws(DecodingError) {
-            return try RowMerge.apply(shadow, to: unsafe RawSpan(_unsafeBytes: row), writer: &scratch)
+            let bytes: RawSpan = unsafe RawSpan(_unsafeBytes: row)
+            var source: RowReader = try RowReader(bytes)
+            let marker: RowMarker? = source.marker.flatMap {
+                $0.isLive(at: nowSeconds) && shadow.covers($0.timestamp) ? nil : $0
+            }
+            var kept: ByteWriter = ByteWriter(capacity: row.count)
+            var output: RowWriter = RowWriter(
+                marker: marker, baseTimestamp: marker?.timestamp ?? 0, deletion: source.deletion, to: &kept)
+            while let cell = try source.next() {
+                if cell.isLive(at: nowSeconds), shadow.covers(cell.timestamp) { continue }
+                output.copy(cell, from: bytes, to: &kept)
+            }
+            output.finish(&kept)
+            // Digests need the canonical encoding.
+            return try RowMerge.apply(.none, to: kept.span, writer: &scratch)
         } catch { throw .decoding(error) }
     }
 }

@@ -35,8 +35,13 @@ struct LiveSSTable: Sendable {
     /// The same SSTable as the successor of others. A newer write in it may have replaced one of their tombstones, and then
     /// shadows what that one did.
     func succeeding(_ inputs: [LiveSSTable]) -> LiveSSTable {
+        inputs.reduce(self) { $0.inheriting($1.entry.deletions) }
+    }
+
+    /// The same SSTable, made of data that had these tombstones.
+    func inheriting(_ deletions: DeletionSummary) -> LiveSSTable {
         var entry: ShardManifest.File = entry
-        for input in inputs { entry.deletions = entry.deletions.merged(with: input.entry.deletions.measured) }
+        entry.deletions = entry.deletions.merged(with: deletions.measured)
         return LiveSSTable(table, entry: entry)
     }
 

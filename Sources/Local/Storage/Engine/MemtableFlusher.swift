@@ -217,6 +217,7 @@ final class MemtableFlusher: @unchecked Sendable {
         }
         guard let description else { return nil }
         let file: LiveSSTable = try await shard.directory.open(description, firstWriteSeconds: frozen.firstWriteSeconds)
+            .inheriting(DeletionSummary(frozen.memtable.statistics))
         await shard.maintenance.indexBuilder.index([file], of: table, from: frozen.memtable)
         return file
     }

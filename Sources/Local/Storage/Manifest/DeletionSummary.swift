@@ -26,6 +26,12 @@ package struct DeletionSummary: Equatable, Sendable {
         self.init(maxTimestamp: statistics.maxTimestamp, firstDeletionSeconds: statistics.minLocalDeletionSeconds)
     }
 
+    /// Includes the tombstones that later writes have replaced in the memtable.
+    init(_ statistics: MemtableStatistics) {
+        let first: Int64 = statistics.minimumDeletionSeconds
+        self.init(maxTimestamp: first == .max ? .min : statistics.maximumTimestamp, firstDeletionSeconds: first)
+    }
+
     /// The summary if it comes from the statistics of SSTables, and `none` if it is an assumption.
     var measured: DeletionSummary { self == .unknown || self == .tainted ? .none : self }
 

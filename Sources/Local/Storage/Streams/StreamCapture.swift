@@ -7,6 +7,7 @@ package struct CapturedFile: Sendable {
     package let table: SSTable
     /// The tokens between which the file has partitions that are seen here.
     package let tokens: ClosedRange<Token>
+    let deletions: DeletionSummary
 
     package var byteCount: Int { table.byteCount }
     package var rowCount: Int { table.statistics.rowCount }
@@ -45,6 +46,11 @@ package final class StreamCapture: Sendable {
         self.lacking = TokenRanges(parts.flatMap(\.lacking.runs))
     }
 
+    /// The deletion summaries of `files`, followed by that of the rest.
+    package var deletions: [DeletionSummary] {
+        files.map(\.deletions) + [parts.reduce(DeletionSummary.none) { $0.merged(with: $1.restDeletions) }]
+    }
+
     /// How much there is of rows that are read and sent one by one, about.
     package func estimatedRest(in wanted: TokenRanges) -> (byteCount: Int, partitionCount: Int) {
         var byteCount = 0.0
@@ -76,6 +82,7 @@ struct ShardCapture: Sendable {
     var whole: [CapturedFile] = []
     /// Those of which some tokens are wanted and others not, and those that are too small to be worth a file elsewhere.
     var rest: [SSTable] = []
+    var restDeletions: DeletionSummary = .none
     /// The tokens to skip in the SSTables of `rest`, by path: those that are unreadable or are being cleaned up.
     var avoided: [String: TokenRanges] = [:]
     var lacking: TokenRanges = .none
@@ -96,17 +103,20 @@ struct ShardCapture: Sendable {
             if let damaged = table.damaged[file.generation] {
                 // Rows that cannot be read are noticed here; a damaged file would only be noticed where it goes.
                 rest.append(file.table)
-                guard let lost = damaged.lost, !lost.isEmpty else { continue }
-                avoided[file.table.path] = lost.union(foreign)
-                lacking = lacking.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
+                if let lost = damaged.lost, !lost.isEmpty {
+                    avoided[file.table.path] = lost.union(foreign)
+                    lacking = lacking.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
+                }
             } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= wholeByteCount,
                 // Of a newer form are files that were imported; others cannot read them yet.
                 file.table.form <= shard.directory.fileForm
             {
-                whole.append(CapturedFile(table: file.table, tokens: tokens))
+                whole.append(CapturedFile(table: file.table, tokens: tokens, deletions: file.entry.deletions))
+                continue
             } else {
                 rest.append(file.table)
             }
+            restDeletions = restDeletions.merged(with: file.entry.deletions.measured)
         }
     }
 }

@@ -101,6 +101,16 @@ package final class TableIngest: Sendable {
         return try await FileIngest.begin(self, offer)
     }
 
+    /// Notes the source's deletion summaries, as `StreamCapture.deletions` lists them for the offered files.
+    package func inherit(_ deletions: [DeletionSummary], of offers: [OfferedFile]) async throws(StorageError) {
+        let keys: [UUID?] = offers.map { $0.fingerprint } + [nil]
+        for index in shards.indices {
+            try await on(index) { (part) throws(StorageError) in
+                part.deletions.merge(zip(keys, deletions)) { $0.merged(with: $1) }
+            }
+        }
+    }
+
     /// Links imported files into every shard that has some of their tokens.
     func link(_ files: [ImportedFiles.File]) async throws(StorageError) {
         for index in shards.indices {
@@ -182,6 +192,8 @@ final class ShardIngest: @unchecked Sendable {
     var files: [LiveSSTable] = []
     /// The fingerprints of those among them that were streamed whole, by generation.
     var fingerprints: [UInt64: UUID] = [:]
+    /// The source's deletion summaries by fingerprint; the key nil is for the rows.
+    var deletions: [UUID?: DeletionSummary] = [:]
 
     init(_ shard: ShardStore, _ table: TableStore, fileByteCountLimit: Int) {
         self.shard = shard
@@ -205,7 +217,9 @@ final class ShardIngest: @unchecked Sendable {
 
     func commit(_ origin: FileOrigin) async throws(StorageError) -> TableIngest.Outcome {
         try await endRows()
-        let finished: [LiveSSTable] = files
+        let finished: [LiveSSTable] = files.map {
+            $0.inheriting(deletions[fingerprints[$0.generation]] ?? DeletionSummary.none)
+        }
         // They are not given up when the edit fails: the disk may have taken it all the same.
         files = []
         let outcome: TableIngest.Outcome = try await shard.addFiles(finished, of: self, origin: origin)

@@ -53,6 +53,26 @@ import Testing
         }
     }
 
+    /// The SSTable whose tombstone is gone travels whole or as rows.
+    @Test(arguments: [1, 1_000], [false, true])
+    func streamedSSTablesKeepTheirDeletionSummaries(wholeByteCount: Int, isOlderSource: Bool) throws {
+        let test = StreamWorld(seed: 30)
+        test.settings.wholeByteCount = wholeByteCount
+        try test.run(shards: [1, 1]) { test in
+            let (source, target) = (test.nodes[0], test.nodes[1])
+            try await source.write(0)
+            try await StreamedDeletionTests.delete(1, on: source)
+            try await source.engine.compact(table: StreamWorld.table)
+            for number in 100..<200 { try await source.write(number, rows: 0..<20) }
+            if isOlderSource {
+                source.handlers[.streamDeletions] = { _ in throw Refusal(code: TransportFailure.noHandler, reason: "") }
+            }
+            try await target.receiver.pull(test.pull([.wholeRing]), held: StreamedDeletionTests.silent)
+            let capture = try await target.engine.capture(table: StreamWorld.table, ranges: .all, wholeByteCount: 1)
+            #expect(capture?.deletions.map(\.firstDeletionSeconds).sorted() == [isOlderSource ? .max : 1, .max, .max])
+        }
+    }
+
     @Test func aTombstoneFromOneSourceStaysUntilTheOthersHaveSentTheirRows() throws {
         try StreamWorld(seed: 20).run(shards: [1, 1, 1]) { test in
             let target: StreamNode = test.nodes[2]

@@ -74,6 +74,58 @@ import Testing
         }
     }
 
+    @Test(arguments: [EngineChange.Kind.deleteRow(row: 1), .insert(row: 1, value: 20, ttl: 1), .deletePartition])
+    func healthyTombstonesGoOnShadowingRowsThatArrivedAfterTheRepair(deletion: EngineChange.Kind) throws {
+        let node = RestartedEngine()
+        let start: Int64 = node.machine.host.time.wallSeconds
+        try node.run { test in
+            try await test.write(0..<10, deletion)
+            try await test.engine.flush()
+            try await test.write(10..<20, .deletePartition)
+            try await test.engine.flush()
+            try await test.host.time.sleep(for: .seconds(100))
+            try await test.write(0..<10, at: 5)
+        }
+        node.machine.disk.vanish(node.sstables[1])
+        try node.run { test in
+            try await SelfHealingTests.heal(test, repairedAt: start + 50)
+            #expect(try await test.liveKeys().isEmpty)
+        }
+    }
+
+    @Test func aLostWriteThatReplacedATombstoneInTheMemtableUncoversNothing() throws {
+        let node = RestartedEngine()
+        let start: Int64 = node.machine.host.time.wallSeconds
+        try node.run { test in
+            try await test.write(0..<10, at: 5)
+            try await test.engine.flush()
+            try await test.write(0..<10, .deleteRow(row: 1))
+            try await test.host.time.sleep(for: .seconds(100))
+            try await test.write(0..<10, .deleteRow(row: 1))
+        }
+        node.machine.disk.vanish(node.sstables[1])
+        try node.run { test in
+            try await SelfHealingTests.heal(test, repairedAt: start + 50)
+            #expect(try await test.liveKeys().isEmpty)
+        }
+    }
+
+    @Test(arguments: [Int64(0), 600, 1_000_000], [false, true])
+    func aTombstoneStaysUntilItsTimestampHasPassedUnlessThatIsFarAhead(leadSeconds: Int64, compacts: Bool) throws {
+        var node = RestartedEngine()
+        node.options.isCompactionEnabled = !compacts
+        try node.run { test in
+            try await test.engine.setPurgeRule { _ in { _, now in now } }
+            try await test.write(0..<10, .deleteRow(row: 1), at: (test.host.time.wallSeconds + leadSeconds) * 1_000_000)
+            try await test.engine.flush()
+            for expected in [leadSeconds == 600 ? 1 : 0, 0] {
+                try await test.host.time.sleep(for: .seconds(400))
+                if compacts { try await test.engine.compact(table: EngineChange.table) }
+                #expect(try await test.engine.statistics(of: EngineChange.table).sstableCount == expected)
+            }
+        }
+    }
+
     @Test func anSSTableWithoutTombstonesCostsNoOtherRowEvenAfterARepair() throws {
         let node = RestartedEngine()
         try node.run { test in
