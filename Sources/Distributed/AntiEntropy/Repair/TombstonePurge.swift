@@ -8,7 +8,7 @@ package struct TombstonePurge: Hashable, Sendable {
     package enum Mode: String, CaseIterable, Sendable {
         /// Once they are past their grace.
         case timeout
-        /// Once all replicas have been repaired after the end of their grace period.
+        /// Once they are past their grace and a repair has brought them to all replicas.
         case `repair`
         /// At once.
         case immediate
@@ -90,16 +90,8 @@ package struct TombstonePurge: Hashable, Sendable {
                 initial.watermark(tokens: tokens, among: ranges.shared),
                 watermarks.watermark(table: table, tokens: tokens, among: ranges.shared))
             // One from the future was noted while this node's clock was ahead, and vouches for nothing.
-            return watermark > now ? .min : start(atWatermark: watermark)
+            return watermark > now ? .min : min(now - grace, watermark)
         }
-    }
-
-    /// Tombstones from before this second may be purged in the mode `repair`.
-    ///
-    /// The grace period must have ended before the repair, because hints can deliver shadowed rows until then. A replica that
-    /// loses the tombstone can remove only the rows that it had at the repair (`HealingProof`).
-    package func start(atWatermark seconds: Int64) -> Int64 {
-        seconds < .min + max(0, graceSeconds) ? .min : seconds - graceSeconds
     }
 
     /// The watermark of a range whose replicas were equal at a cut.

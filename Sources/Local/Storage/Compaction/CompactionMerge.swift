@@ -9,8 +9,6 @@ package struct CompactionPurge {
     package var graceStartSeconds: Int64
     /// Says the same for the partitions of a token, where it is not the same for all; nil where it is.
     package var graceStart: ((Token) -> Int64)?
-    /// Whether a tombstone's timestamp must be before that second too.
-    var checksTimestamps: Bool = false
     /// For a partition: the smallest timestamp that it can have outside of the compaction, in other files or in
     /// memtables; `.max` when it cannot be there. A tombstone that is not older than something there stays.
     package var purgeableBefore: (Token, UnsafeRawBufferPointer) -> Int64
@@ -191,13 +189,8 @@ final class CompactionMerge {
 
     /// Found out only for partitions of which something can die: it takes a look into every memtable and filter.
     private var limits: PurgeLimits {
-        if let knownLimits { return knownLimits }
-        var limits: PurgeLimits = (
-            purge.purgeableBefore(token, key), purge.graceStart?(token) ?? purge.graceStartSeconds
-        )
-        if purge.checksTimestamps {
-            limits.timestamp = min(limits.timestamp, HealingProof.firstTimestamp(ofSecond: limits.graceStart))
-        }
+        let limits: PurgeLimits =
+            knownLimits ?? (purge.purgeableBefore(token, key), purge.graceStart?(token) ?? purge.graceStartSeconds)
         knownLimits = limits
         return limits
     }

@@ -37,11 +37,6 @@ package struct HealingProof: Sendable {
         self.hadIncompleteSource = hadIncompleteSource
     }
 
-    /// Converts seconds to microseconds, without overflow.
-    static func firstTimestamp(ofSecond seconds: Int64) -> Int64 {
-        max(.min / 1_000_000, min(seconds, .max / 1_000_000)) * 1_000_000
-    }
-
     /// Tokens, and the timestamp up to which their cells are removed.
     typealias Cutoff = (tokens: ClosedRange<Token>, timestamp: Int64)
 
@@ -58,7 +53,7 @@ package struct HealingProof: Sendable {
             guard seconds > 0, run.tokens.overlaps(tokens), lost.firstDeletionSeconds < seconds else { return nil }
             // Whatever their timestamps say, writes that arrived after the repair are not covered by it.
             guard firstWriteSeconds < seconds || firstWriteSeconds - seconds < run.delaySeconds else { return nil }
-            let timestamp: Int64 = min(lost.maxTimestamp, HealingProof.firstTimestamp(ofSecond: seconds) - 1)
+            let timestamp: Int64 = min(lost.maxTimestamp, min(seconds, .max / 1_000_000) * 1_000_000 - 1)
             return minTimestamp <= timestamp ? (run.tokens, timestamp) : nil
         }.sorted { $0.tokens.lowerBound < $1.tokens.lowerBound }
     }

@@ -91,30 +91,12 @@ extension TableStore {
             - Int64(definition.options.gcGraceSeconds)
     }
 
-    /// Twice the default `maximum_timestamp_fail_threshold`.
-    private static var timestampLeadLimitSeconds: Int64 { 2 * 86_400 }
-
-    /// Whether tombstones stay until the purge start has passed their timestamps too. Self-healing removes no row with a
-    /// later timestamp, so a replica that loses such a tombstone must get it back from the others.
-    ///
-    /// Timestamps far ahead of the clock, such as nanoseconds, are exempt: their tombstones would stay for ever.
-    private func checksTimestamps(of files: [LiveSSTable]) -> Bool {
-        guard definition.options.tombstoneGC["mode", default: "repair"] == "repair",
-            shard.maintenance.compactor.purgeRule?(definition) != nil
-        else { return false }
-        let limit: Int64 = shard.host.time.wallSeconds + TableStore.timestampLeadLimitSeconds
-        return files.allSatisfy { $0.maximumTimestamp < HealingProof.firstTimestamp(ofSecond: limit) }
-    }
-
     /// The files of which nothing is alive, nothing has to be remembered, and that hide nothing in others that stay.
     private func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
         var expired: [LiveSSTable] = files.filter { file in
             let statistics: SSTableStatistics = file.table.statistics
-            guard file.table.flaw == nil, statistics.isAllMortal, statistics.tombstoneCount > 0 else { return false }
-            let start: Int64 = purgeStart(of: file.entry.tokens)
-            return statistics.maxLocalDeletionSeconds < start
-                && (file.maximumTimestamp < HealingProof.firstTimestamp(ofSecond: start)
-                    || !checksTimestamps(of: [file]))
+            return file.table.flaw == nil && statistics.isAllMortal && statistics.tombstoneCount > 0
+                && statistics.maxLocalDeletionSeconds < purgeStart(of: file.entry.tokens)
         }
         while !expired.isEmpty {
             let gone: Set<UInt64> = Set(expired.map(\.generation))
@@ -203,7 +185,6 @@ extension TableStore {
         }
         if let purgeStart = shard.maintenance.compactor.purgeRule?(definition) {
             purge.graceStart = { token in purgeStart(token...token, now) }
-            purge.checksTimestamps = checksTimestamps(of: inputs)
         }
         #if PLANTS
         if Plant.isOn(.purgeBeforeWatermark) { purge.graceStart = nil }

@@ -82,7 +82,7 @@ struct TombstoneStay {
             slowest = ranges.filter { $0.range.meets(file.tokens) }.min {
                 ($0.watermarkSeconds ?? .min) < ($1.watermarkSeconds ?? .min)
             }
-            if let slowest { start = min(start, purge.start(atWatermark: slowest.watermarkSeconds ?? .min)) }
+            if let slowest { start = min(start, slowest.watermarkSeconds ?? .min) }
         }
         droppableCount = isIncoming ? 0 : file.times.count(before: start)
         oldestSeconds = file.oldestSeconds == .max ? nil : file.oldestSeconds

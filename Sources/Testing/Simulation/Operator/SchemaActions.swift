@@ -82,7 +82,7 @@ struct SchemaActions {
                     "ALTER TABLE \(table) WITH gc_grace_seconds = \(seconds) AND \(LedgerWorkload.tombstoneOptions)")
             }
         }
-        try await site.idle(milliseconds: LedgerWorkload.propagationMilliseconds + seconds * 1_000)
+        try await site.idle(milliseconds: LedgerWorkload.propagationMilliseconds)
         try await site.repair()
         try await site.compact()
         if site.generator.oneIn(3) { try await console.execute("ALTER TABLE ledger WITH gc_grace_seconds = 864000") }

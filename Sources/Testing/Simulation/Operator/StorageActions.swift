@@ -150,7 +150,7 @@ struct StorageActions {
             var counts: [String] = []
             // A repair can itself write SSTables, which need the next repair. Nodes look at tables once a minute.
             for _ in 0..<3 {
-                await console.rest(milliseconds: LedgerWorkload.propagationMilliseconds + 5_000)
+                await console.rest(milliseconds: LedgerWorkload.propagationMilliseconds + 4_000)
                 try await site.repair()
                 try await console.command(.work, "/flush", [("tables", "sim.series")])
                 for _ in 0..<7 {

@@ -109,15 +109,15 @@ import Testing
         }
     }
 
-    @Test(arguments: [Int64(0), 30]) func aCompactionFollowsWatermarksDownButNotUp(grace: Int64) throws {
+    @Test func aCompactionFollowsWatermarksDownButNotUp() throws {
         try CoordinatedWorld(seed: 11).run { test in
             let watermarks: RepairWatermarks = try #require(test.nodes[0]).watermarks
             let (table, tokens) = (ReplicaWorld.table, Token(1)...Token(1))
             watermarks.note(table, tokens, repairedAtSeconds: 100)
             let start: PurgeStart = try #require(
-                TombstonePurge(mode: .repair, graceSeconds: grace).start(table, watermarks, nowSeconds: 1_000))
+                TombstonePurge(mode: .repair, graceSeconds: 0).start(table, watermarks, nowSeconds: 1_000))
             watermarks.note(table, tokens, repairedAtSeconds: 900)
-            #expect(start(tokens, 1_000) == 100 - grace)
+            #expect(start(tokens, 1_000) == 100)
             watermarks.forget(table)
             #expect(start(tokens, 1_000) == .min)
         }

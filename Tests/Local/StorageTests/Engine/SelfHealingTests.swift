@@ -110,19 +110,17 @@ import Testing
         }
     }
 
-    @Test(arguments: [Int64(0), 600, 1_000_000], [false, true])
-    func aTombstoneStaysUntilItsTimestampHasPassedUnlessThatIsFarAhead(leadSeconds: Int64, compacts: Bool) throws {
+    @Test(arguments: [Int64(0), 600], [false, true])
+    func aTimestampAheadOfTheClockDoesNotDelayThePurge(leadSeconds: Int64, compacts: Bool) throws {
         var node = RestartedEngine()
         node.options.isCompactionEnabled = !compacts
         try node.run { test in
             try await test.engine.setPurgeRule { _ in { _, now in now } }
             try await test.write(0..<10, .deleteRow(row: 1), at: (test.host.time.wallSeconds + leadSeconds) * 1_000_000)
             try await test.engine.flush()
-            for expected in [leadSeconds == 600 ? 1 : 0, 0] {
-                try await test.host.time.sleep(for: .seconds(400))
-                if compacts { try await test.engine.compact(table: EngineChange.table) }
-                #expect(try await test.engine.statistics(of: EngineChange.table).sstableCount == expected)
-            }
+            try await test.host.time.sleep(for: .seconds(400))
+            if compacts { try await test.engine.compact(table: EngineChange.table) }
+            #expect(try await test.engine.statistics(of: EngineChange.table).sstableCount == 0)
         }
     }
 
