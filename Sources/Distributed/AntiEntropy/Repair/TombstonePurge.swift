@@ -26,7 +26,7 @@ package struct TombstonePurge: Hashable, Sendable {
     /// Tombstones from before this second outlived a former, shorter grace period.
     package var graceFloorSeconds: Int64 = .min
 
-    package static let standardPropagationDelaySeconds: Int64 = 3_600
+    package static let standardPropagationDelaySeconds: Int64 = PropagationDelay.defaultSeconds
 
     package init(
         mode: Mode, graceSeconds: Int64,
@@ -43,9 +43,7 @@ package struct TombstonePurge: Hashable, Sendable {
     package init(_ options: [String: String], graceSeconds: Int64, isReplicated: Bool) {
         self.mode = options["mode"].flatMap { Mode(rawValue: $0) } ?? (isReplicated ? .repair : .timeout)
         self.graceSeconds = graceSeconds
-        self.propagationDelaySeconds =
-            options["propagation_delay_in_seconds"].flatMap { Int64($0) }.map { max(0, $0) }
-            ?? TombstonePurge.standardPropagationDelaySeconds
+        self.propagationDelaySeconds = PropagationDelay.seconds(in: options)
     }
 
     /// How far the clocks of replicas may be apart without one of them finding a tombstone that another has dropped.

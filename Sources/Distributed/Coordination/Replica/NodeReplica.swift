@@ -76,7 +76,7 @@ package final class NodeReplica: Sendable {
                 }
                 return
             }
-            // Other replicas may purge a tombstone that covers this row. Self-healing allows for that only after a repair.
+            // This node may have lost a tombstone that covers the row. Self-healing allows for that only after a repair.
             if let table = UUID(hint.mutation.span.bytes), let watermark = shard.repairWatermark?(table, token),
                 hint.createdMicroseconds / 1_000_000 < watermark
             {

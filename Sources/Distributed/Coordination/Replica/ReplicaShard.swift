@@ -183,11 +183,35 @@ public final class ReplicaShard: @unchecked Sendable {
         // Only then is a table that is missing known to be dropped.
         if let epoch = ticket.schemaEpoch { try await waitForSchema(epoch) }
         guard let table = store.table(id) else { throw .unknownTable(id) }
+        var mutation: [UInt8] = mutation
+        // The batch log's own rows have no schema epoch.
+        if ticket.origin == .hint || ticket.origin == .batchLog && ticket.schemaEpoch != nil {
+            let rest: [UInt8]? = await unshadowedPart(of: mutation, in: table)
+            try admission.check(mutation.span.bytes, table, ticket)
+            guard let rest else { return }
+            mutation = rest
+        }
         let position: LogPosition = try await applyWithPatience(mutation, to: table, ticket)
         trace?.addWrite(to: table)
         do throws(StorageError) {
             try await waitUntilDurable(position)
         } catch { throw .storage(error) }
+    }
+
+    /// What is to be stored of a hint or a replayed batch; nil if nothing is.
+    private func unshadowedPart(of mutation: [UInt8], in table: TableStore) async -> [UInt8]? {
+        do {
+            var late: LateMutation = try LateMutation(mutation)
+            // The watermark alone would miss a repair that is running, or whose end this node has not heard of.
+            let delay: Int64 = PropagationDelay.seconds(in: table.definition.options.tombstoneGC)
+            let watermark: Int64 = repairWatermark?(table.id, late.token) ?? TokenSeconds.never
+            guard late.minTimestamp / 1_000_000 < max(watermark, host.time.wallSeconds - delay) else { return mutation }
+            try await waitUntilDurable(late.readShadows(in: table))
+            return try late.unshadowedPart()
+        } catch {
+            // An unreadable SSTable must not hold up hints. The write itself reports a malformed mutation or a failed log.
+            return mutation
+        }
     }
 
     /// Applies a mutation once there is room for it and this shard has its schema. It is checked again after each wait.

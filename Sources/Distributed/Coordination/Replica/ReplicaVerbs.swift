@@ -88,7 +88,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         if shard != index, !reply.isTraced {
             return messages.pass(verb, from: sender, body: whole, reply: reply, to: shard)
         }
-        guard shard == index, let table = replica.store.table(id) else {
+        guard shard == index, ticket.origin != .batchLog, let table = replica.store.table(id) else {
             return writeLater([UInt8](copying: body), ticket, sender, reply)
         }
         do throws(ReplicaError) {
@@ -160,7 +160,8 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
     }
 
-    /// There is no room, or the table is not known here, or a trace has to follow the write to another shard.
+    /// There is no room, the table is not known here, a trace has to follow the write to another shard, or a replayed
+    /// batch may need a read (`LateMutation`).
     @inline(never)
     private func writeLater(_ bytes: [UInt8], _ ticket: WriteTicket, _ sender: NodeID, _ reply: ReplyPlace) {
         let node: NodeReplica = self.node

@@ -199,6 +199,8 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ timeoutMilliseconds: UInt32
     ) {
         guard let table else { return operation.refuse(plan.localPosition, view.local, .incompatibleSchema) }
+        // A replayed batch may need a read (`LateMutation`).
+        if operation.ticket.origin == .batchLog { return writeHereLater([UInt8](copying: mutation), operation) }
         do throws(ReplicaError) {
             let position: LogPosition = try replica.write(mutation, to: table, operation.ticket)
             operation.trace?.addWrite(to: table)

@@ -193,6 +193,17 @@ public final class TableStore: @unchecked Sendable {
     /// The same for the node's own purposes, which statistics do not show.
     package func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil) }
 
+    /// Reads the memtables, and only those healthy SSTables whose tombstones can shadow a timestamp.
+    package func cursor(_ command: ReadCommand, shadowing timestamp: Int64) -> ReadCursor {
+        shard.mustBeOnLoop()
+        var sources: [any SourceCursor] = frozen.map { $0.memtable.makeCursor(command) }
+        if let memtable { sources.append(memtable.makeCursor(command)) }
+        for file in sstables where file.entry.deletions.maxTimestamp >= timestamp && damaged[file.generation] == nil {
+            if file.canHold(command, shard.cache) { sources.append(file.table.makeCursor(command, cache: shard.cache)) }
+        }
+        return ReadCursor(sources: sources, isReversed: command.isReversed)
+    }
+
     private func cursor(_ command: ReadCommand, _ meter: ReadMeter?) -> ReadCursor {
         shard.mustBeOnLoop()
         var sources: [any SourceCursor] = []
