@@ -124,6 +124,16 @@ final class OperatorConsole: @unchecked Sendable {
         }
     }
 
+    /// Whether a split has separated a node from all others, from a time until now.
+    func isCutOff(_ node: Int, sinceNanoseconds start: UInt64) -> Bool {
+        faults.contains { event in
+            guard case .split(let side) = event.fault, event.startMilliseconds <= start / 1_000_000,
+                clock.nanoseconds / 1_000_000 <= event.startMilliseconds + event.durationMilliseconds
+            else { return false }
+            return cluster.present.allSatisfy { $0 == node || side.contains($0) != side.contains(node) }
+        }
+    }
+
     private func waitForFaultsToEnd() async {
         while areFaultsActive || delayCount > 0 { await rest(milliseconds: 100) }
     }

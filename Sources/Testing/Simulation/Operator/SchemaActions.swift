@@ -55,6 +55,8 @@ struct SchemaActions {
             console.note("suspend node\(stale + 1)")
             machine.suspend()
             try await console.execute("ALTER TABLE ledger DROP IF EXISTS extra", avoiding: [stale])
+            let dropped: UInt64 = site.clock.nanoseconds
+            ledger.isCutOffFromColumnDrop = { [console] in console.isCutOff($0, sinceNanoseconds: dropped) }
             try await console.execute("ALTER TABLE ledger ADD IF NOT EXISTS extra int", avoiding: [stale])
             ledger.endWipe(of: .column)
             await insertWhileResuming(stale)

@@ -25,6 +25,8 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
     static let propagationMilliseconds = 10_000
 
     let keyspace: String
+    /// Whether a node cannot have heard that `extra` was dropped. Its inserts then need not keep that column.
+    var isCutOffFromColumnDrop: (Int) -> Bool = { _ in false }
     private let clock: HistoryClock
     private var rows = LedgerChecker()
     /// Treats a row as present when its column `extra` has a value.
@@ -75,7 +77,9 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
             "INSERT INTO \(table) (k, extra, note) VALUES (?, ?, {a: ?})" + (isConditional ? " IF NOT EXISTS" : "")
         let key = Int32(truncatingIfNeeded: row)
         guard await send(text, [key, key, key], "insert \(row)", reach, node, client) else { return }
-        update { $0.acknowledgeInsert(row, at: $1) }
+        let now: Moment = clock.now
+        rows.acknowledgeInsert(row, at: now)
+        if !isCutOffFromColumnDrop(node) { column.acknowledgeInsert(row, at: now) }
         if reach != .one { deletable.append(row) }
     }
 
