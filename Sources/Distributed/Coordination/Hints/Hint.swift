@@ -13,6 +13,8 @@ package struct Hint: Hashable, Sendable {
     package let mutation: [UInt8]
     /// What its sender knew when it sent the hint; nil on disk, and before `Formats.checkedWrites`.
     package var sent: WriteTicket?
+    /// The truncation time of this node that does not apply to it (`CutoffExemption`).
+    var exemptCutoff: Int64?
 
     /// The largest mutation that is kept: the commit log takes no larger one.
     package static let maximumMutationByteCount = 16 << 20

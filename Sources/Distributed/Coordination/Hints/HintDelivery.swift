@@ -329,7 +329,7 @@ package final class HintDelivery: @unchecked Sendable {
 
     private func isFromBeforeTruncation(_ hint: Hint) -> Bool {
         guard let table = hint.table, let time = truncatedAt(table) else { return false }
-        return hint.createdMicroseconds <= time
+        return hint.createdMicroseconds <= time && hint.exemptCutoff != time
     }
 
     private func send(_ chosen: [Hint], to id: NodeID) -> HintBatchOnItsWay {

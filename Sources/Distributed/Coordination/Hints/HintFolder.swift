@@ -28,7 +28,6 @@ final class HintFolder: @unchecked Sendable {
         files.append(file)
         files.sort { $0.name < $1.name }
         target.pendingByteCount.add(file.byteCount, ordering: .relaxed)
-        _ = target.outageStart.min(file.head.createdMicroseconds, ordering: .relaxed)
     }
 
     // MARK: Writing

@@ -199,8 +199,11 @@ struct HintFileReader: Sendable {
             guard stored == Checksum.crc32c(reader.rest, seed: seed) else { return nil }
             let created: Int64 = try reader.readInt64()
             let grace: UInt32 = try reader.readUInt32()
+            let cutoff: Int64? = try CutoffExemption.read(from: &reader)
             let mutation: [UInt8] = try reader.readArray(reader.remaining)
-            return Hint(createdMicroseconds: created, graceSeconds: grace, mutation: mutation)
+            var hint: Hint = Hint(createdMicroseconds: created, graceSeconds: grace, mutation: mutation)
+            hint.exemptCutoff = cutoff
+            return hint
         } catch {
             return nil
         }

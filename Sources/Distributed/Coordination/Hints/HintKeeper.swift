@@ -32,12 +32,14 @@ final class HintKeeper: HintSink {
         }
     }
 
-    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
+    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
+        let stored: [UInt8] = CutoffExemption.stored(
+            mutation, madeAt: madeAt, known: sent?.truncation, replica.admission.truncations)
         store.forwardedCount.add(1, ordering: .relaxed)
         do throws(HintRefusal) {
             try store.append(
-                for: node, created: madeAt, grace: grace(of: mutation, atMost: graceSeconds), mutation: mutation,
-                on: replica.store.loop.index, isInherited: true)
+                for: node, created: madeAt, grace: grace(of: mutation, atMost: graceSeconds),
+                mutation: stored.span.bytes, on: replica.store.loop.index, isInherited: true)
         } catch {
             switch error {
             case .disabled, .overloaded, .closed, .disk: store.failureCount.add(1, ordering: .relaxed)

@@ -3,6 +3,7 @@ internal import DataModel
 internal import Environment
 internal import Primitives
 internal import Storage
+internal import Synchronization
 
 /// What a start finds.
 extension HintStore {
@@ -15,6 +16,12 @@ extension HintStore {
             guard let name = HintFileName(text) else { continue }
             nextNumber = max(nextNumber, name.number &+ 1)
             await find(name)
+        }
+        // Only at startup: the replica of a file that is found later may be up already.
+        for folder in sortedFolders {
+            for file in folder.files {
+                _ = folder.target.outageStart.min(file.head.createdMicroseconds, ordering: .relaxed)
+            }
         }
         for text in names where text.hasSuffix(HintFileName.progressEnding) {
             let stem: Substring = text.dropLast(HintFileName.progressEnding.utf8.count)
@@ -74,6 +81,13 @@ extension HintStore {
         }
     }
 
+    /// Tries again to open the files that failed. Inside the gate.
+    func findUnopened() async {
+        let names: [HintFileName] = unopened
+        unopened = []
+        for name in names { await find(name) }
+    }
+
     private func find(_ name: HintFileName) async {
         let path = "\(options.directory)/\(name.name)"
         do throws(DiskError) {
@@ -91,6 +105,8 @@ extension HintStore {
             guard byteCount > HintFileHead.byteCount else { return await removeFile(path) }
             try await adopt(name, bytes, byteCount)
         } catch {
+            if case .notFound = error { return }
+            unopened.append(name)
             report(.failed(path: path, reason: "\(error)"))
         }
     }

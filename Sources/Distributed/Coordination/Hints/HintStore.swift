@@ -51,6 +51,7 @@ package final class HintStore: @unchecked Sendable {
     private let buffers: [HintBuffer]
     private let bufferLimit: Int
     private let isClosed = Atomic<Bool>(false)
+    private let isRefusing: Atomic<Bool> = Atomic(false)
     private let windowMicroseconds: Atomic<Int64>
     private let createdCount = Atomic<Int>(0)
     private let refusedCount = Atomic<Int>(0)
@@ -63,6 +64,9 @@ package final class HintStore: @unchecked Sendable {
 
     // Confined to loop 0.
     var folders: [NodeID: HintFolder] = [:]
+    /// Files of former processes that the disk has failed to open.
+    var unopened: [HintFileName] = []
+    private var retryAtNanoseconds: UInt64 = 0
     var nextNumber: UInt64 = 1
     var counters = Counters()
     let gate = SerialGate()
@@ -77,6 +81,8 @@ package final class HintStore: @unchecked Sendable {
     private var isMarked = false
     /// Called on loop 0 after a flush.
     var flushed: @Sendable () -> Void = {}
+
+    private static let retryNanoseconds: UInt64 = 10_000_000_000
 
     private init(host: Host, options: HintOptions, report: @escaping @Sendable (HintProblem) -> Void) {
         self.options = options
@@ -166,7 +172,7 @@ package final class HintStore: @unchecked Sendable {
     private func admit(
         _ target: HintTarget, _ created: Int64, _ byteCount: Int, _ buffer: HintBuffer, _ isInherited: Bool
     ) throws(HintRefusal) {
-        if isClosed.load(ordering: .relaxed) { throw .closed }
+        if isClosed.load(ordering: .relaxed) || isRefusing.load(ordering: .relaxed) { throw .closed }
         if !isInherited, !target.isEnabled.load(ordering: .relaxed) { throw .disabled }
         let outageStart: Int64 = target.outageStart.load(ordering: .relaxed)
         if !isInherited, outageStart != .max, created &- outageStart > windowMicroseconds.load(ordering: .relaxed) {
@@ -223,6 +229,10 @@ package final class HintStore: @unchecked Sendable {
     private func flush(isLast: Bool) async {
         await gate.enter()
         defer { gate.leave() }
+        if !unopened.isEmpty, time.monotonicNanoseconds >= retryAtNanoseconds {
+            await findUnopened()
+            retryAtNanoseconds = time.monotonicNanoseconds &+ HintStore.retryNanoseconds
+        }
         let isDue: Bool = isSyncWanted || isLast
         isSyncWanted = false
         let runs: [HintRun] = await takeAll()
@@ -298,6 +308,11 @@ package final class HintStore: @unchecked Sendable {
 
     private func noteDown(_ id: NodeID) {
         _ = target(id).outageStart.min(time.wallMicroseconds, ordering: .relaxed)
+    }
+
+    /// Refuses all new hints, inherited ones too, or accepts them again. The next `flush` finds all that were accepted before.
+    package func setRefusing(_ isRefusing: Bool) {
+        self.isRefusing.store(isRefusing, ordering: .relaxed)
     }
 
     /// (`nodetool enablehandoff`, `disablehandoff`)
@@ -413,6 +428,10 @@ package final class HintStore: @unchecked Sendable {
             for waiter in run.waiting { waiter.resume(returning: failure) }
         }
         for folder in sortedFolders where target == nil || folder.target.id == target { await folder.removeAll() }
+        for name in unopened where target == nil || name.target == target {
+            unopened.removeAll { $0 == name }
+            await removeFile("\(options.directory)/\(name.name)")
+        }
     }
 
     // MARK: Parts

@@ -1,22 +1,21 @@
 package import Cluster
-package import Environment
+import Environment
 
 /// Takes over hints from another node: those for this one, and those that a leaving node has for replicas that are down.
 package struct HintSuccession: Sendable {
     private let store: HintStore
     private let missed: MissedWrites?
-    /// Where hints are taken: loop 0.
-    private let host: Host
-    /// Whether a node is there to come back; asked on loop 0.
+    private let node: NodeReplica
+    /// Whether a node is or was in the ring; asked on loop 0.
     private let isMember: @Sendable (NodeID) -> Bool
 
     /// - Parameter missed: told of hints that are not kept.
     package init(
-        store: HintStore, missed: MissedWrites?, host: Host, isMember: @escaping @Sendable (NodeID) -> Bool
+        store: HintStore, missed: MissedWrites?, node: NodeReplica, isMember: @escaping @Sendable (NodeID) -> Bool
     ) {
         self.store = store
         self.missed = missed
-        self.host = host
+        self.node = node
         self.isMember = isMember
     }
 
@@ -35,7 +34,7 @@ package struct HintSuccession: Sendable {
     /// Handles all hints at once, so that they share a sync. With one sync each, a batch can outlast its timeout every time.
     private func forAll(_ hints: [Hint], _ body: @escaping @Sendable (Hint) async throws -> Void) async throws {
         let works: [LoopWork<Void, any Error>] = hints.map { hint in
-            LoopWork("take over a hint", on: host.loops[0], of: host) { try await body(hint) }
+            LoopWork("take over a hint", on: node.host.loops[0], of: node.host) { try await body(hint) }
         }
         var failure: (any Error)?
         for work in works {
@@ -44,12 +43,15 @@ package struct HintSuccession: Sendable {
         if let failure { throw failure }
     }
 
-    private func take(_ hint: Hint, for target: NodeID) async throws(HintRefusal) {
-        // For a node that has gone for good nobody waits.
+    private func take(_ hint: Hint, for target: NodeID) async throws {
+        // Hints for a node that has left go on to the present replicas (`HintDelivery.redirect`).
         guard isMember(target) else { return }
+        try await node.shards[0].waitForSchema(hint.sent?.schemaEpoch ?? 0)
+        let stored: [UInt8] = CutoffExemption.stored(
+            hint.mutation.span.bytes, madeAt: hint.createdMicroseconds, known: hint.sent?.truncation, node.truncations)
         do throws(HintRefusal) {
             try await store.appendDurably(
-                for: target, created: hint.createdMicroseconds, grace: hint.graceSeconds, mutation: hint.mutation,
+                for: target, created: hint.createdMicroseconds, grace: hint.graceSeconds, mutation: stored,
                 on: 0, isInherited: true)
         } catch {
             switch error {

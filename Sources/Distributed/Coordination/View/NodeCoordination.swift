@@ -169,8 +169,8 @@ package final class NodeCoordination: Sendable {
         BatchVerbs.register(on: parts.messages.shards, batchLog, parts.host)
         truncation.register()
         let view: ClusterView = shards[0].view
-        let succession = HintSuccession(store: parts.hints, missed: parts.missed, host: parts.host) { node in
-            view.topology.member(node).map { $0.state != .left } ?? false
+        let succession = HintSuccession(store: parts.hints, missed: parts.missed, node: replica) { node in
+            view.topology.member(node) != nil
         }
         HintReceiver.register(on: parts.messages, local: parts.local, succession: succession) { _, hint in
             try await replica.apply(hint)

@@ -33,7 +33,8 @@ package final class HandoverWrites: @unchecked Sendable {
         guard let set = replicas(of: hint.mutation), set.position(of: view.local) == nil else { return true }
         for node in set.natural {
             hints.forward(
-                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds)
+                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
+                sent: hint.sent)
         }
         return false
     }
@@ -43,7 +44,8 @@ package final class HandoverWrites: @unchecked Sendable {
     func passOn(_ hint: Hint) {
         for node in gainers(of: hint.mutation) {
             hints.forward(
-                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds)
+                hint.mutation.span.bytes, to: node, madeAt: hint.createdMicroseconds, graceSeconds: hint.graceSeconds,
+                sent: hint.sent)
         }
     }
 

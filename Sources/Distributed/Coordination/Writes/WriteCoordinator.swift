@@ -17,7 +17,7 @@ public protocol HintSink: AnyObject {
     /// This node itself, as a replica, could not take a mutation that others may have: it has to get it from them.
     func missedHere(_ mutation: RawSpan)
     /// As `keep`, for a hint from another node that this node passes on: its sender has to learn of a failure.
-    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32)
+    func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?)
     /// As `keep`, for a hint that must expire sooner than its table's grace period suggests.
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32)
 }
@@ -29,7 +29,7 @@ extension HintSink {
     }
 
     /// Keeps the hint like any other.
-    public func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
+    public func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
         keep(mutation, for: node, madeAt: madeAt)
     }
 }

@@ -145,6 +145,7 @@ actor Departure {
     private let liveness: Liveness
     private let host: Host
     private var isLeaving = false
+    private var isRefusing: Bool = false
     /// The fewest bytes of hints that have waited, and until when progress is waited for.
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
@@ -153,6 +154,8 @@ actor Departure {
 
     /// For how long the others are waited for while they take nothing of what is theirs.
     private static let patience: UInt64 = 30_000_000_000
+    /// The same for the hints that were accepted last.
+    private static let lastPatience: UInt64 = 5_000_000_000
 
     init(
         local: NodeID, metadata: MetadataLog, hints: HintStore, delivery: HintDelivery, batches: BatchLog,
@@ -170,9 +173,20 @@ actor Departure {
     /// Goes on with it, and says what is still waited for; nil when that is nothing, or nobody takes it.
     func takeLeave() async -> String? {
         await batches.replay()
-        if !isLeaving { wait = (.max, 0) }
+        if !isLeaving { (wait, isRefusing) = ((.max, 0), false) }
         isLeaving = true
         await delivery.leave(to: successor)
+        if let obstacle = await remaining() { return obstacle }
+        guard isLeaving, !isRefusing, metadata.current?.change(of: local)?.isAborting == false else { return nil }
+        // Nobody would deliver a later hint. Refusing from the start would make two leaving nodes wait for each other.
+        isRefusing = true
+        hints.setRefusing(true)
+        sinceMicroseconds = host.time.wallMicroseconds
+        wait.endNanoseconds = host.time.monotonicNanoseconds &+ Departure.lastPatience
+        return await remaining()
+    }
+
+    private func remaining() async -> String? {
         await hints.flush()
         let backlog: [HintStore.Backlog] = await hints.backlog()
         let byteCount: Int = backlog.reduce(0) { $0 + $1.byteCount }
@@ -194,6 +208,7 @@ actor Departure {
     func stay() async {
         guard isLeaving else { return }
         isLeaving = false
+        hints.setRefusing(metadata.current?.member(local)?.state == .left)
         await delivery.leave(to: nil)
     }
 

@@ -244,7 +244,7 @@ final class CoordinatedNode: @unchecked Sendable {
                 return RepairPlan.owners(of: tokens, in: placement)
             }
         ).register(on: messages)
-        let succession = HintSuccession(store: hints, missed: missed, host: host) { topology.member($0) != nil }
+        let succession = HintSuccession(store: hints, missed: missed, node: replica) { topology.member($0) != nil }
         HintReceiver.register(on: messages, local: id, succession: succession) { _, hint in
             try await replica.apply(hint)
         }
