@@ -60,10 +60,28 @@ package struct FolderTable: Sendable {
     package let isNamed: Bool
     /// Whether the files are those of a materialized view of Cassandra, whose rows are all in its base table.
     var isView = false
+    /// The options and indexes in the statements that Martlet refuses.
+    var omissions: [String] = []
 
     /// When Cassandra's table lost columns, in microseconds.
     var droppedAt: [String: Int64] {
         Dictionary(definition.droppedColumns.map { ($0.name, $0.droppedAt) }) { max($0, $1) }
+    }
+
+    /// Refuses a table that cannot take a column which Cassandra dropped and added again. Its new cells would be discarded
+    /// with the dropped ones.
+    func requireReaddedColumns(in table: TableDefinition) throws(FileProblem) {
+        for column in definition.statics + definition.regulars {
+            guard let dropped = droppedAt[column.name],
+                !table.droppedColumns.contains(where: { $0.name == column.name && $0.droppedAt > dropped }),
+                !table.columns.contains(where: {
+                    $0.name == column.name && $0.kind == column.kind && $0.type.canTake(column.type)
+                })
+            else { continue }
+            throw FileProblem(
+                "The snapshot has a column \(column.name) \(column.type.cqlName), which \(table.keyspace).\(table.name) "
+                    + "does not have with that type. Add it, or drop the table and let the import create it.")
+        }
     }
 
     /// Opens the files of a folder.
@@ -93,6 +111,7 @@ package struct FolderTable: Sendable {
         if folder.isEmpty, let definition = text?.table(of: place), !FolderSearch.isSystem(definition.keyspace) {
             tables.append(FolderTable(path: folder.path, files: [], definition: definition, isNamed: true))
         }
+        for index in tables.indices { tables[index].omissions = text?.omissions(of: tables[index].definition) ?? [] }
         return tables
     }
 

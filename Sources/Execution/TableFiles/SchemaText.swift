@@ -11,6 +11,8 @@ package struct SchemaText {
     package private(set) var tables: [TableDefinition] = []
     /// Whether the text creates a materialized view.
     package private(set) var hasView = false
+    /// The options and indexes that Martlet refuses and that were left out, by `keyspace.table`.
+    private var omitted: [String: [String]] = [:]
     private var schema = Schema()
     private let path: String
     /// The user-defined types that are known apart from the text, by name, each with the most fields that were seen.
@@ -66,8 +68,10 @@ package struct SchemaText {
             if case .dropCompactStorage = alter.change { return }
         case .alterType: break
         // An index of a class that there is not is left out, and nothing in the files needs it.
-        case .createIndex:
-            _ = try? change(statement, keyspace)
+        case .createIndex(let create):
+            if (try? change(statement, keyspace)) != nil { return }
+            omitted["\(create.table.keyspace ?? keyspace).\(create.table.name)", default: []].append(
+                create.name.map { "the index \($0)" } ?? "an unnamed index")
             return
         case .createView:
             hasView = true
@@ -94,6 +98,8 @@ package struct SchemaText {
     }
 
     private mutating func createTable(_ create: CreateTableStatement, in keyspace: String) throws(FileProblem) {
+        // Medusa's schema.cql has the system tables too.
+        if FolderSearch.isSystem(keyspace) { return }
         makeKeyspace(keyspace)
         for column in create.columns { try supplyTypes(of: column.type, in: keyspace) }
         if (try? change(.createTable(create.reduced { _ in true }), keyspace)) != nil { return }
@@ -105,6 +111,8 @@ package struct SchemaText {
             if (try? trial.change(.createTable(reduced), keyspace)) != nil { kept.insert(name) }
         }
         try change(.createTable(create.reduced { kept.contains($0.name) }), keyspace)
+        omitted["\(keyspace).\(create.table.name)", default: []] +=
+            create.properties.map(\.name).filter { !kept.contains($0) }.map { "the option \($0)" }
     }
 
     /// Creates the user-defined types that a declaration uses and the text has not created.
@@ -149,6 +157,9 @@ package struct SchemaText {
         } catch { throw FileProblem("\(path) cannot be used: \(error.message).") }
     }
 
+    /// What the text gives a table and its definition lacks, such as "the option read_repair_chance".
+    func omissions(of table: TableDefinition) -> [String] { omitted["\(table.keyspace).\(table.name)"] ?? [] }
+
     /// The table that files in a folder are of.
     package func table(of folder: CassandraFolderName?) -> TableDefinition? {
         if let folder {
@@ -156,7 +167,9 @@ package struct SchemaText {
             if let same = tables.first(where: { $0.id.description.filter { $0 != "-" }.lowercased() == digits }) {
                 return same
             }
-            if let same = tables.first(where: { $0.name == folder.table }) { return same }
+            // Several keyspaces may have a table of this name.
+            let named: [TableDefinition] = tables.filter { $0.name == folder.table }
+            if !named.isEmpty { return named.count == 1 ? named[0] : named.first { $0.keyspace == folder.keyspace } }
         }
         return tables.count == 1 ? tables[0] : nil
     }

@@ -39,6 +39,8 @@ package struct TableImport: Sendable {
         package var counts = PieceCounts()
         /// Why it was not taken in, or not as a whole.
         package var failure: String?
+        /// Names the options and indexes without which the table was created.
+        package var warning: String?
     }
 
     /// How far an import is.
@@ -131,6 +133,7 @@ package struct TableImport: Sendable {
         var table: TableDefinition = try wanted ?? own(found) ?? found.definition
         let isThere: Bool = try wanted != nil || own(found) != nil
         if isThere { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
+        if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
         if isThere { try await target.begin(table.id) } else { try checkCanBeMade(found) }
         progress.note("\(outcome.table ?? name) from \(folder.path)")
         if verifies {
@@ -138,6 +141,11 @@ package struct TableImport: Sendable {
         }
         if !isThere {
             try await target.make(found.definition)
+            if !found.omissions.isEmpty {
+                outcome.warning =
+                    "\(name) was created without \(found.omissions.joined(separator: ", ")): not supported as written in "
+                    + "\(folder.schemaPath ?? FolderSearch.schemaName)."
+            }
             guard let made = try own(found) else {
                 throw FileProblem("The table \(name) was dropped during the import.")
             }

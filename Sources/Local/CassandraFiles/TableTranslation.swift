@@ -13,6 +13,7 @@ package struct TableTranslation: Sendable {
     /// Compact tables without clustering columns keep their one row as static columns.
     private let isStaticRowTheRow: Bool
     private let unsignedTimePositions: [Int]
+    private let isCassandra3: Bool
 
     private static let dynamicColumns: UnsupportedContents = UnsupportedContents(
         "rows with a clustering key, such as Thrift's dynamic columns, and the table has no clustering column",
@@ -24,6 +25,7 @@ package struct TableTranslation: Sendable {
         _ table: TableDefinition, from header: SerializationHeader, droppedAt: [String: Int64] = [:]
     ) throws(InvalidValue) {
         self.table = table
+        self.isCassandra3 = header.form.isCassandra3
         self.keyForms = table.partitionKey.map { ComparableForm($0.type) }
         self.clusteringForms = table.clustering.map { (ComparableForm($0.type), $0.isDescending) }
         self.unsignedTimePositions = header.form.isCassandra3 ? header.unsignedTimePositions : []
@@ -131,6 +133,12 @@ package struct TableTranslation: Sendable {
         var writer = ByteWriter(capacity: 32)
         for (value, column) in zip(values, clusteringForms) {
             guard let value else {
+                // Cassandra sorts null first in either direction (`ClusteringComparator.compareComponent`).
+                if isCassandra3, column.isDescending {
+                    throw UnsupportedContents(
+                        "a null in a descending clustering column, whose order differs from Cassandra's",
+                        advice: "Export this table with COPY TO, and give those rows a complete primary key.")
+                }
                 ComparableEncoder.appendNull(descending: column.isDescending, to: &writer)
                 continue
             }
@@ -179,7 +187,7 @@ extension CQLType {
     }
 
     /// Whether values of another type are values of this one, with the same bytes in the same order.
-    func canTake(_ other: CQLType) -> Bool {
+    package func canTake(_ other: CQLType) -> Bool {
         switch (self, other) {
         case (.text, .ascii), (.blob, .text), (.blob, .ascii), (.timestamp, .bigint), (.bigint, .timestamp): true
         case (.custom, .custom), (.blob, .custom): self == other || self == .blob

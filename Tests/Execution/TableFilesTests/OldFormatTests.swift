@@ -45,6 +45,35 @@ import Testing
         }
     }
 
+    @Test func aNullClusteringValueIsRefusedOnlyInDescendingOrder() async throws {
+        // The row (7, null).
+        let row: [UInt8] = File.row(File.cell([65]), front: [0x20, 8, 0, 0, 0, 7])
+        var file = File(clustering: ["Int32Type", "ReversedType(Int32Type)"], regulars: ["v": "UTF8Type"], rows: row)
+        try await expectRefusal(file.files(), "a null in a descending clustering column")
+        file.clustering.reverse()
+        #expect(try await values(file.files()) == [[65]])
+    }
+
+    @Test func rowsGoToTheirOwnKeyspaceIfAnotherHasATableOfTheSameName() async throws {
+        var files = File(regulars: ["v": "UTF8Type"], rows: File.row(File.cell([65]))).files()
+        files["/in/schema.cql"] = ["first", "moved", "system_auth"].flatMap {
+            "CREATE TABLE \($0).t (k int PRIMARY KEY, v text);".utf8
+        }
+        #expect(try await values(files) == [[65]])
+    }
+
+    @Test(arguments: ["w text", "v int", "v text"])
+    func anExistingTableMustHaveAColumnThatWasDroppedAndAddedAgain(column: String) async throws {
+        let files = File(regulars: ["v": "UTF8Type"], rows: File.row(File.cell([65]))).files(
+            schema:
+                "CREATE TABLE t (k int PRIMARY KEY, v text); ALTER TABLE t DROP v USING TIMESTAMP 5; ALTER TABLE t ADD v text;"
+        )
+        try await (cluster as any ImportTarget).make(
+            SchemaText("CREATE TABLE moved.t (k int PRIMARY KEY, \(column))", path: "").tables[0])
+        guard column == "v text" else { return try await expectRefusal(files, "has a column v text") }
+        #expect(try await values(files) == [[65]])
+    }
+
     // MARK: User-defined types
 
     @Test(arguments: [true, false])

@@ -96,6 +96,7 @@ struct ImportRoutes: Sendable {
     /// - Throws: when something was not taken in: what, why, and what was.
     private static func report(_ outcomes: [TableImport.Outcome]) throws(AdminFailure) -> JSONValue {
         let good: [TableImport.Outcome] = outcomes.filter { $0.failure == nil }
+        let warnings: [String] = outcomes.compactMap(\.warning)
         guard good.count == outcomes.count else {
             let done: [String] = good.map { outcome in
                 "\(outcome.table ?? outcome.folder) was imported: \(outcome.counts.rows) rows in "
@@ -104,10 +105,11 @@ struct ImportRoutes: Sendable {
             throw .unavailable(
                 "\(outcomes.count - good.count) of \(outcomes.count) tables were not imported"
                     + (good.isEmpty ? "" : ", the others were") + ". "
-                    + (failures(outcomes) + done).joined(separator: "\n"))
+                    + (failures(outcomes) + done + warnings).joined(separator: "\n"))
         }
         return .record([
             "files": .integer(outcomes.reduce(0) { $0 + $1.fileCount }),
+            "warning": .optional(warnings.isEmpty ? nil : warnings.joined(separator: "\n")),
             "tables": .array(
                 outcomes.map { outcome in
                     .record([

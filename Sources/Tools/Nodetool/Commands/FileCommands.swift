@@ -80,10 +80,13 @@ enum FileCommands {
             let query: [HTTPRequest.Parameter] =
                 .tables(Array(call.operands.prefix(named))) + .given(["no_verify": call.has("-v") ? "true" : nil])
             var all: [JSONValue] = []
+            var warnings: Set<String> = []
             for folders in parts(of: call.operands.dropFirst(named)) {
                 all.append(try await call.operate("/import", query + .many("directory", folders)))
+                if case .string(let warning)? = all.last?["result"]["warning"], warnings.insert(warning).inserted {
+                    call.tell(warning + "\n")
+                }
             }
-            if case .string(let warning)? = all.first?["result"]["warning"] { call.tell(warning + "\n") }
             let tables: [JSONValue] = all.flatMap { $0["result"]["tables"].elements }
             let json: JSONValue = all.count == 1 ? all[0] : .record(["tables": .array(tables)])
             return NodetoolOutput(json, tables.map(line).joined())
