@@ -38,3 +38,13 @@ extension Disk {
         } catch { throw FileProblem("\(path) cannot be read at \(error). Save it as UTF-8.") }
     }
 }
+
+extension DiskFile {
+    /// Closes the file after the work, even if that fails.
+    func closing<Value>(after work: () async throws -> Value) async throws -> Value {
+        let outcome: Result<Value, any Error>
+        do { outcome = .success(try await work()) } catch { outcome = .failure(error) }
+        await close()
+        return try outcome.get()
+    }
+}

@@ -64,6 +64,8 @@ package struct FolderSearch {
     private var snapshots: [String] = []
     /// Folders of snapshots or backups that were not searched, although no live files lie beside them.
     private var skipped: [String] = []
+    /// Whether a data directory or a restored table was found. Snapshot links there only repeat the node's snapshots.
+    private var ignoresLinks: Bool = false
 
     private init(_ disk: any Disk, withEmptyTables: Bool) {
         self.withEmptyTables = withEmptyTables
@@ -98,6 +100,7 @@ package struct FolderSearch {
                 throw FileProblem(
                     "\(first) would be skipped. Name each directory to import, or move that one away.")
             }
+            if ignoresLinks, folders.isEmpty { try await forgetLinkedSnapshots() }
             // Copies of a snapshot may have its folders around them.
             let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
             if folders.isEmpty, isOneSnapshot {
@@ -115,6 +118,16 @@ package struct FolderSearch {
                     + "as 1.sst."
             )
         }
+    }
+
+    private mutating func forgetLinkedSnapshots() async throws(FileProblem) {
+        let disk: any Disk = disk
+        var kept: [String] = []
+        for path in snapshots {
+            let names: [String] = try await onDisk { () throws(DiskError) in try await disk.entries(of: path) }
+            if !names.contains(where: LinkedSnapshot.isManifest) { kept.append(path) }
+        }
+        snapshots = kept
     }
 
     private mutating func take(file path: String) async throws(FileProblem) {
@@ -145,15 +158,19 @@ package struct FolderSearch {
         let disk: any Disk = disk
         let names: [String] = try await onDisk { () throws(DiskError) in try await disk.list(path) }
         var folder = FileFolder(path: path, schemaPath: schemaPath)
-        if names.contains(FolderSearch.schemaName) { folder.schemaPath = "\(path)/\(FolderSearch.schemaName)" }
+        let schema: String? =
+            names.contains(FolderSearch.schemaName)
+            ? FolderSearch.schemaName : names.first(where: LinkedSnapshot.isSchema)
+        if let schema { folder.schemaPath = "\(path)/\(schema)" }
+        if names.contains("layout") || names.contains(where: LinkedSnapshot.isManifest) { ignoresLinks = true }
         let leftovers: Set<String> = try await Transactions.leftovers(names, in: path, on: disk)
         let others: [String] = folder.addSSTables(among: names, except: leftovers)
         if others.contains("manifest") { folder.own = try await live(in: path) }
-        let isSnapshot: Bool = withEmptyTables && names.contains("manifest.json")
-        if isSnapshot { try await requireListedFiles(in: path, names) }
+        let manifest: String? = withEmptyTables ? try manifestName(among: names, in: path) : nil
+        if let manifest { try await requireListedFiles(of: manifest, in: path, names) }
         if !folder.isEmpty {
             folders.append(folder)
-        } else if isSnapshot, names.contains(FolderSearch.schemaName) {
+        } else if manifest != nil, schema != nil {
             emptyTables.append(folder)
         }
         var holdsSnapshots: Bool = depth == 0 && (path.hasSuffix("/snapshots") || path == "snapshots")
@@ -205,16 +222,33 @@ package struct FolderSearch {
         return false
     }
 
+    /// The manifest of a table's snapshot; nil for any other folder.
+    private func manifestName(among names: [String], in path: String) throws(FileProblem) -> String? {
+        let linked: [String] = names.filter(LinkedSnapshot.isManifest)
+        guard linked.count <= 1 else {
+            throw FileProblem(
+                "\(path) has the files of several backups, which together can bring deleted rows back. Fetch one backup "
+                    + "into an empty directory with medusa download, and import that.")
+        }
+        // Beside a token map, manifest.json is Medusa's own and describes a whole node.
+        return linked.first ?? (names.contains("tokenmap.json") ? nil : names.first { $0 == "manifest.json" })
+    }
+
     /// Refuses a partial copy of a snapshot: a missing SSTable may have held the tombstones of rows in the others.
-    private func requireListedFiles(in path: String, _ names: [String]) async throws(FileProblem) {
-        let manifest: String = try await disk.text(of: "\(path)/manifest.json")
+    private func requireListedFiles(of name: String, in path: String, _ names: [String]) async throws(FileProblem) {
+        let manifest: String = try await disk.text(of: "\(path)/\(name)")
+        if manifest.contains(LinkedSnapshot.incompleteMark) {
+            throw FileProblem(
+                "The snapshot in \(path) is incomplete: the table had corrupt or missing SSTables. Use another replica's, "
+                    + "or remove \(name) to import what is there; deleted rows may come back then.")
+        }
         let present: Set<String> = Set(names)
-        for text in manifest.split(separator: "\"") where text.hasSuffix(".sst") || text.hasSuffix("-Data.db") {
+        for text in manifest.split(separator: "\"") where [".sst", "-Data.db", ".cql"].contains(where: text.hasSuffix) {
             // Cassandra also lists the files of indexes, which are in folders of their own and are not needed.
             if text.contains("/") || present.contains(String(text)) { continue }
             throw FileProblem(
-                "The snapshot in \(path) is incomplete: its manifest.json lists \(text), which is missing. Copy it again, "
-                    + "or remove manifest.json to import what is there; deleted rows may come back then.")
+                "The snapshot in \(path) is incomplete: its \(name) lists \(text), which is missing. Copy it again, "
+                    + "or remove \(name) to import what is there; deleted rows may come back then.")
         }
     }
 

@@ -59,7 +59,8 @@ final class LiveAdministration: NodeAdministration {
         self.views = SystemViewRows(
             lifecycle, time: time, uptime: uptime, logs: logs, statistics: statistics, tableRoutes: tableRoutes,
             hints: hints, cluster: cluster, repairs: repairs)
-        self.snapshots = SnapshotRoutes(lifecycle, time: time, operations: operations, logs: logs)
+        self.snapshots = SnapshotRoutes(
+            lifecycle, time: time, links: SnapshotLinker(settings, on: host), operations: operations, logs: logs)
         let groups: [[AdminRoute]] = [
             snapshots.routes, tableRoutes.routes, statistics.routes, hints.routes, repairs.routes, membership.routes,
             audit.routes,

@@ -20,6 +20,7 @@ extension Node {
         die: (@Sendable () -> Void)? = nil
     ) async throws -> Node {
         let logs: NodeLog = logs ?? .silent(host.time)
+        try await DataDirectoryCheck.run(configuration.dataDirectory, on: host.disk, logs.logger("storage"))
         let admin = try await AdminPort.open(configuration, memory, cpu: cpu, on: host, logs.logger("admin"))
         do {
             return try await start(

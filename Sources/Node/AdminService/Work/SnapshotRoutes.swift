@@ -11,12 +11,17 @@ import Storage
 struct SnapshotRoutes: Sendable {
     private let source: PartsSource<any SnapshotParts>
     private let time: any TimeSource
+    private let links: SnapshotLinker
     private let operations: Operations
     private let logs: DeferredLog
 
-    init(_ lifecycle: NodeLifecycle, time: any TimeSource, operations: Operations, logs: DeferredLog) {
+    init(
+        _ lifecycle: NodeLifecycle, time: any TimeSource, links: SnapshotLinker, operations: Operations,
+        logs: DeferredLog
+    ) {
         self.source = PartsSource(lifecycle) { $0 }
         self.time = time
+        self.links = links
         self.operations = operations
         self.logs = logs
     }
@@ -70,7 +75,9 @@ struct SnapshotRoutes: Sendable {
         }
         let (milliseconds, flushes) = (lasting, !request.flag("skip_flush"))
         return operations.begin("snapshot") { operation in
-            var incomplete: [String] = []
+            // An earlier snapshot of this name may just have been deleted by hand.
+            try await links.prune()
+            var incomplete: [TableDefinition] = []
             for (place, table) in tables.enumerated() {
                 let wasIncomplete: Bool = !engine.health.incompleteRanges(of: table.id).isEmpty
                 operation.note(done: place, of: tables.count, unit: "tables")
@@ -78,12 +85,14 @@ struct SnapshotRoutes: Sendable {
                 try await engine.snapshot(
                     named: name, tables: [table.id], flushes: flushes, lasting: milliseconds)
                 if wasIncomplete || !engine.health.incompleteRanges(of: table.id).isEmpty {
-                    incomplete.append("\(table.keyspace).\(table.name)")
+                    incomplete.append(table)
                 }
             }
+            try await links.add(tables, ofSnapshot: name, incomplete: Set(incomplete.map(\.id)))
             guard incomplete.isEmpty else {
+                let names: [String] = incomplete.map { "\($0.keyspace).\($0.name)" }
                 throw AdminFailure.unavailable(
-                    "The snapshot \(name) was taken, but is incomplete: SSTables of \(incomplete.joined(separator: ", ")) "
+                    "The snapshot \(name) was taken, but is incomplete: SSTables of \(names.joined(separator: ", ")) "
                         + "are corrupt or missing. Do not replace a good backup with it; see nodetool verify --status.")
             }
             return .record(["name": .string(name), "tables": .integer(tables.count)])
@@ -120,6 +129,7 @@ struct SnapshotRoutes: Sendable {
                 && snapshot.createdMilliseconds < latest ?? .max
         }
         try await carryOut { try await engine.remove(chosen) }
+        try await carryOut { try await links.prune() }
         return .record(["removed": .integer(chosen.count)])
     }
 
@@ -152,6 +162,7 @@ struct SnapshotRoutes: Sendable {
         let over: [Snapshot] = try await snapshots().filter { $0.expiresMilliseconds.map { $0 <= now } ?? false }
         if !over.isEmpty { try await engine.remove(over) }
         try await engine.makeRoom()
+        try await links.prune()
     }
 }
 

@@ -122,6 +122,13 @@ import Testing
         }
     }
 
+    /// The snapshots of `k.t` in Cassandra's directory layout.
+    private static func linkedSnapshots(_ cluster: SimulatedCluster) async throws -> [String] {
+        let disk: any Disk = cluster.nodes[0].machine.host.disk
+        let table: String = try #require(try await disk.list("/data/k").first)
+        return try await disk.list("/data/k/\(table)/snapshots")
+    }
+
     @Test func snapshotsAreKeptUntilTheirTimeIsUp() throws {
         let cluster = try StorageAdministrationTests.started()
         try cluster.run { cluster in
@@ -133,11 +140,13 @@ import Testing
             }
             let all = try await StorageAdministrationTests.get("/listsnapshots", of: cluster)["snapshots"].elements
             #expect(all.map { $0["name"].plainText } == ["kept", "short"])
+            #expect(try await StorageAdministrationTests.linkedSnapshots(cluster) == ["kept", "short"])
         }
         try cluster.world.run(for: .seconds(200))
         try cluster.run { cluster in
             let left = try await StorageAdministrationTests.get("/listsnapshots", of: cluster)["snapshots"].elements
             #expect(left.map { $0["name"].plainText } == ["kept"])
+            #expect(try await StorageAdministrationTests.linkedSnapshots(cluster) == ["kept"])
             await #expect(throws: AdminClientError.self) {
                 try await StorageAdministrationTests.work(
                     "/snapshot", ["keyspace": "k", "tag": "../elsewhere"], of: cluster)

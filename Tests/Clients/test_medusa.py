@@ -1,0 +1,166 @@
+"""Snapshots in Cassandra's directory layout, handled as cassandra-medusa 0.31 handles them."""
+
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from martlet_cluster import MartletCluster, nodetool
+from martlet_node import binary
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("medusa") / "cluster"
+    audit = f"audit_logging_options.audit_logs_dir={folder}/node1/data/trail"
+    shared = MartletCluster(folder).up("--nodes", 1, "--set", "shards=1", "--set", audit)
+    yield shared
+    shared.destroy()
+
+
+@pytest.fixture
+def data(cluster):
+    return cluster.folder / "node1/data"
+
+
+def create(cluster, *keyspaces):
+    statements = (
+        "CREATE KEYSPACE {0} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}};"
+        "CREATE TABLE {0}.t (id int PRIMARY KEY, v text); INSERT INTO {0}.t (id, v) VALUES (1, 'saved');"
+    )
+    cluster.cql(1, "".join(statements.format(keyspace) for keyspace in keyspaces))
+
+
+def back_up(cluster, data, target, *keyspaces, status=0):
+    """Copies the files that Medusa stores to where `medusa download` puts them."""
+    nodetool(cluster, "snapshot", "-t", "medusa-one", *keyspaces, status=status)
+    for folder in data.glob("*/*/snapshots/medusa-one"):
+        omitted = shutil.ignore_patterns("manifest.json", "schema.cql")
+        shutil.copytree(folder, target.joinpath(*folder.parts[-4:-2]), ignore=omitted, dirs_exist_ok=True)
+    nodetool(cluster, "clearsnapshot", "-t", "medusa-one")
+
+
+def import_messages(cluster, folder, status):
+    command = [binary(), "nodetool", "-p", str(cluster.admin_port()), "import", folder]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=170, check=False)
+    assert done.returncode == status, done.stderr
+    return done.stderr
+
+
+def test_keyspaces_may_have_the_names_of_the_nodes_own_files(cluster, data, tmp_path):
+    names = {path.name for path in data.iterdir() if path.name.isalpha()}
+    names |= {"snapshots", "backups", "import", "manifest", "trail"}
+    create(cluster, *names)
+    back_up(cluster, data, tmp_path, "system_distributed", *names)
+    assert {path.name for path in tmp_path.iterdir()} == {f"{name}-keyspace" for name in names}
+    assert not list(data.glob("*-keyspace"))
+    (tmp_path / "schema.cql").write_text("CREATE TABLE other.t (id int PRIMARY KEY);")
+    (tmp_path / "manifest.json").write_text("[]")
+    (tmp_path / "tokenmap.json").write_text("{}")
+    shown = nodetool(cluster, "import", tmp_path)
+    assert sorted(re.findall(r"(\w+)\.t: 1 rows", shown)) == sorted(names)
+
+
+def test_a_restore_stops_the_node_until_its_commands_are_followed(cluster, data, tmp_path):
+    create(cluster, "shop")
+    cluster.cql(1, "CREATE TABLE shop.empty (id int PRIMARY KEY)")
+    back_up(cluster, data, tmp_path, "shop")
+    cluster.cql(1, "DROP TABLE shop.t; DROP TABLE shop.empty")
+    cluster.run("stop", 1)
+    shutil.copytree(tmp_path / "shop", data / "shop")
+    with pytest.raises(RuntimeError, match="restored Medusa backup") as refusal:
+        cluster.run("start", 1)
+    move, load = re.findall("`(.*?)`", str(refusal.value))[:2]
+    subprocess.run(["sh", "-c", move], check=True)
+    cluster.run("start", 1)
+    nodetool(cluster, "import", load.split("'")[1])
+    assert "saved" in cluster.cql(1, "SELECT * FROM shop.t; SELECT * FROM shop.empty")
+
+
+def test_files_of_cassandra_are_reported_and_left_alone(cluster, data, tmp_path):
+    table = data / f"old/t-{'a' * 32}"
+    files = [table / "nb-1-big-Data.db", table / "snapshots/night/nb-1-big-Data.db"]
+    files[1].parent.mkdir(parents=True)
+    for file in files:
+        file.touch()
+    create(cluster, "old")
+    back_up(cluster, data, tmp_path, "old")
+    nodetool(cluster, "clearsnapshot", "--all")
+    cluster.run("stop", 1)
+    cluster.run("start", 1)
+    assert any(f"nodetool import '{data}/old'" in log.read_text() for log in data.parent.glob("*log"))
+    assert (tmp_path / "old-keyspace").is_dir()
+    assert all(file.exists() for file in files)
+
+
+def test_names_change_only_with_the_contents(cluster, data, tmp_path):
+    def names(backup):
+        back_up(cluster, data, tmp_path / backup, "same")
+        return {path.name for path in tmp_path.glob(f"{backup}/*/*/*")}
+
+    create(cluster, "same")
+    first = names("first")
+    assert names("second") == first
+    # Another file of the same generation and size, as on a replaced node.
+    (copy,) = tmp_path.glob("first/*/*/*.sst")
+    (live,) = data.glob(f"shards-*/0/{copy.name.split('-')[-1]}")
+    live.unlink()
+    live.write_bytes(copy.read_bytes()[::-1])
+    cluster.cql(1, "ALTER TABLE same.t ADD w int")
+    assert not names("third") & first
+    cluster.cql(1, "DROP KEYSPACE same")
+
+
+def test_mixed_and_partial_backups_are_refused(cluster, data, tmp_path):
+    create(cluster, "part")
+    back_up(cluster, data, tmp_path / "mixed", "part")
+    cluster.cql(1, "DELETE FROM part.t WHERE id = 1")
+    back_up(cluster, data, tmp_path / "mixed", "part")
+    assert "several backups" in import_messages(cluster, tmp_path / "mixed", 2)
+    for kind in ("sst", "cql"):
+        back_up(cluster, data, tmp_path / kind, "part")
+        next(tmp_path.glob(f"{kind}/*/*/*.{kind}")).unlink()
+        assert f".{kind}, which is missing" in import_messages(cluster, tmp_path / kind, 2)
+
+
+def test_links_do_not_outlive_a_snapshot_that_was_deleted_by_hand(cluster, data):
+    create(cluster, "hand")
+    for tag in ("kept", "gone"):
+        nodetool(cluster, "snapshot", "-t", tag, "hand")
+    shutil.rmtree(data / "snapshots/gone")
+    nodetool(cluster, "snapshot", "-t", "next", "hand")
+    assert {path.name for path in data.glob("hand/*/snapshots/*")} == {"kept", "next"}
+
+
+def test_a_data_directory_yields_its_snapshot_once(cluster, data, tmp_path):
+    create(cluster, "once")
+    nodetool(cluster, "snapshot", "-t", "only", "once")
+    for folder in ("once", "snapshots/only"):
+        shutil.copytree(data / folder, tmp_path / folder)
+    shutil.copy(data / "layout", tmp_path)
+    for folder in (tmp_path, tmp_path / "once"):
+        assert nodetool(cluster, "import", folder).count("once.t: ") == 1
+
+
+def test_an_import_names_the_options_and_indexes_that_it_omits(cluster, tmp_path):
+    create(cluster, "omit")
+    (tmp_path / "manifest.json").write_text("{}")
+    (tmp_path / "schema.cql").write_text(
+        "CREATE TABLE omit.u (id int PRIMARY KEY, v int) WITH comment = 'kept' AND compaction = {'class': 'Other'};"
+        "CREATE CUSTOM INDEX i ON omit.u (v) USING 'com.example.Index';"
+    )
+    assert "omit.u was created without the option compaction, the index i:" in import_messages(cluster, tmp_path, 0)
+    assert import_messages(cluster, tmp_path, 0) == ""
+
+
+def test_the_backup_of_a_table_with_a_missing_sstable_is_refused(cluster, data, tmp_path):
+    create(cluster, "lost")
+    back_up(cluster, data, tmp_path / "good", "lost")
+    cluster.run("stop", 1)
+    (copy,) = tmp_path.glob("good/*/*/*.sst")
+    next(data.glob(f"shards-*/0/{copy.name.split('-')[-1]}")).unlink()
+    cluster.run("start", 1)
+    back_up(cluster, data, tmp_path / "bad", "lost", status=2)
+    assert "had corrupt or missing SSTables" in import_messages(cluster, tmp_path / "bad", 2)
+    cluster.cql(1, "DROP KEYSPACE lost")
