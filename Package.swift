@@ -71,7 +71,7 @@ let groups: [String: [String]] = [
     "Local": ["CQL", "Storage", "Cluster", "CassandraFiles"],
     "Distributed": ["Coordination", "AntiEntropy"],
     "Execution": ["Query", "TableFiles"],
-    "Node": ["Administration", "NodeCore", "NativeTransport", "AdminService", "Server", "EndToEnd"],
+    "Node": ["Administration", "Backup", "NodeCore", "NativeTransport", "AdminService", "Server", "EndToEnd"],
     "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "SimulatedHost"],
     "Libraries": ["Driver", "MartletClient", "MartletEmbedded"],
     "Tools": ["Shell", "Bench", "Nodetool", "DevelopmentCluster", "martlet"],
@@ -142,6 +142,13 @@ let layers: [Target] = [
         "AntiEntropy", imports: ["Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives"]),
     // What operators ask of a node, and how it travels.
     layer("Administration", imports: ["Environment", "DataModel", "Primitives"]),
+    // Cluster-wide backup and restore jobs, and what they store in a destination.
+    layer(
+        "Backup",
+        imports: [
+            "Administration", "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel",
+            "Primitives", "CLZ4", logging,
+        ]),
     // Meaning.
     layer(
         "Query",
@@ -157,7 +164,7 @@ let layers: [Target] = [
         "NodeCore",
         imports: [
             "Query", "Administration", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster", "Environment",
-            "DataModel", "Primitives", logging,
+            "Backup", "DataModel", "Primitives", logging,
         ]),
     layer(
         "NativeTransport",
@@ -169,7 +176,7 @@ let layers: [Target] = [
         "AdminService",
         imports: [
             "NodeCore", "TableFiles", "CassandraFiles", "Query", "Administration", "AntiEntropy", "CQL", "Coordination",
-            "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CWebAssets", logging,
+            "Backup", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CWebAssets", logging,
         ]),
     layer("Server", imports: ["NativeTransport", "AdminService", "NodeCore", "Environment"]),
     // Its client.
@@ -295,7 +302,7 @@ let testTargets: [Target] = [
     tests(
         "ServerTests",
         imports: [
-            "NodeCore", "AdminService", "Administration", "Simulation", "SimulatedHost", "Driver",
+            "NodeCore", "AdminService", "Administration", "Backup", "Simulation", "SimulatedHost", "Driver",
             "Query", "CQL", "AntiEntropy", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
         ]),
     tests(

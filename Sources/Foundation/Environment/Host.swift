@@ -14,10 +14,12 @@ public final class Host: Sendable {
     public let loops: [any Loop]
     /// Works out what is kept of passwords; nil where nobody asks for any.
     public let passwords: (any PasswordHashing)?
+    /// Where backups go; nil in a program without S3 support.
+    public let objects: (any ObjectService)?
 
     public init(
         time: any TimeSource, entropy: any Entropy, disk: any Disk, network: any Network, background: any Background,
-        loops: [any Loop], passwords: (any PasswordHashing)? = nil
+        loops: [any Loop], passwords: (any PasswordHashing)? = nil, objects: (any ObjectService)? = nil
     ) {
         self.time = time
         self.entropy = entropy
@@ -26,5 +28,6 @@ public final class Host: Sendable {
         self.background = background
         self.loops = loops
         self.passwords = passwords
+        self.objects = objects
     }
 }

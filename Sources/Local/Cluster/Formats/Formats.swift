@@ -34,8 +34,11 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let checkedWrites = Formats(rawValue: 5)
     /// Manifests record more about tables and SSTables, and a commit log record can hold several mutations.
     package static let storageRecords = Formats(rawValue: 5)
+    /// The metadata holds backup jobs, schedules, tables that are being restored, and the permissions for these.
+    package static let backups: Formats = Formats(rawValue: 6)
+
     /// The newest that this release knows.
-    package static let newest: Formats = replicationChanges
+    package static let newest: Formats = backups
 
     package static func < (left: Formats, right: Formats) -> Bool { left.rawValue < right.rawValue }
 

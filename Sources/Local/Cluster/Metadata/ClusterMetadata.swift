@@ -34,6 +34,8 @@ package struct ClusterMetadata: Hashable, Sendable {
     /// Members that an operator has declared lost and that are still in the ring. They are not chosen as voters, and
     /// ring changes do not wait for them.
     package var lostNodes: Set<NodeID> = []
+    /// Backup jobs and schedules, by name. The `Backup` target defines their contents.
+    package var backupRecords: [String: [UInt8]] = [:]
 
     /// So many changes of the ring may be under way at once, where they do not touch each other.
     package static let maximumChangeCount = 4
@@ -185,6 +187,7 @@ extension ClusterMetadata {
         var changed: ClusterMetadata = self
         for change in edit.changes {
             if try AccessEntries.take(change.key, change.value, into: &changed.access) { continue }
+            if MetadataEntries.takeBackupRecord(change.key, change.value, into: &changed.backupRecords) { continue }
             let path: [Substring] = MetadataEntries.path(of: change.key)
             if path.count == 1, path[0] == "schema", let value = change.value {
                 let head: Schema = try MetadataEntries.schemaVersion(value)

@@ -27,6 +27,7 @@ extension MetadataEntries {
         var parts = SchemaParts()
         var access = AccessRules()
         var ownership = OwnershipEntries()
+        var backupRecords: [String: [UInt8]] = [:]
         for (key, value) in entries where !(try AccessEntries.take(key, value, into: &access)) {
             let path: [Substring] = MetadataEntries.path(of: key)
             switch (path[0], path.count) {
@@ -49,6 +50,7 @@ extension MetadataEntries {
             case ("table", 3): parts.tables.append((String(path[1]), String(path[2]), value))
             default:
                 if try ownership.take(path, value) { continue }
+                if MetadataEntries.takeBackupRecord(key, value, into: &backupRecords) { continue }
                 throw .invalid(offset: 0, what: "an unknown key of metadata")
             }
         }
@@ -70,6 +72,7 @@ extension MetadataEntries {
         metadata.retained = ownership.retained
         metadata.missed = ownership.missed
         metadata.lostNodes = ownership.lostNodes
+        metadata.backupRecords = backupRecords
         try MetadataEntries.checkReferences(metadata)
         return metadata
     }

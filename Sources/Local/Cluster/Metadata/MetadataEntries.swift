@@ -16,6 +16,7 @@ import Primitives
 ///     table/KEYSPACE/NAME     the table (SchemaCodec)
 ///     role/… and others       who may do what (AccessEntries)
 ///     retained/… and others   where data is, beyond tokens and schema (OwnershipEntries)
+///     backup/NAME             a backup job or schedule
 ///
 /// Whether a map is metadata shows when it is read: every part must be there, must be what its key says, and must fit
 /// the others.
@@ -137,7 +138,15 @@ struct MetadataEntries: Hashable, Sendable {
             entries.append(("name/\(member.id)", Array(member.name.utf8)))
         }
         for change in metadata.changes { entries.append(("change/\(change.id)", RingChangeCodec.encode(change))) }
+        for (name, value) in metadata.backupRecords { entries.append(("backup/" + name, value)) }
         return entries + OwnershipEntries.all(of: metadata)
+    }
+
+    /// Stores or removes a backup record; false if the key is of another kind.
+    static func takeBackupRecord(_ key: String, _ value: [UInt8]?, into records: inout [String: [UInt8]]) -> Bool {
+        guard case ("backup", let name?) = key[...].cutAtSlash() else { return false }
+        records[String(name)] = value
+        return true
     }
 
     static func precedes(_ left: String, _ right: String) -> Bool {
