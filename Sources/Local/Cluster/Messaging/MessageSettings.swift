@@ -81,13 +81,14 @@ extension Verb {
     package var lane: Lane {
         switch self {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,
-            .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .metricHistory:
+            .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .metricHistory,
+            .backupProgress:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
             .paxosPropose, .paxosCommit, .batchStore, .batchRemove, .checkedMutation, .checkedForwardedMutation:
             .data
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,
-            .streamDeletions, .repairCut,
+            .streamDeletions, .backupTask, .repairCut,
             .repairLeaves, .repairUnits, .repairFetch, .repairApply, .repairMark, .repairFetchPart, .repairHold:
             .bulk
         }
