@@ -1,7 +1,7 @@
 import Synchronization
 
 /// A bell: whoever waits goes on once it has been rung since the last wait. One waiter at a time.
-final class AsyncSignal: Sendable {
+package final class AsyncSignal: Sendable {
     private enum State {
         case quiet
         case rung
@@ -10,8 +10,10 @@ final class AsyncSignal: Sendable {
 
     private let state = Mutex<State>(.quiet)
 
+    package init() {}
+
     /// Rings. Several rings before a wait are one.
-    func ring() {
+    package func ring() {
         let waiter: UnsafeContinuation<Void, Never>? = state.withLock { state in
             if case .waiting(let continuation) = state {
                 state = .quiet
@@ -24,7 +26,7 @@ final class AsyncSignal: Sendable {
     }
 
     /// Returns once the bell has been rung.
-    func wait() async {
+    package func wait() async {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             let isRung: Bool = state.withLock { state in
                 if case .rung = state {

@@ -18,6 +18,7 @@ extension ShardStore {
         guard self.table(table.id) === table else { return }
         // Counted even when the edit fails: the disk may have taken it.
         table.truncationCount += 1
+        if !isDropped { observer?.truncated(table) }
         _ = maintenance.flusher.freeze(table)
         let doomed: [FrozenMemtable] = table.frozen
         let files: [LiveSSTable] = table.sstables
@@ -36,6 +37,7 @@ extension ShardStore {
                 table.replaceSSTables(removing: files.map(\.generation) + lost, adding: [])
             }
         } catch {
+            if !isDropped { observer?.truncationFailed(table) }
             maintenance.flusher.startFlusher()
             throw error
         }

@@ -25,6 +25,8 @@ public final class ShardStore: @unchecked Sendable {
     let cache: BlockCache
     /// Counts requests by partition, while somebody wants to know.
     var sampler: PartitionSampler?
+    /// Set while continuous archiving is on.
+    package var observer: (any ShardObserver)?
 
     /// For reads of single rows.
     var rows = RowScratch()
@@ -266,6 +268,7 @@ public final class ShardStore: @unchecked Sendable {
         _ mutation: RawSpan, at position: LogPosition, in memtable: Memtable, of table: TableStore
     ) throws(StorageError) {
         try memtable.apply(mutation, at: position)
+        observer?.applied(mutation, to: table)
         table.writeCount &+= 1
         budget.mutationApplied(mutation.byteCount)
         if table.dead.isWatching, table.dead.wrote(mutation) { table.searchDeadRows() }

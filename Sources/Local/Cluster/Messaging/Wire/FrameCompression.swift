@@ -1,13 +1,13 @@
 import CLZ4
-import Primitives
+package import Primitives
 
-/// LZ4 blocks, as the payloads of frames.
-enum FrameCompression {
+/// LZ4 blocks, as the payloads of frames and in archive segments.
+package enum FrameCompression {
     /// The most that LZ4 can expand one byte to.
     private static let maximumExpansion = 255
 
     /// Appends the compressed form; nothing when there is none.
-    static func compress(_ source: UnsafeRawBufferPointer, _ target: inout ByteWriter) {
+    package static func compress(_ source: UnsafeRawBufferPointer, _ target: inout ByteWriter) {
         guard source.count <= Int(Int32.max) else { return }
         let bound = Int(LZ4_compressBound(Int32(source.count)))
         guard bound > 0 else { return }
@@ -20,7 +20,8 @@ enum FrameCompression {
     }
 
     /// Fills `target` with exactly `byteCount` bytes; false when `block` is not the compressed form of as many.
-    static func decompress(_ block: UnsafeRawBufferPointer, byteCount: Int, _ target: inout ByteWriter) -> Bool {
+    package static func decompress(_ block: UnsafeRawBufferPointer, byteCount: Int, _ target: inout ByteWriter) -> Bool
+    {
         target.removeAll()
         guard block.count <= Int(Int32.max), byteCount <= Int(Int32.max),
             byteCount <= block.count * maximumExpansion + 64
