@@ -153,7 +153,8 @@ package final class SimulatedMachine: @unchecked Sendable {
             disk: MountedDisk(disk: disk, life: life, world: world),
             network: MachineNetwork(port: port, life: life, world: world),
             background: SimulatedBackground(world: world), loops: loops,
-            passwords: SimulatedPasswordHashing(time: time))
+            passwords: SimulatedPasswordHashing(time: time),
+            objects: SimulatedObjectService(objects: world.objects, machine: port.name, life: life, time: time))
     }
 }
 

@@ -23,6 +23,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     package var stepLimit = 200_000_000
     /// The net that joins the machines.
     package private(set) var network: SimulatedNetwork
+    package let objects: SimulatedObjects
     package private(set) var machines: [SimulatedMachine] = []
     /// Names of machines whose disk stopped them (`SimulatedDisk.crashAfterOperation`), in order.
     package internal(set) var crashedMachineNames: [String] = []
@@ -43,6 +44,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         self.splitting = SeededGenerator(seed: seed)
         self.scheduling = splitting.split()
         self.trace = TraceHash(seed: seed)
+        self.objects = SimulatedObjects(seed: seed)
         self.network = SimulatedNetwork(generator: splitting.split())
     }
 

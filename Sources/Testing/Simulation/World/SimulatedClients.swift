@@ -20,7 +20,7 @@ package final class SimulatedClients: @unchecked Sendable {
         let network = RecordedNetwork(network: plain.network, record: record, time: plain.time)
         self.host = Host(
             time: plain.time, entropy: plain.entropy, disk: plain.disk, network: network,
-            background: plain.background, loops: plain.loops, passwords: plain.passwords)
+            background: plain.background, loops: plain.loops, passwords: plain.passwords, objects: plain.objects)
     }
 
     /// Connects as drivers do.

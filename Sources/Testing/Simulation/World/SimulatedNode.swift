@@ -60,7 +60,7 @@ package final class SimulatedNode: @unchecked Sendable {
             plain.network, internodePort: UInt16(clamping: configuration.integer("storage_port")), unreliability)
         let host = Host(
             time: plain.time, entropy: plain.entropy, disk: plain.disk, network: network,
-            background: plain.background, loops: plain.loops, passwords: plain.passwords)
+            background: plain.background, loops: plain.loops, passwords: plain.passwords, objects: plain.objects)
         let life: Int = beginLife()
         let logs = NodeLog(levels: try configuration.logLevels(), time: host.time) { [weak self] line in
             self?.logLines.append(line)

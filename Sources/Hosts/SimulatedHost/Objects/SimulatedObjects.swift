@@ -1,0 +1,78 @@
+import Primitives
+
+/// The object storage of a world, which all its machines share through `Host.objects`. Every bucket exists.
+///
+///     world.objects.faults.failureAfterEffect = 0.1
+///     world.objects["bucket"].corrupt("prefix/manifest.json")
+///
+/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+package final class SimulatedObjects: @unchecked Sendable {
+    package struct Faults: Sendable {
+        /// The probability that a request fails without an effect.
+        package var failureBeforeEffect: Double = 0
+        /// The probability that a request has its effect and then fails.
+        package var failureAfterEffect: Double = 0
+        /// The probability that a read returns too few bytes, without an error.
+        package var truncatedRead: Double = 0
+        /// How long a request takes. Its effect is at half of that time.
+        package var delay: ClosedRange<Duration> = Duration.milliseconds(1)...Duration.milliseconds(1)
+        package var isUnreachable: Bool = false
+        /// The names of machines that cannot reach the service.
+        package var unreachableFrom: Set<String> = []
+
+        package init() {}
+    }
+
+    package enum Operation: Sendable {
+        case put, beginUpload, append, finish, abort, get, list, delete
+    }
+
+    package struct Request: Sendable {
+        package let operation: Operation
+        package let key: String
+        package let machine: String
+    }
+
+    package enum Failure: Sendable {
+        case beforeEffect, afterEffect, refusal
+    }
+
+    package var faults: Faults = Faults()
+    /// Sees every request just before its effect, and can make it fail.
+    package var intercept: ((Request) -> Failure?)?
+    /// Small, so that the files of tests have several parts.
+    package var partByteCount: Int = 16 << 10
+    private var buckets: [String: SimulatedBucket] = [:]
+    private var generator: SeededGenerator
+
+    /// The generator is not split from the world's, so that histories without backups do not depend on it.
+    init(seed: UInt64) {
+        self.generator = SeededGenerator(seed: ~seed)
+    }
+
+    /// A bucket. Assign one to share it with another world.
+    package subscript(name: String) -> SimulatedBucket {
+        get {
+            let bucket: SimulatedBucket = buckets[name] ?? SimulatedBucket()
+            buckets[name] = bucket
+            return bucket
+        }
+        set { buckets[name] = newValue }
+    }
+
+    func nextDelay() -> Duration {
+        let spread: UInt64 = (faults.delay.upperBound - faults.delay.lowerBound).wholeNanoseconds
+        return faults.delay.lowerBound + .nanoseconds(spread == 0 ? 0 : generator.below(Int(spread)))
+    }
+
+    func failure(of request: Request) -> Failure? {
+        if faults.isUnreachable || faults.unreachableFrom.contains(request.machine) { return .beforeEffect }
+        if let failure = intercept?(request) { return failure }
+        if generator.chance(faults.failureBeforeEffect) { return .beforeEffect }
+        return generator.chance(faults.failureAfterEffect) ? .afterEffect : nil
+    }
+
+    func deliveredByteCount(of byteCount: Int) -> Int {
+        byteCount > 0 && generator.chance(faults.truncatedRead) ? generator.below(byteCount) : byteCount
+    }
+}
