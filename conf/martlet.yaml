@@ -401,6 +401,9 @@ default_compaction: UnifiedCompactionStrategy
 # Whether every flushed, streamed or imported SSTable is hard-linked into backups under the data directory.
 incremental_backups: false
 
+# The s3:// and file:/// locations at or below which BACKUP and RESTORE may work, as a list; empty for none.
+backup_destinations: ''
+
 # The limit on hard links created per second for snapshots, 0 to 1000000; 0 for no limit.
 snapshot_links_per_second: 0
 

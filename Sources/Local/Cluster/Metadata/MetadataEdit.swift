@@ -1,3 +1,4 @@
+package import DataModel
 package import Primitives
 
 /// One entry of the metadata log: what leads from the value of one epoch to the next.
@@ -95,10 +96,24 @@ package enum MetadataCodec {
     }
 
     package static func encode(_ metadata: ClusterMetadata) -> [UInt8] {
-        let entries = MetadataEntries(metadata)
+        encode(MetadataEntries(metadata), epoch: metadata.epoch)
+    }
+
+    /// A snapshot of keyspaces and access rules alone, for backups.
+    package static func encodeDefinitions(_ schema: Schema, _ access: AccessRules) -> [UInt8] {
+        encode(MetadataEntries(schema, access), epoch: 1)
+    }
+
+    package static func decodeDefinitions(
+        _ bytes: [UInt8]
+    ) throws(DecodingError) -> ([String: KeyspaceDefinition], AccessRules) {
+        try decodeSnapshot(bytes).entries.definitions()
+    }
+
+    private static func encode(_ entries: MetadataEntries, epoch: UInt64) -> [UInt8] {
         var writer = ByteWriter(capacity: 4_096)
         writer.write(version)
-        writer.write(metadata.epoch)
+        writer.write(epoch)
         writer.writeLength(entries.entries.count)
         for (key, value) in entries.entries {
             writer.writeText(key)
@@ -109,6 +124,13 @@ package enum MetadataCodec {
     }
 
     package static func decodeMetadata(_ bytes: [UInt8]) throws(DecodingError) -> ClusterMetadata {
+        let (entries, epoch): (MetadataEntries, UInt64) = try decodeSnapshot(bytes)
+        return try entries.metadata(epoch: epoch)
+    }
+
+    private static func decodeSnapshot(
+        _ bytes: [UInt8]
+    ) throws(DecodingError) -> (entries: MetadataEntries, epoch: UInt64) {
         let body: [UInt8] = try opened(bytes, limit: MetadataEntries.maximumByteCount)
         let span: RawSpan = body.span.bytes
         var reader = ByteReader(span)
@@ -122,7 +144,7 @@ package enum MetadataCodec {
             try entries.append(key, try readValue(&reader))
         }
         try reader.end()
-        return try entries.metadata(epoch: epoch)
+        return (entries, epoch)
     }
 
     private static func readValue(_ reader: inout ByteReader) throws(DecodingError) -> [UInt8] {

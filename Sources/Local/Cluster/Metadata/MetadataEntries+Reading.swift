@@ -45,10 +45,8 @@ extension MetadataEntries {
                 let change: RingChange = try RingChangeCodec.decode(value)
                 guard path[1] == change.id.description else { throw MetadataEntries.mismatch }
                 changes.append(change)
-            case ("keyspace", 2): try parts.addKeyspace(String(path[1]), value)
-            case ("type", 3): parts.types.append((String(path[1]), String(path[2]), value))
-            case ("table", 3): parts.tables.append((String(path[1]), String(path[2]), value))
             default:
+                if try parts.take(path, value) { continue }
                 if try ownership.take(path, value) { continue }
                 if MetadataEntries.takeBackupRecord(key, value, into: &backupRecords) { continue }
                 throw .invalid(offset: 0, what: "an unknown key of metadata")
@@ -75,6 +73,18 @@ extension MetadataEntries {
         metadata.backupRecords = backupRecords
         try MetadataEntries.checkReferences(metadata)
         return metadata
+    }
+
+    /// Reads entries that are nothing but keyspaces and access rules.
+    func definitions() throws(DecodingError) -> ([String: KeyspaceDefinition], AccessRules) {
+        var parts: SchemaParts = SchemaParts()
+        var access: AccessRules = AccessRules()
+        for (key, value) in entries where !(try AccessEntries.take(key, value, into: &access)) {
+            guard try parts.take(MetadataEntries.path(of: key), value) else {
+                throw .invalid(offset: 0, what: "an unknown key of metadata")
+            }
+        }
+        return (try parts.assembled(), access)
     }
 
     private static func checkReferences(_ metadata: ClusterMetadata) throws(DecodingError) {
@@ -173,7 +183,18 @@ private struct SchemaParts {
     var types: [(keyspace: String, name: String, value: [UInt8])] = []
     var tables: [(keyspace: String, name: String, value: [UInt8])] = []
 
-    mutating func addKeyspace(_ name: String, _ value: [UInt8]) throws(DecodingError) {
+    /// Reads an entry; returns false when it is of another kind.
+    mutating func take(_ path: [Substring], _ value: [UInt8]) throws(DecodingError) -> Bool {
+        switch (path[0], path.count) {
+        case ("keyspace", 2): try addKeyspace(String(path[1]), value)
+        case ("type", 3): types.append((String(path[1]), String(path[2]), value))
+        case ("table", 3): tables.append((String(path[1]), String(path[2]), value))
+        default: return false
+        }
+        return true
+    }
+
+    private mutating func addKeyspace(_ name: String, _ value: [UInt8]) throws(DecodingError) {
         let span: RawSpan = value.span.bytes
         let keyspace: KeyspaceDefinition = try SchemaCodec.decodeDefinition(span)
         guard keyspace.name == name, !keyspace.isLocal else { throw MetadataEntries.mismatch }

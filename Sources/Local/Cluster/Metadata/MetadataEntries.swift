@@ -47,9 +47,12 @@ struct MetadataEntries: Hashable, Sendable {
     init() {}
 
     init(_ metadata: ClusterMetadata) {
-        var entries: [(key: String, value: [UInt8])] = MetadataEntries.ofCluster(metadata)
-        entries += AccessEntries.all(of: metadata.access)
-        for keyspace in metadata.schema.keyspaces.values {
+        self.init(metadata.schema, metadata.access, besides: MetadataEntries.ofCluster(metadata))
+    }
+
+    init(_ schema: Schema, _ access: AccessRules, besides others: [(key: String, value: [UInt8])] = []) {
+        var entries: [(key: String, value: [UInt8])] = others + AccessEntries.all(of: access)
+        for keyspace in schema.keyspaces.values {
             entries.append(MetadataEntries.definition(of: keyspace))
             entries += MetadataEntries.types(of: keyspace)
             for table in keyspace.tables.values { entries.append(MetadataEntries.entry(of: table, in: keyspace)) }

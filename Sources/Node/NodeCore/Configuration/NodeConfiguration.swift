@@ -28,6 +28,7 @@ package struct NodeConfiguration: Sendable {
             throw ConfigurationError("Invalid value \"\(text)\" for setting \(name): expected \(setting.wanted).")
         }
         if name == "default_compaction" { _ = try NodeConfiguration.compaction(value) }
+        if name == "backup_destinations" { _ = try NodeConfiguration.backupDestinations(value) }
         values[name] = try Settings.classNames(name, value)
     }
 

@@ -296,6 +296,9 @@ package enum Settings {
             name: "incremental_backups", kind: .boolean, standard: "false",
             meaning: "Whether every flushed SSTable is hard-linked into the backups directory."),
         Setting(
+            name: "backup_destinations", kind: .text, standard: "",
+            meaning: "The s3:// and file:/// locations at or below which BACKUP and RESTORE may work; empty for none."),
+        Setting(
             name: "snapshot_links_per_second", kind: .integer(0...1_000_000), standard: "0",
             meaning: "The hard links per second that a snapshot may create; 0 for no limit."),
         Setting(
@@ -324,7 +327,7 @@ package enum Settings {
 
     /// Settings whose text has several values, with commas between.
     static let takingSeveral: Set<String> = auditTakingSeveral.union([
-        "authenticator", "seeds", "hinted_handoff_disabled_datacenters", "log_level_overrides",
+        "authenticator", "seeds", "hinted_handoff_disabled_datacenters", "log_level_overrides", "backup_destinations",
     ])
 
     /// Asks behind an unknown name whether the one that is like it was meant; empty when none is.

@@ -100,7 +100,7 @@ package struct LogLevels: Sendable, Equatable {
 
     /// The parts of a node that write.
     package static let parts: [String] = [
-        "admin", "audit", "cluster", "hints", "internode", "node", "schema", "sessions", "storage",
+        "admin", "audit", "backup", "cluster", "hints", "internode", "node", "schema", "sessions", "storage",
     ]
 
     /// The level of a word, also of one that Java's loggers have; nil for other words.

@@ -1,4 +1,5 @@
 package import AntiEntropy
+package import Backup
 package import Cluster
 package import Coordination
 package import Environment
@@ -36,6 +37,7 @@ package final class Node: Sendable {
         package var sessions: [any ClientSessions]
         package var door: any ClientListener
         package var audit: AuditSwitch
+        package var backups: BackupService
         package var log: Logger
     }
 

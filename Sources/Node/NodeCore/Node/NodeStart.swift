@@ -100,7 +100,8 @@ struct NodeStart {
             condition: data.condition, ring: ring, streams: streams, mender: mender,
             group: group, authenticator: authenticator, statements: statements, sessions: sessions,
             door: transport.makeListener(at: place.wantedNative, security: security, statements: statements),
-            audit: AuditSwitch(statements, sessions, at: place.internode, on: host, logs), log: log)
+            audit: AuditSwitch(statements, sessions, at: place.internode, on: host, logs),
+            backups: try startBackups(place, data, engine, repair), log: log)
         addClosings(of: parts)
         try await parts.audit.take(configuration)
         try await tell(admin, parts, context)

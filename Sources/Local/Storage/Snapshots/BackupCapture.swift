@@ -1,0 +1,94 @@
+package import DataModel
+import Environment
+package import Primitives
+
+/// The SSTables of a table at one moment. They stay readable as long as this exists.
+package struct BackupCapture: Sendable {
+    package struct File: Sendable {
+        package let captured: CapturedFile
+        let shard: ShardStore
+        let table: UUID
+        let generation: UInt64
+
+        package var tokens: ClosedRange<Token> { captured.tokens }
+    }
+
+    package var files: [File] = []
+    /// The tokens for which the files may lack rows or tombstones.
+    package var lacking: TokenRanges = .none
+}
+
+extension StorageEngine {
+    /// Flushes a table and holds all its intact SSTables; nil if there is no such table.
+    package func captureForBackup(table id: UUID) async throws(StorageError) -> BackupCapture? {
+        try await flush(tables: [id])
+        let parts: [BackupCapture?] = try await fromEachShard("capture a table") { (shard: ShardStore) in
+            guard let table = shard.table(id), !table.isDropped else { return nil }
+            var capture: BackupCapture = BackupCapture()
+            // Cleanup goes file by file, so tokens that are not owned may have rows whose tombstones are gone.
+            capture.lacking = table.incompleteRanges.union(TokenRanges(table.owned?.missing(in: shard.tokens) ?? []))
+            for file in table.sstables {
+                guard let tokens = file.table.tokens else { continue }
+                guard table.damaged[file.generation] == nil else {
+                    capture.lacking = capture.lacking.union(TokenRanges([tokens]))
+                    continue
+                }
+                let captured: CapturedFile = CapturedFile(table: file.table, tokens: tokens)
+                capture.files.append(.init(captured: captured, shard: shard, table: id, generation: file.generation))
+            }
+            return capture
+        }
+        let found: [BackupCapture] = parts.compactMap(\.self)
+        guard found.count == shards.count else { return nil }
+        return BackupCapture(files: found.flatMap(\.files), lacking: TokenRanges(found.flatMap(\.lacking.runs)))
+    }
+}
+
+/// Reads a captured SSTable from front to back and checks its checksums, so that corruption is not copied unnoticed.
+package struct CheckedFileReader {
+    private let file: BackupCapture.File
+    private var chain: BlockChain
+    private var offset: Int = 0
+
+    private static let bytesPerTurn: Int = 128 << 10
+
+    package init(_ file: BackupCapture.File) {
+        self.file = file
+        self.chain = BlockChain(file.captured.table.file, form: file.captured.table.form)
+    }
+
+    /// The next `count` bytes, or the rest; nil at the end.
+    ///
+    /// - Throws: `.damaged`, of which self-healing is told too.
+    package mutating func next(_ count: Int) async throws(StorageError) -> [UInt8]? {
+        let table: SSTable = file.captured.table
+        let end: Int = min(offset + count, table.byteCount)
+        guard offset < end else { return nil }
+        var yielded: Int = chain.offset
+        while chain.offset < end, let part = try await chain.next() {
+            if case .damage(let block) = part { throw report(at: block.offset, "a block has a wrong checksum") }
+            guard chain.offset - yielded >= CheckedFileReader.bytesPerTurn else { continue }
+            yielded = chain.offset
+            await Task.yield()
+        }
+        if end == table.byteCount {
+            let footer: [UInt8] = try await chain.footer()
+            do throws(BlockDamage) {
+                _ = try SSTableFooter(footer, endingAt: end)
+            } catch { throw report(at: chain.end, error.reason) }
+        }
+        let bytes: [UInt8] = try await table.readBytes(end - offset, at: offset)
+        guard bytes.count == end - offset else { throw report(at: offset, "the file is truncated") }
+        offset = end
+        return bytes
+    }
+
+    private func report(at offset: Int, _ reason: String) -> StorageError {
+        let error: StorageError = .damaged(file: file.captured.table.path, offset: offset, reason: reason)
+        file.shard.loop.execute { [file] in
+            guard let table = file.shard.table(file.table) else { return }
+            file.shard.maintenance.corruption.damageFound(in: file.generation, of: table, error)
+        }
+        return error
+    }
+}

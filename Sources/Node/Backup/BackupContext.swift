@@ -1,0 +1,119 @@
+package import AntiEntropy
+package import Cluster
+package import Coordination
+import Environment
+package import Logging
+import Primitives
+package import Storage
+import Synchronization
+
+/// The parts of a node that backup and restore use.
+package struct BackupContext: Sendable {
+    let host: Host
+    let local: NodeID
+    let metadata: MetadataLog
+    let messenger: any Messenger
+    let liveness: Liveness
+    let engine: StorageEngine
+    let coordination: NodeCoordination
+    let watermarks: RepairWatermarks
+    let destinations: BackupDestinations
+    let log: Logger
+
+    private static let metadataTimeout: Duration = .seconds(7)
+
+    package init(
+        metadata: MetadataLog, engine: StorageEngine, coordination: NodeCoordination, watermarks: RepairWatermarks,
+        destinations: BackupDestinations, log: Logger
+    ) {
+        self.host = coordination.parts.host
+        self.local = coordination.parts.local
+        self.messenger = coordination.parts.messages
+        self.liveness = coordination.parts.liveness
+        self.metadata = metadata
+        self.engine = engine
+        self.coordination = coordination
+        self.watermarks = watermarks
+        self.destinations = destinations
+        self.log = log
+    }
+
+    /// Microseconds since 1970, on the clock that dates writes.
+    var now: Int64 { coordination.parts.clock.current }
+
+    func newID() -> UUID { .version4(high: host.entropy.next(), low: host.entropy.next()) }
+
+    func current() throws(BackupError) -> ClusterMetadata {
+        guard let current = metadata.current else { throw .unavailable("The node has not joined a cluster yet.") }
+        return current
+    }
+
+    /// Changes the metadata. Even without a change, the result is proved to be the newest value.
+    @discardableResult
+    func change(_ body: @Sendable (inout ClusterMetadata) throws -> Void) async throws -> ClusterMetadata {
+        try await metadata.change(timeout: BackupContext.metadataTimeout, provesNoChange: true, provesRefusal: true) {
+            guard $0.formats >= .backups else {
+                throw BackupError.invalid(
+                    "Backups need formats \(Formats.backups), and the cluster writes \($0.formats). "
+                        + "Finish the upgrade of all nodes first.")
+            }
+            var after: ClusterMetadata = $0
+            try body(&after)
+            return after
+        }
+    }
+
+    /// The members that are up, ascending.
+    func liveMembers(in metadata: ClusterMetadata) -> [NodeID] {
+        metadata.members.filter { $0.state != .left && liveness.isAlive($0.id) }.map(\.id)
+    }
+
+    /// What operators call a node.
+    func name(of node: NodeID) -> String { metadata.current?.member(node)?.internode.description ?? node.description }
+
+    /// Maps items, at most `width` at once, spread over the loops. Cancellation is passed on, and no item is begun after
+    /// an error.
+    func map<Item: Sendable, Value: Sendable>(
+        _ items: [Item], width: Int, _ body: @escaping @Sendable (Item) async throws -> Value
+    ) async throws -> [Value] {
+        let results: MapResults<Value> = MapResults()
+        let lanes: [any BackgroundWork] = (0..<min(width, items.count)).map { lane in
+            host.background.run("backup transfer", on: host.loops[lane % host.loops.count]) {
+                while !Task.isCancelled, let index = results.take(below: items.count) {
+                    do {
+                        let value: Value = try await body(items[index])
+                        results.state.withLock { $0.values[index] = value }
+                    } catch {
+                        results.state.withLock { $0.failure = $0.failure ?? error }
+                    }
+                }
+            }
+        }
+        await withTaskCancellationHandler {
+            for lane in lanes { await lane.wait() }
+        } onCancel: {
+            for lane in lanes { lane.cancel() }
+        }
+        let state: MapResults<Value>.State = results.state.withLock { $0 }
+        guard state.values.count == items.count else { throw state.failure ?? CancellationError() }
+        return state.values.sorted { $0.key < $1.key }.map(\.value)
+    }
+}
+
+private final class MapResults<Value: Sendable>: Sendable {
+    struct State {
+        var next: Int = 0
+        var values: [Int: Value] = [:]
+        var failure: (any Error)?
+    }
+
+    let state: Mutex<State> = Mutex(State())
+
+    func take(below count: Int) -> Int? {
+        state.withLock { state in
+            guard state.failure == nil, state.next < count else { return nil }
+            state.next += 1
+            return state.next - 1
+        }
+    }
+}

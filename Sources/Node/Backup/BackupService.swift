@@ -1,0 +1,170 @@
+import Administration
+import Cluster
+import Coordination
+import Environment
+package import Primitives
+import Synchronization
+
+/// Backup and restore on one node: what statements and admin routes call. Safe to use from any loop.
+///
+///     request ─▶ job in the metadata log ─▶ its driver (JobRun) ─▶ a task on each node (NodeTasks) ─▶ destination
+///
+/// Callers check permissions, and classify errors with `BackupError.init(_:)`.
+package final class BackupService: Sendable {
+    private let context: BackupContext
+    private let supervisor: JobSupervisor
+    private let rounds: Mutex<(any BackgroundWork)?> = Mutex(nil)
+
+    private static let maximumScheduleCount: Int = 100
+
+    package init(_ context: BackupContext) {
+        self.context = context
+        self.supervisor = JobSupervisor(context)
+    }
+
+    package func start() {
+        let (host, supervisor): (Host, JobSupervisor) = (context.host, supervisor)
+        context.messenger.handle(.backupTask) {
+            try await supervisor.tasks.answer(try TaskRequest(bytes: $0.body), from: $0.sender).bytes
+        }
+        context.messenger.handle(.backupProgress) { message in
+            let body: [UInt8] = message.body
+            guard let id = UUID(body.span.bytes) else { throw Refusal(code: 1, reason: "the job ID is malformed") }
+            return supervisor.progress(of: id).bytes
+        }
+        let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) {
+            while (try? await host.time.sleep(for: .seconds(1))) != nil { await supervisor.round() }
+            await supervisor.stop()
+        }
+        rounds.withLock { $0 = work }
+    }
+
+    /// Leaves this node's jobs to other nodes, or to its next start.
+    package func stop() async {
+        let work: (any BackgroundWork)? = rounds.withLock { $0.take() }
+        work?.cancel()
+        await work?.wait()
+    }
+
+    // MARK: Jobs
+
+    /// Records a job, and returns its ID.
+    package func submit(_ request: BackupRequest) async throws -> UUID {
+        try context.destinations.require(request.destination)
+        // A record that cannot be read back would block all jobs.
+        guard (try? BackupRequest(bytes: request.bytes)) == request else {
+            throw BackupError.invalid("A time or an option of the request is out of range.")
+        }
+        let id: UUID = context.newID()
+        try await context.change { metadata in
+            if request.kind == .backup { try BackupCatalog(of: metadata, scope: request.scope).require(request.scope) }
+            try metadata.submit(request, id: id, driver: context.local, now: context.now)
+        }
+        wake()
+        return id
+    }
+
+    private func wake() {
+        context.host.background.run("start a backup job", on: context.host.loops[0]) { await self.supervisor.round() }
+    }
+
+    package func job(_ id: UUID) throws -> BackupJob { try BackupService.job(id, in: try context.current()) }
+
+    private static func job(_ id: UUID, in metadata: ClusterMetadata) throws -> BackupJob {
+        guard let job = try metadata.job(id) else {
+            throw BackupError.invalid("There is no backup job \(id). SHOW BACKUP JOBS lists the recent ones.")
+        }
+        return job
+    }
+
+    /// The recent jobs and then the open ones.
+    package func jobs() throws -> [BackupJob] {
+        let metadata: ClusterMetadata = try context.current()
+        return try metadata.endedJobs() + metadata.openJobs()
+    }
+
+    /// Returns once a job has ended, in any state, and this node acts by its result.
+    ///
+    /// - Parameter check: called several times a second. What it throws ends the wait, and not the job.
+    package func wait(for id: UUID, check: () async throws -> Void = {}) async throws -> BackupJob {
+        while true {
+            let job: BackupJob = try job(id)
+            if job.hasEnded, context.coordination.parts.applied.epoch > job.epoch { return job }
+            guard rounds.withLock({ $0 != nil }) else {
+                throw BackupError.unavailable("The node is stopping. Job \(id) goes on; see SHOW BACKUP JOBS.")
+            }
+            try await check()
+            try await context.host.time.sleep(for: .milliseconds(100))
+        }
+    }
+
+    package func progress(of job: BackupJob) async -> BackupProgress {
+        if job.hasEnded {
+            let count: Int = job.outcome.transferredByteCount
+            return BackupProgress(doneByteCount: count, totalByteCount: count, note: job.outcome.message)
+        }
+        do {
+            if let other = try context.current().obstacle(of: job) {
+                return BackupProgress(note: "waiting for job \(other.id), which uses the same destination")
+            }
+            return try BackupProgress(
+                bytes: try await context.messenger.request(
+                    .backupProgress, job.id.bytes, to: job.driver, timeout: .seconds(1)))
+        } catch {
+            return BackupProgress(
+                note: "node \(context.name(of: job.driver)) does not answer; if it is down, another one takes over")
+        }
+    }
+
+    package func cancel(_ id: UUID) async throws {
+        try await context.change { metadata in
+            let job: BackupJob = try BackupService.job(id, in: metadata)
+            if job.state == .cancelled { return }
+            if job.hasEnded { throw BackupError.invalid("Job \(id) has already \(job.state.rawValue).") }
+            if job.isCommitting { throw BackupError.invalid("Job \(id) is finishing and cannot be cancelled.") }
+            try metadata.end(id, as: .cancelled, BackupJob.Outcome(message: "The job was cancelled."), now: context.now)
+        }
+        wake()
+    }
+
+    package func totals() throws -> BackupTotals { try context.current().backupTotals() }
+
+    package func list(_ destination: BackupURL) async throws -> BackupListing {
+        try await context.destinations.open(destination).listing()
+    }
+
+    // MARK: Schedules
+
+    package func schedules() throws -> [BackupSchedule] { try context.current().schedules() }
+
+    /// Its first backup starts at once.
+    package func create(_ wanted: BackupSchedule, ifNotExists: Bool) async throws {
+        try wanted.validate()
+        try context.destinations.require(wanted.destination)
+        try await context.change { metadata in
+            guard try metadata.schedule(wanted.name) == nil else {
+                if ifNotExists { return }
+                throw BackupError.invalid("The backup schedule \(wanted.name) exists already.")
+            }
+            guard try metadata.schedules().count < BackupService.maximumScheduleCount else {
+                throw BackupError.invalid(
+                    "A cluster has at most \(BackupService.maximumScheduleCount) backup schedules.")
+            }
+            try BackupCatalog(of: metadata, scope: wanted.scope).require(wanted.scope)
+            var schedule: BackupSchedule = wanted
+            schedule.createdMicroseconds = context.now
+            schedule.nextMicroseconds = schedule.createdMicroseconds
+            metadata.store(schedule)
+        }
+    }
+
+    /// Its backups stay, and no longer expire.
+    package func dropSchedule(_ name: String, ifExists: Bool) async throws {
+        try await context.change { metadata in
+            guard try ifExists || metadata.schedule(name) != nil else {
+                throw BackupError.invalid("There is no backup schedule \(name). SHOW BACKUP SCHEDULES lists them.")
+            }
+            metadata.removeSchedule(name)
+        }
+    }
+}

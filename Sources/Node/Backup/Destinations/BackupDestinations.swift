@@ -1,0 +1,34 @@
+package import Environment
+
+/// Opens the destinations that `backup_destinations` allows. Nothing else opens an object store.
+package struct BackupDestinations: Sendable {
+    private let allowed: [BackupURL]
+    private let s3Settings: [String: String]
+    private let host: Host
+
+    package init(allowed: [BackupURL], s3Settings: [String: String], host: Host) {
+        self.allowed = allowed
+        self.s3Settings = s3Settings
+        self.host = host
+    }
+
+    func require(_ url: BackupURL) throws(BackupError) {
+        if allowed.contains(where: { $0.contains(url) }) { return }
+        throw .invalid(
+            "The destination \(url) is not allowed. Add it, or a folder above it, to the setting backup_destinations on "
+                + "every node, and restart the nodes.")
+    }
+
+    func open(_ url: BackupURL) async throws -> BackupRepository {
+        try require(url)
+        guard let bucket = url.bucket else {
+            let store: FileObjectStore = FileObjectStore(root: "/" + url.path.joined(separator: "/"), host: host)
+            return BackupRepository(url: url, store: store, prefix: "", host: host)
+        }
+        guard let service = host.objects else {
+            throw BackupError.invalid("This program has no S3 support. Use a file:/// destination.")
+        }
+        let store: any ObjectStore = try await service.open(bucket: bucket, settings: s3Settings)
+        return BackupRepository(url: url, store: store, prefix: url.path.map { $0 + "/" }.joined(), host: host)
+    }
+}

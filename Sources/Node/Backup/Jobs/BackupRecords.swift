@@ -1,0 +1,137 @@
+package import Administration
+import Cluster
+package import DataModel
+import Primitives
+
+/// What the cluster remembers beyond its recent jobs.
+package struct BackupTotals {
+    /// When the last successful backup was started.
+    package var lastSuccessMicroseconds: Int64?
+    package var failedJobCount: Int = 0
+    /// The last expiry that has begun. New objects have it in their keys, so no expiry so far can have chosen them.
+    var generation: UUID = UUID(high: 0, low: 0)
+}
+
+extension BackupTotals: Report {
+    package var json: JSONValue {
+        .record([
+            "last_success_microseconds": .time(lastSuccessMicroseconds), "failed_job_count": .integer(failedJobCount),
+            "generation": .id(generation),
+        ])
+    }
+
+    package init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        lastSuccessMicroseconds = try record.optionalTime("last_success_microseconds")
+        failedJobCount = try record.integer("failed_job_count")
+        generation = try record.id("generation")
+    }
+}
+
+/// Jobs and schedules in the metadata, and the transitions of a job.
+extension ClusterMetadata {
+    private static let maximumOpenJobCount: Int = 100
+    private static let keptJobCount: Int = 50
+    private static let keptWarningCount: Int = 50
+
+    /// In the order in which they were submitted.
+    func openJobs() throws -> [BackupJob] { try records(in: "job/").sorted { $0.epoch < $1.epoch } }
+
+    /// In the order in which they ended.
+    func endedJobs() throws -> [BackupJob] { try records(in: "ended/").sorted { $0.epoch < $1.epoch } }
+
+    func job(_ id: UUID) throws -> BackupJob? { try record("job/\(id)") ?? record("ended/\(id)") }
+
+    func schedules() throws -> [BackupSchedule] { try records(in: "schedule/") }
+
+    func schedule(_ name: String) throws -> BackupSchedule? { try record("schedule/" + name) }
+
+    func backupTotals() throws -> BackupTotals { try record("totals") ?? BackupTotals() }
+
+    private func record<Value: Report>(_ name: String) throws -> Value? {
+        try backupRecords[name].map { try Value(bytes: $0) }
+    }
+
+    private func records<Value: Report>(in folder: String) throws -> [Value] {
+        try backupRecords.keys.filter { $0.hasPrefix(folder) }.sorted().compactMap { try record($0) }
+    }
+
+    mutating func store(_ job: BackupJob) {
+        backupRecords["job/\(job.id)"] = job.hasEnded ? nil : job.bytes
+        backupRecords["ended/\(job.id)"] = job.hasEnded ? job.bytes : nil
+    }
+
+    mutating func store(_ schedule: BackupSchedule) { backupRecords["schedule/" + schedule.name] = schedule.bytes }
+
+    mutating func removeSchedule(_ name: String) { backupRecords["schedule/" + name] = nil }
+
+    private mutating func changeTotals(_ body: (inout BackupTotals) -> Void) throws {
+        var totals: BackupTotals = try backupTotals()
+        body(&totals)
+        backupRecords["totals"] = totals.bytes
+    }
+
+    // MARK: Transitions
+
+    mutating func submit(_ request: BackupRequest, id: UUID, driver: NodeID, now: Int64) throws {
+        guard try job(id) == nil else { return }
+        guard try request.schedule != nil || openJobs().count < ClusterMetadata.maximumOpenJobCount else {
+            throw BackupError.unavailable("Too many backup jobs are open. Wait for them, or use CANCEL BACKUP JOB.")
+        }
+        store(BackupJob(id: id, request: request, createdMicroseconds: now, driver: driver, epoch: epoch))
+    }
+
+    /// The running job that a queued one has to wait for.
+    func obstacle(of job: BackupJob) throws -> BackupJob? {
+        guard job.state == .queued else { return nil }
+        return try openJobs().first { $0.state == .running && $0.request.conflicts(with: job.request) }
+    }
+
+    /// Begins a new term of a job, unless it has changed since it was seen or has to wait.
+    mutating func claim(_ seen: BackupJob, for node: NodeID) throws {
+        guard var job = try job(seen.id), !job.hasEnded, job.term == seen.term, try obstacle(of: job) == nil else {
+            return
+        }
+        (job.driver, job.term, job.state) = (node, job.term + 1, .running)
+        store(job)
+        if job.request.kind == .expire { try changeTotals { $0.generation = seen.id } }
+    }
+
+    /// Ends a job. Every job ends here, however it does.
+    mutating func end(_ id: UUID, as state: BackupJob.State, _ outcome: BackupJob.Outcome, now: Int64) throws {
+        guard var job = try job(id), !job.hasEnded else { return }
+        (job.state, job.outcome, job.endedMicroseconds, job.epoch, job.checkpoint) = (state, outcome, now, epoch, .null)
+        if case let excess = outcome.warnings.count - ClusterMetadata.keptWarningCount, excess > 0 {
+            job.outcome.warnings = outcome.warnings.dropLast(excess) + ["\(excess) more warnings are in the log."]
+        }
+        store(job)
+        for old in try endedJobs().dropLast(ClusterMetadata.keptJobCount) { backupRecords["ended/\(old.id)"] = nil }
+        try changeTotals { totals in
+            if state == .failed { totals.failedJobCount += 1 }
+            if state == .succeeded, job.request.kind == .backup {
+                totals.lastSuccessMicroseconds = job.createdMicroseconds
+            }
+        }
+        try advanceSchedule(after: job, now: now)
+    }
+
+    private mutating func advanceSchedule(after job: BackupJob, now: Int64) throws {
+        guard var schedule = try schedules().first(where: { $0.owns(job.request) }) else { return }
+        schedule.lastFailure = job.outcome.failure?.description
+        if job.request.kind == .backup, job.state == .failed {
+            schedule.nextMicroseconds = min(schedule.nextMicroseconds, now + BackupSchedule.retryMicroseconds)
+        }
+        if job.request.kind == .backup, job.state == .succeeded {
+            schedule.lastSuccessMicroseconds = job.createdMicroseconds
+            if try schedule.retentionMicroseconds != nil && !hasOpenJob(.expire, of: schedule) {
+                let id: UUID = .version4(high: job.id.low, low: job.id.high)
+                try submit(schedule.request(.expire), id: id, driver: job.driver, now: now)
+            }
+        }
+        store(schedule)
+    }
+
+    func hasOpenJob(_ kind: BackupRequest.Kind, of schedule: BackupSchedule) throws -> Bool {
+        try openJobs().contains { $0.request.kind == kind && schedule.owns($0.request) }
+    }
+}

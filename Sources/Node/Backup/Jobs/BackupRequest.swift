@@ -1,0 +1,71 @@
+package import Administration
+package import DataModel
+package import Primitives
+
+/// What a job is to do.
+package struct BackupRequest {
+    package enum Kind: String, Sendable {
+        case backup, restore, verify
+        /// Removes the backup `backup`, or those of `schedule` that are past their retention, and all unused objects.
+        case expire
+    }
+
+    package var kind: Kind
+    package var destination: BackupURL
+    package var scope: BackupScope
+    /// The backup to restore, verify or remove; nil for the newest.
+    package var backup: UUID?
+    /// The schedule that started the job.
+    package var schedule: String?
+    /// The limit for each node; 0 for none.
+    package var bytesPerSecond: Int = 0
+    /// Whether a backup shares the objects that the destination has.
+    package var isIncremental: Bool = true
+    /// The name to restore under; nil for the original one.
+    package var target: BackupScope?
+    package var asOfMicroseconds: Int64?
+    /// Whether a restore may replace what exists.
+    package var overwrites: Bool = false
+    /// The replication of keyspaces that a restore creates; nil for the original one.
+    package var replication: [String: String]?
+
+    package init(_ kind: Kind, _ destination: BackupURL, scope: BackupScope = .cluster) {
+        self.kind = kind
+        self.destination = destination
+        self.scope = scope
+    }
+
+    /// Whether two jobs must not run at once. An expiry could remove objects that another job is about to use, and a
+    /// backup that waits for another one can share its objects.
+    func conflicts(with other: BackupRequest) -> Bool {
+        destination == other.destination
+            && (kind == .expire || other.kind == .expire || (kind == .backup && other.kind == .backup))
+    }
+}
+
+extension BackupRequest: Report {
+    package var json: JSONValue {
+        .record([
+            "kind": .string(kind.rawValue), "destination": .string(destination.description), "scope": scope.json,
+            "backup": .id(backup), "schedule": .optional(schedule), "bytes_per_second": .integer(bytesPerSecond),
+            "is_incremental": .boolean(isIncremental), "target": target?.json ?? .null,
+            "as_of_microseconds": .time(asOfMicroseconds), "overwrites": .boolean(overwrites),
+            "replication": .options(replication),
+        ])
+    }
+
+    package init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        kind = try record.choice("kind")
+        destination = try record.url("destination")
+        scope = try record.report("scope")
+        backup = try record.optionalID("backup")
+        schedule = try record.optionalText("schedule")
+        bytesPerSecond = try record.integer("bytes_per_second")
+        isIncremental = try record.boolean("is_incremental")
+        target = try record.optionalReport("target")
+        asOfMicroseconds = try record.optionalTime("as_of_microseconds")
+        overwrites = try record.boolean("overwrites")
+        replication = record.options("replication")
+    }
+}

@@ -1,0 +1,23 @@
+import DataModel
+
+/// The code of each kind of job.
+extension BackupRequest.Kind {
+    /// Makes one attempt at a job, on its driver. It ends with `JobRun.succeed`, or throws.
+    func drive(_ run: JobRun, in repository: BackupRepository) async throws {
+        switch self {
+        case .backup: try await BackupDriver(run: run, repository: repository).drive()
+        case .verify: try await BackupVerifier(run: run, repository: repository).drive()
+        case .expire: try await BackupExpiry(run: run, repository: repository).drive()
+        case .restore: throw BackupError.invalid("RESTORE is not available.")
+        }
+    }
+
+    /// Does one node's share.
+    func perform(_ task: NodeTask) async throws -> JSONValue {
+        switch self {
+        case .backup: try await NodeBackup(task).perform()
+        case .verify: try await BackupVerifier.perform(task)
+        case .expire, .restore: throw BackupError.invalid("This kind of job has no tasks.")
+        }
+    }
+}

@@ -1,0 +1,168 @@
+import Administration
+import Cluster
+import DataModel
+import Environment
+import Logging
+import Primitives
+import Synchronization
+
+/// One term of a job, on the node that drives it.
+final class JobRun: Sendable {
+    private struct State {
+        var attempt: Int = 1
+        var serial: Int = 0
+        var note: String = ""
+        var nodes: [NodeID: BackupProgress] = [:]
+    }
+
+    let context: BackupContext
+    let id: UUID
+    let term: Int
+    let request: BackupRequest
+    private let state: Mutex<State> = Mutex(State())
+
+    /// The pauses between attempts, in seconds. Together they outlast the restart of a node.
+    private static let pauses: [Int] = [1, 1, 2, 4, 8, 15, 30, 30, 30]
+    /// For how long a node that counts as up may fail to answer.
+    private static let silenceNanoseconds: UInt64 = 30_000_000_000
+
+    init(_ job: BackupJob, _ context: BackupContext) {
+        self.context = context
+        self.id = job.id
+        self.term = job.term
+        self.request = job.request
+    }
+
+    /// Counts from 1 in each term.
+    var attempt: Int { state.withLock(\.attempt) }
+
+    var progress: BackupProgress {
+        state.withLock { state in
+            state.nodes.values.reduce(into: BackupProgress(note: state.note)) {
+                $0.doneByteCount &+= $1.doneByteCount
+                $0.totalByteCount &+= $1.totalByteCount
+            }
+        }
+    }
+
+    func note(_ text: String) { state.withLock { $0.note = text } }
+
+    /// Makes attempts until the job has ended, or the task is cancelled because this node stops or its term is over.
+    func drive() async {
+        var pauses: ArraySlice<Int> = JobRun.pauses[...]
+        while !Task.isCancelled {
+            do {
+                return try await request.kind.drive(self, in: try await context.destinations.open(request.destination))
+            } catch {
+                if Task.isCancelled || error is CancellationError { return }
+                let failure: BackupError = BackupError(error)
+                guard failure.kind == .unavailable, let pause = pauses.popFirst() else { return await fail(failure) }
+                note("waiting to retry: \(failure)")
+                do { try await context.host.time.sleep(for: .seconds(pause)) } catch { return }
+                state.withLock { $0.attempt += 1 }
+            }
+        }
+    }
+
+    // MARK: The metadata
+
+    /// Changes the job and the metadata, and proves that this node still drives the job.
+    ///
+    /// - Throws: `CancellationError` if it does not.
+    @discardableResult
+    func change(
+        _ body: @Sendable (inout BackupJob, inout ClusterMetadata) throws -> Void = { _, _ in }
+    ) async throws -> (job: BackupJob, metadata: ClusterMetadata) {
+        let decided: ClusterMetadata = try await context.change { metadata in
+            var job: BackupJob = try own(in: metadata)
+            try body(&job, &metadata)
+            metadata.store(job)
+        }
+        return (try own(in: decided), decided)
+    }
+
+    private func own(in metadata: ClusterMetadata) throws -> BackupJob {
+        guard let job = try metadata.job(id), job.term == term, !job.hasEnded else { throw CancellationError() }
+        return job
+    }
+
+    /// Ends the job, atomically with another change of the metadata.
+    func succeed(
+        _ outcome: BackupJob.Outcome, with body: @Sendable (inout ClusterMetadata) throws -> Void = { _ in }
+    ) async throws {
+        try await context.change { metadata in
+            _ = try own(in: metadata)
+            try body(&metadata)
+            try metadata.end(id, as: .succeeded, outcome, now: context.now)
+        }
+        for warning in outcome.warnings { warn(warning) }
+        context.log.info("A backup job succeeded", metadata: fields(outcome.message))
+    }
+
+    func warn(_ text: String) { context.log.warning("A backup job has a warning", metadata: fields(text)) }
+
+    private func fail(_ failure: BackupError) async {
+        context.log.error("A backup job failed", metadata: fields(failure.description))
+        do {
+            try await context.change { metadata in
+                _ = try own(in: metadata)
+                let outcome: BackupJob.Outcome = BackupJob.Outcome(message: failure.description, failure: failure)
+                try metadata.end(id, as: .failed, outcome, now: context.now)
+            }
+        } catch {
+            // The job stays open, and is driven again once the metadata can be changed.
+        }
+    }
+
+    private func fields(_ reason: String) -> Logger.Metadata {
+        ["job.id": "\(id)", "job.kind": "\(request.kind.rawValue)", "reason": "\(reason)"]
+    }
+
+    // MARK: Tasks
+
+    /// Runs the job's task on some nodes, and waits until it has ended on each or that node is down.
+    ///
+    /// - Parameter input: never null.
+    /// - Returns: the results in the order of the nodes. Failures name their node.
+    func perform(
+        on nodes: [NodeID], _ input: (NodeID) -> JSONValue
+    ) async throws -> [Result<JSONValue, BackupError>] {
+        let serial: Int = state.withLock { state in
+            state.nodes = [:]
+            state.serial += 1
+            return state.serial
+        }
+        let requests: [(NodeID, TaskRequest)] = nodes.map {
+            ($0, TaskRequest(job: id, term: term, serial: serial, epoch: context.metadata.epoch, input: input($0)))
+        }
+        return try await context.map(requests, width: nodes.count) { [self] node, request in
+            let status: TaskStatus = try await follow(request, on: node)
+            guard let failure = status.failure else { return .success(status.result) }
+            return .failure(BackupError(kind: failure.kind, description: "Node \(context.name(of: node)): \(failure)"))
+        }
+    }
+
+    private func follow(_ first: TaskRequest, on node: NodeID) async throws -> TaskStatus {
+        let time: any TimeSource = context.host.time
+        var request: TaskRequest = first
+        var heard: UInt64 = time.monotonicNanoseconds
+        var pause: Duration = .milliseconds(20)
+        while context.liveness.isAlive(node) {
+            do {
+                let status: TaskStatus = try TaskStatus(
+                    bytes: try await context.messenger.request(
+                        .backupTask, request.bytes, to: node, timeout: .seconds(5)))
+                state.withLock { $0.nodes[node] = status.progress }
+                if status.hasEnded { return status }
+                (request.input, heard) = (.null, time.monotonicNanoseconds)
+            } catch {
+                if time.monotonicNanoseconds &- heard > JobRun.silenceNanoseconds {
+                    return TaskStatus(failure: .unavailable("It does not take its task: \(error)."))
+                }
+            }
+            try await time.sleep(for: pause)
+            pause = min(pause * 2, .milliseconds(250))
+        }
+        return TaskStatus(failure: .unavailable("It is down."))
+    }
+}

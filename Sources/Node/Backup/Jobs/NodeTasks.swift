@@ -1,0 +1,139 @@
+import Administration
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Synchronization
+
+/// One node's work for a job. It may be run again from its start, and is cancelled when its job ends or changes drivers.
+struct NodeTask: Sendable {
+    let context: BackupContext
+    let job: BackupJob
+    let input: JSONValue
+    let repository: BackupRepository
+    let meter: TransferMeter
+}
+
+/// Starts a task, or asks how far it is.
+struct TaskRequest {
+    let job: UUID
+    let term: Int
+    /// Counts the tasks of a term.
+    let serial: Int
+    /// The metadata epoch that the node must have applied.
+    let epoch: UInt64
+    /// Null once the node is known to have the task.
+    var input: JSONValue
+}
+
+struct TaskStatus {
+    var progress: BackupProgress = BackupProgress()
+    var hasEnded: Bool = false
+    var result: JSONValue = .null
+    var failure: BackupError?
+}
+
+/// The tasks that this node runs, at most one for each job. Confined to loop 0; `Sendable` is unchecked for that reason.
+final class NodeTasks: @unchecked Sendable {
+    private struct Entry {
+        let request: TaskRequest
+        let meter: TransferMeter
+        let work: any BackgroundWork
+        var status: TaskStatus = TaskStatus()
+    }
+
+    private let context: BackupContext
+    private var entries: [Entry] = []
+    private var isStopped: Bool = false
+
+    init(_ context: BackupContext) {
+        self.context = context
+    }
+
+    func answer(_ request: TaskRequest, from sender: NodeID) async throws -> TaskStatus {
+        context.metadata.observed(epoch: request.epoch, at: sender)
+        let applied: AppliedEpoch = context.coordination.parts.applied
+        guard await applied.wait(for: request.epoch, within: .seconds(2), on: context.host.loops[0]), !isStopped,
+            let job = try context.current().job(request.job), !job.hasEnded, job.term == request.term
+        else { throw Refusal(code: 1, reason: "the node is stopping or has not applied the job's metadata") }
+        let previous: Entry? = entries.last { $0.request.job == job.id }
+        if var known = previous, known.request.term == request.term, known.request.serial >= request.serial {
+            guard known.request.serial == request.serial else { throw Refusal(code: 1, reason: "the task is outdated") }
+            known.status.progress = known.meter.progress
+            return known.status
+        }
+        guard request.input != .null else {
+            return TaskStatus(hasEnded: true, failure: .unavailable("The node has restarted."))
+        }
+        start(request, of: job, after: previous?.work)
+        return TaskStatus()
+    }
+
+    private func start(_ request: TaskRequest, of job: BackupJob, after previous: (any BackgroundWork)?) {
+        let host: Host = context.host
+        let meter: TransferMeter = TransferMeter(bytesPerSecond: job.request.bytesPerSecond, time: host.time)
+        previous?.cancel()
+        let work: any BackgroundWork = host.background.run("backup task", on: host.loops[0]) { [self] in
+            await previous?.wait()
+            var status: TaskStatus = TaskStatus(hasEnded: true)
+            do {
+                let repository: BackupRepository = try await context.destinations.open(job.request.destination)
+                status.result = try await job.request.kind.perform(
+                    NodeTask(context: context, job: job, input: request.input, repository: repository, meter: meter))
+            } catch { status.failure = BackupError(error) }
+            if let index = entries.firstIndex(where: { $0.meter === meter }) { entries[index].status = status }
+        }
+        entries.append(Entry(request: request, meter: meter, work: work))
+    }
+
+    /// Cancels the tasks of jobs and terms that are over.
+    func follow(_ open: [BackupJob]) {
+        entries.removeAll { entry in
+            if open.contains(where: { $0.id == entry.request.job && $0.term == entry.request.term }) { return false }
+            entry.work.cancel()
+            return entry.status.hasEnded
+        }
+    }
+
+    func stop() async {
+        isStopped = true
+        follow([])
+        for entry in entries { await entry.work.wait() }
+    }
+}
+
+extension TaskRequest: Report {
+    var json: JSONValue {
+        .record([
+            "job": .id(job), "term": .integer(term), "serial": .integer(serial),
+            "epoch": .integer(Int(clamping: epoch)), "input": input,
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        job = try record.id("job")
+        term = try record.integer("term")
+        serial = try record.integer("serial")
+        epoch = UInt64(clamping: try record.integer("epoch"))
+        input = json["input"]
+    }
+}
+
+extension TaskStatus: Report {
+    var json: JSONValue {
+        .record([
+            "progress": progress.json, "has_ended": .boolean(hasEnded), "result": result,
+            "failure": failure?.json ?? .null,
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        progress = try record.report("progress")
+        hasEnded = try record.boolean("has_ended")
+        result = json["result"]
+        failure = try record.optionalReport("failure")
+    }
+}

@@ -1,0 +1,51 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// The schema of a scope and, for a cluster, its roles and permissions.
+struct BackupCatalog: Hashable, Sendable {
+    /// Only its keyspaces count.
+    var schema: Schema = Schema()
+    var access: AccessRules = AccessRules()
+
+    init(of metadata: ClusterMetadata, scope: BackupScope) {
+        schema.keyspaces = metadata.schema.keyspaces.filter { !ClusterMetadata.ownKeyspaces.contains($0.key) }
+        access = metadata.access
+        self = limited(to: scope)
+    }
+
+    /// Ascending by keyspace and name.
+    var tables: [TableDefinition] { schema.sortedKeyspaces.flatMap(\.sortedTables) }
+
+    /// Its keyspaces and tables.
+    var contents: [BackupScope] {
+        schema.sortedKeyspaces.map { .keyspace($0.name) } + tables.map { .table(keyspace: $0.keyspace, name: $0.name) }
+    }
+
+    /// A table comes with its keyspace's definition and the types that it uses.
+    func limited(to scope: BackupScope) -> BackupCatalog {
+        guard let name = scope.names.first else { return self }
+        var limited: BackupCatalog = self
+        limited.access = AccessRules()
+        limited.schema.keyspaces = schema.keyspaces.filter { $0.key == name }
+        guard case .table = scope, var keyspace = schema.keyspace(name) else { return limited }
+        keyspace.tables = keyspace.tables.filter { scope.contains($0.value) }
+        let used: [CQLType] = keyspace.tables.values.flatMap { $0.columns.map(\.type) + $0.droppedColumns.map(\.type) }
+        keyspace.types = keyspace.types.filter { type in used.contains { $0.refersToUserType(type.key) } }
+        limited.schema.keyspaces[name] = keyspace
+        return limited
+    }
+
+    /// - Throws: if the keyspace or table of the scope is not in it.
+    func require(_ scope: BackupScope) throws(BackupError) {
+        if scope == .cluster || contents.contains(scope) { return }
+        throw .invalid("The \(scope) does not exist, or belongs to the system and cannot be backed up.")
+    }
+
+    func encoded() -> [UInt8] { MetadataCodec.encodeDefinitions(schema, access) }
+
+    init(decoding bytes: [UInt8]) throws(DecodingError) {
+        (schema.keyspaces, access) = try MetadataCodec.decodeDefinitions(bytes)
+    }
+}

@@ -1,0 +1,34 @@
+import Cluster
+import Primitives
+
+/// The keys of one cluster's objects in a destination (docs/formats/backup.md).
+struct BackupLayout: Sendable {
+    let cluster: UUID
+
+    static let allManifests: String = "manifests/"
+    /// Followed by the key of an object that VERIFY found corrupt, which later backups must not share.
+    static let corruptMarks: String = "corrupt/"
+
+    var manifests: String { "\(BackupLayout.allManifests)\(cluster)/" }
+    var parts: String { "parts/\(cluster)/" }
+    var data: String { "data/\(cluster)/" }
+
+    func manifest(_ backup: UUID) -> String { "\(manifests)\(backup).json" }
+
+    func part(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).json" }
+
+    func catalog(of backup: UUID, unique: UUID) -> String { "\(parts)\(backup)/\(unique).catalog" }
+
+    func data(of node: NodeID) -> String { "\(data)\(node)/" }
+
+    func file(of node: NodeID, generation: UUID, fingerprint: UUID) -> String {
+        "\(data(of: node))\(generation)/\(fingerprint).sst"
+    }
+
+    /// Whether a key below a folder has the form of the keys above. Objects that somebody else put there are left alone.
+    static func isOwn(_ key: String, below folder: String) -> Bool {
+        guard let suffix = [".json", ".catalog", ".sst"].first(where: key.hasSuffix) else { return false }
+        let path: Substring = key.dropFirst(folder.count).dropLast(suffix.count)
+        return !path.isEmpty && path.split(separator: "/").allSatisfy { UUID(text: String($0)) != nil }
+    }
+}

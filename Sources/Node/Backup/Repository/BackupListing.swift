@@ -1,0 +1,63 @@
+import Administration
+import Environment
+import Primitives
+
+/// The backups of a destination.
+package struct BackupListing: Sendable {
+    /// Oldest first.
+    package var backups: [BackupManifest] = []
+    /// The manifests that are corrupt.
+    package var unreadable: [(key: String, reason: String)] = []
+}
+
+extension BackupRepository {
+    /// - Parameter cluster: nil for the backups of all clusters.
+    func listing(of cluster: UUID? = nil) async throws -> BackupListing {
+        try await listing(in: cluster.map { BackupLayout(cluster: $0).manifests } ?? BackupLayout.allManifests, of: nil)
+    }
+
+    private func listing(in folder: String, of id: UUID?) async throws -> BackupListing {
+        var listing: BackupListing = BackupListing()
+        for object in try await list(folder) where BackupLayout.isOwn(object.key, below: folder) {
+            if let id, !object.key.hasSuffix("/\(id).json") { continue }
+            do {
+                listing.backups.append(try await document(object))
+            } catch ObjectStoreError.notFound {
+                // It has expired since it was listed.
+            } catch let error as BackupError where error.kind == .corrupt {
+                listing.unreadable.append((object.key, error.description))
+            }
+        }
+        listing.backups.sort { $0.beganMicroseconds < $1.beganMicroseconds }
+        return listing
+    }
+
+    /// The backups that hold a scope, oldest first; never none. They are all of one cluster.
+    ///
+    /// - Parameters:
+    ///   - id: limits them to one backup.
+    ///   - scope: nil for any.
+    func candidates(_ id: UUID?, holding scope: BackupScope?) async throws -> [BackupManifest] {
+        let listing: BackupListing = try await listing(in: BackupLayout.allManifests, of: id)
+        let advice: String = "SHOW BACKUPS lists the backups; name one by its ID."
+        // It may be the newest.
+        if let corrupt = listing.unreadable.first { throw BackupError.corrupt("\(corrupt.reason) \(advice)") }
+        let found: [BackupManifest] = listing.backups.filter { scope.map($0.holds) ?? true }
+        guard let first = found.first else {
+            throw BackupError.invalid(
+                "\(url) has no backup\(id.map { " \($0)" } ?? "")\(scope.map { " of the \($0)" } ?? ""). "
+                    + "SHOW BACKUPS lists what it has.")
+        }
+        guard found.allSatisfy({ $0.clusterID == first.clusterID }) else {
+            throw BackupError.invalid("\(url) has backups of several clusters. \(advice)")
+        }
+        // Epochs are in order even if a clock was wrong.
+        return found.sorted { $0.epoch < $1.epoch }
+    }
+
+    /// The backup with an ID, or else the newest that holds a scope.
+    func manifest(_ id: UUID?, holding scope: BackupScope? = nil) async throws -> BackupManifest {
+        let found: [BackupManifest] = try await candidates(id, holding: scope)
+        return found[found.count - 1]
+    }
+}

@@ -1,0 +1,119 @@
+package import Administration
+import Cluster
+package import DataModel
+package import Primitives
+
+/// An object of a repository, with what it must contain.
+struct BackupObject: Hashable {
+    let key: String
+    let byteCount: Int
+    let crc32c: UInt32
+}
+
+/// Describes a backup. It is written last: a backup exists once it has a manifest.
+package struct BackupManifest {
+    /// Where the `BackupPart` of a node is.
+    struct Part {
+        let node: NodeID
+        let object: BackupObject
+    }
+
+    package let id: UUID
+    package let clusterID: UUID
+    package let clusterName: String
+    package let scope: BackupScope
+    package let schedule: String?
+    /// The metadata epoch of its schema and placement.
+    let epoch: UInt64
+    /// It holds every write that was acknowledged at QUORUM before this time.
+    package let beganMicroseconds: Int64
+    /// It holds nothing that arrived after this time.
+    package let capturedMicroseconds: Int64
+    package let endedMicroseconds: Int64
+    package let byteCount: Int
+    /// The bytes that the destination did not have yet.
+    package let sentByteCount: Int
+    package let warnings: [String]
+    /// Its keyspaces and tables.
+    package let contents: [BackupScope]
+    /// Equal copies of the `BackupCatalog`.
+    let catalogs: [BackupObject]
+    let coverage: [BackupCoverage]
+    let parts: [Part]
+
+    var key: String { BackupLayout(cluster: clusterID).manifest(id) }
+
+    /// Whether a scope can be restored from it.
+    func holds(_ wanted: BackupScope) -> Bool {
+        scope.contains(wanted) && (wanted == .cluster || contents.contains(wanted))
+    }
+
+    func coverage(of keyspace: String) throws(BackupError) -> BackupCoverage {
+        guard let found = coverage.first(where: { $0.keyspace == keyspace }) else {
+            throw .corrupt("The manifest \(key) lacks the keyspace \(keyspace).")
+        }
+        return found
+    }
+}
+
+extension BackupObject: Report {
+    var json: JSONValue {
+        .record([
+            "key": .string(key), "byte_count": .integer(byteCount), "crc32c": .integer(Int(crc32c)),
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        key = try record.text("key")
+        byteCount = try record.size("byte_count")
+        crc32c = UInt32(clamping: try record.integer("crc32c"))
+    }
+}
+
+extension BackupManifest.Part: Report {
+    var json: JSONValue {
+        .record([
+            "node": .id(node.uuid), "object": object.json,
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        node = NodeID(try record.id("node"))
+        object = try record.report("object")
+    }
+}
+
+extension BackupManifest: Report {
+    package var json: JSONValue {
+        .record([
+            "id": .id(id), "cluster_id": .id(clusterID), "cluster_name": .string(clusterName), "scope": scope.json,
+            "schedule": .optional(schedule), "epoch": .integer(Int(clamping: epoch)),
+            "began_microseconds": .time(beganMicroseconds), "captured_microseconds": .time(capturedMicroseconds),
+            "ended_microseconds": .time(endedMicroseconds), "byte_count": .integer(byteCount),
+            "sent_byte_count": .integer(sentByteCount), "warnings": .texts(warnings), "contents": .reports(contents),
+            "catalogs": .reports(catalogs), "coverage": .reports(coverage), "parts": .reports(parts),
+        ])
+    }
+
+    package init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        id = try record.id("id")
+        clusterID = try record.id("cluster_id")
+        clusterName = try record.text("cluster_name")
+        scope = try record.report("scope")
+        schedule = try record.optionalText("schedule")
+        epoch = UInt64(clamping: try record.integer("epoch"))
+        beganMicroseconds = try record.time("began_microseconds")
+        capturedMicroseconds = try record.time("captured_microseconds")
+        endedMicroseconds = try record.time("ended_microseconds")
+        byteCount = try record.integer("byte_count")
+        sentByteCount = try record.integer("sent_byte_count")
+        warnings = try record.texts("warnings")
+        contents = try record.reports("contents", of: BackupScope.self)
+        catalogs = try record.reports("catalogs", of: BackupObject.self)
+        coverage = try record.reports("coverage", of: BackupCoverage.self)
+        parts = try record.reports("parts", of: Part.self)
+    }
+}

@@ -1,0 +1,95 @@
+import Administration
+import Cluster
+import DataModel
+import Primitives
+import Storage
+
+/// One node's contribution to a backup.
+struct BackupPart {
+    /// An SSTable.
+    struct File {
+        let object: BackupObject
+        /// The tokens of the file that count.
+        let tokens: ClosedRange<Token>
+        /// Identifies the file on its node.
+        let fingerprint: UUID
+    }
+
+    struct Table {
+        let id: UUID
+        /// The tokens for which the node was a complete replica. Other rows in the files may be stale.
+        let complete: TokenRanges
+        /// The stamp of the last truncation that the node knew; 0 for none.
+        let truncation: Int64
+        let files: [File]
+
+        /// The tokens for which the copy is still complete without some objects.
+        func complete(without keys: Set<String>) -> TokenRanges {
+            complete.subtracting(TokenRanges(files.filter { keys.contains($0.object.key) }.map(\.tokens)))
+        }
+    }
+
+    let node: NodeID
+    /// It holds all that the node applied before this time, on the node's clock.
+    let beganMicroseconds: Int64
+    /// It holds nothing that the node applied after this time.
+    let capturedMicroseconds: Int64
+    let sentByteCount: Int
+    let warnings: [String]
+    let tables: [Table]
+
+    var files: [File] { tables.flatMap(\.files) }
+
+    func table(_ id: UUID) -> Table? { tables.first { $0.id == id } }
+}
+
+extension BackupPart.File: Report {
+    var json: JSONValue {
+        .record([
+            "object": object.json, "tokens": .tokens(TokenRanges([tokens])), "fingerprint": .id(fingerprint),
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        object = try record.report("object")
+        tokens = try record.run("tokens")
+        fingerprint = try record.id("fingerprint")
+    }
+}
+
+extension BackupPart.Table: Report {
+    var json: JSONValue {
+        .record([
+            "id": .id(id), "complete": .tokens(complete), "truncation": .time(truncation), "files": .reports(files),
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        id = try record.id("id")
+        complete = try record.tokens("complete")
+        truncation = try record.time("truncation")
+        files = try record.reports("files", of: BackupPart.File.self)
+    }
+}
+
+extension BackupPart: Report {
+    var json: JSONValue {
+        .record([
+            "node": .id(node.uuid), "began_microseconds": .time(beganMicroseconds),
+            "captured_microseconds": .time(capturedMicroseconds), "sent_byte_count": .integer(sentByteCount),
+            "warnings": .texts(warnings), "tables": .reports(tables),
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        node = NodeID(try record.id("node"))
+        beganMicroseconds = try record.time("began_microseconds")
+        capturedMicroseconds = try record.time("captured_microseconds")
+        sentByteCount = try record.integer("sent_byte_count")
+        warnings = try record.texts("warnings")
+        tables = try record.reports("tables", of: Table.self)
+    }
+}

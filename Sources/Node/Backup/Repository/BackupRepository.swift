@@ -1,0 +1,156 @@
+import Administration
+import DataModel
+import Environment
+import Primitives
+
+/// An open destination: checked reads and writes of objects, by keys relative to it.
+struct BackupRepository: Sendable {
+    let url: BackupURL
+    private let store: any ObjectStore
+    private let prefix: String
+    let host: Host
+
+    private static let version: Int = 1
+    private static let attemptCount: Int = 3
+    private static let readByteCount: Int = 4 << 20
+    /// The limit for an object that is read into memory.
+    private static let maximumByteCount: Int = 64 << 20
+
+    init(url: BackupURL, store: any ObjectStore, prefix: String, host: Host) {
+        self.url = url
+        self.store = store
+        self.prefix = prefix
+        self.host = host
+    }
+
+    /// Keys are also read from manifests, and must not lead out of the destination.
+    private func path(_ key: String) throws(BackupError) -> String {
+        guard key.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "/.-_".contains($0)) }),
+            !key.hasPrefix("/"), !key.split(separator: "/").contains(where: { $0.hasPrefix(".") })
+        else { throw .corrupt("A backup in \(url) names the invalid object key \(JSONValue.quoted(key)).") }
+        return prefix + key
+    }
+
+    /// Repeats a transfer that failed or whose bytes were wrong, since that may have happened on the way.
+    func retrying<Value>(_ body: () async throws -> Value) async throws -> Value {
+        for attempt in 1..<BackupRepository.attemptCount {
+            do {
+                return try await body()
+            } catch ObjectStoreError.unavailable {
+                try await host.time.sleep(for: .milliseconds(200 * attempt))
+            } catch let error as BackupError where error.kind == .corrupt {
+                try Task.checkCancellation()
+            }
+        }
+        return try await body()
+    }
+
+    // MARK: Objects
+
+    func list(_ folder: String) async throws -> [StoredObject] {
+        try await retrying { try await store.list(path(folder)) }.map {
+            StoredObject(
+                key: String(decoding: $0.key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self), byteCount: $0.byteCount)
+        }
+    }
+
+    func delete(_ key: String) async throws {
+        try await retrying { try await store.delete(path(key)) }
+    }
+
+    @discardableResult
+    func put(_ key: String, _ bytes: [UInt8]) async throws -> BackupObject {
+        try await retrying { try await store.put(path(key), bytes) }
+        return BackupObject(key: key, byteCount: bytes.count, crc32c: await BackupRepository.checksum(bytes))
+    }
+
+    func beginUpload(_ key: String, byteCount: Int) async throws -> any ObjectUpload {
+        try await store.beginUpload(path(key), byteCount: byteCount)
+    }
+
+    /// Reads exactly `count` bytes, without checking their content.
+    func get(_ key: String, _ count: Int, at offset: Int = 0) async throws -> [UInt8] {
+        guard count <= BackupRepository.maximumByteCount else { throw corrupt(key, "is too large") }
+        return try await retrying {
+            let bytes: [UInt8] = try await store.get(path(key), count, at: offset)
+            guard bytes.count == count else { throw corrupt(key, "is truncated") }
+            return bytes
+        }
+    }
+
+    /// Hands an object over piece by piece, with each piece's offset. The pieces are valid only once this has returned.
+    ///
+    /// - Throws: an error that `BackupError` classifies as `.corrupt` if the object is missing or corrupt.
+    func download(
+        _ object: BackupObject, meter: TransferMeter? = nil, _ take: ([UInt8], Int) async throws -> Void
+    ) async throws {
+        var checksum: UInt32 = 0
+        for offset in stride(from: 0, to: object.byteCount, by: BackupRepository.readByteCount) {
+            let count: Int = min(BackupRepository.readByteCount, object.byteCount - offset)
+            try await meter?.pay(count)
+            let bytes: [UInt8] = try await get(object.key, count, at: offset)
+            checksum = await BackupRepository.checksum(bytes, seed: checksum)
+            try await take(bytes, offset)
+        }
+        guard checksum == object.crc32c else { throw corrupt(object.key, "has a wrong checksum") }
+    }
+
+    func read(_ object: BackupObject) async throws -> [UInt8] {
+        let bytes: [UInt8] = try await get(object.key, object.byteCount)
+        guard await BackupRepository.checksum(bytes) == object.crc32c else {
+            throw corrupt(object.key, "has a wrong checksum")
+        }
+        return bytes
+    }
+
+    /// CRC-32C, in steps between which the loop serves requests.
+    static func checksum(_ bytes: [UInt8], seed: UInt32 = 0) async -> UInt32 {
+        let step: Int = 256 << 10
+        var checksum: UInt32 = seed
+        for start in stride(from: 0, to: bytes.count, by: step) {
+            if start > 0 { await Task.yield() }
+            checksum = Checksum.crc32c(
+                bytes.span.bytes.extracting(start..<min(bytes.count, start + step)), seed: checksum)
+        }
+        return checksum
+    }
+
+    // MARK: JSON documents
+
+    @discardableResult
+    func put(_ key: String, document: some Report) async throws -> BackupObject {
+        let envelope: JSONValue = .record([
+            "version": .integer(BackupRepository.version),
+            "crc32c": .integer(Int(await BackupRepository.checksum(document.bytes))), "content": document.json,
+        ])
+        let bytes: [UInt8] = Array(envelope.compactText.utf8)
+        guard bytes.count <= JSONValue.maximumByteCount else {
+            throw BackupError.invalid("The backup has too many files for \(key). Back up its keyspaces separately.")
+        }
+        return try await put(key, bytes)
+    }
+
+    func document<Value: Report>(_ object: BackupObject) async throws -> Value {
+        try await decode(try await read(object), object.key)
+    }
+
+    func document<Value: Report>(_ object: StoredObject) async throws -> Value {
+        try await decode(try await get(object.key, object.byteCount), object.key)
+    }
+
+    private func decode<Value: Report>(_ bytes: [UInt8], _ key: String) async throws -> Value {
+        guard let envelope = try? JSONValue(parsing: String(decoding: bytes, as: UTF8.self)) else {
+            throw corrupt(key, "is not valid JSON")
+        }
+        guard envelope["version"].integerValue == BackupRepository.version else {
+            throw corrupt(key, "has an unknown format version; a later release may have written it")
+        }
+        let checksum: UInt32 = await BackupRepository.checksum(Array(envelope["content"].compactText.utf8))
+        guard envelope["crc32c"].integerValue == checksum else { throw corrupt(key, "has a wrong checksum") }
+        do { return try Value(json: envelope["content"]) } catch { throw corrupt(key, "is malformed (\(error))") }
+    }
+
+    private func corrupt(_ key: String, _ reason: String) -> BackupError {
+        .corrupt("The object \(prefix + key) \(reason).")
+    }
+}

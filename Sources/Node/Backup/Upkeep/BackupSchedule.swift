@@ -1,0 +1,104 @@
+package import Administration
+package import DataModel
+import Primitives
+
+/// Backups that the cluster takes and expires by itself.
+package struct BackupSchedule {
+    package let name: String
+    package let scope: BackupScope
+    package let destination: BackupURL
+    package let everyMicroseconds: Int64
+    /// Nil keeps its backups for ever.
+    package var retentionMicroseconds: Int64?
+    package var bytesPerSecond: Int = 0
+    /// Whether writes are archived between its backups.
+    package var isContinuous: Bool = false
+    package var archiveIntervalMicroseconds: Int64 = 10_000_000
+    package internal(set) var createdMicroseconds: Int64 = 0
+    package internal(set) var nextMicroseconds: Int64 = 0
+    /// When its last successful backup was started.
+    package internal(set) var lastSuccessMicroseconds: Int64?
+    /// Why its last job failed; nil if it did not.
+    package internal(set) var lastFailure: String?
+
+    /// How soon a failed backup is repeated.
+    static let retryMicroseconds: Int64 = 300_000_000
+    /// From a second to a century.
+    private static let durations: ClosedRange<Int64> = 1_000_000...36_525 * 86_400_000_000
+
+    package init(name: String, scope: BackupScope, destination: BackupURL, everyMicroseconds: Int64) {
+        self.name = name
+        self.scope = scope
+        self.destination = destination
+        self.everyMicroseconds = everyMicroseconds
+    }
+
+    func validate() throws(BackupError) {
+        guard (1...48).contains(name.count),
+            name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") })
+        else { throw .invalid("The name of a schedule consists of 1 to 48 letters, digits and underscores.") }
+        let given: [Int64?] = [everyMicroseconds, retentionMicroseconds, archiveIntervalMicroseconds]
+        guard given.compactMap(\.self).allSatisfy(BackupSchedule.durations.contains) else {
+            throw .invalid("The options every, retention and archive_interval must be between a second and 100 years.")
+        }
+    }
+
+    /// A time that is more than two periods ahead was set by a wrong clock.
+    func isDue(at now: Int64) -> Bool { now >= nextMicroseconds || nextMicroseconds - now > 2 * everyMicroseconds }
+
+    /// Moves on to the next multiple of the period since its creation, so that the time of day does not drift.
+    mutating func advance(past now: Int64) {
+        nextMicroseconds = now + everyMicroseconds - max(0, now - createdMicroseconds) % everyMicroseconds
+    }
+
+    func request(_ kind: BackupRequest.Kind) -> BackupRequest {
+        var request: BackupRequest = BackupRequest(kind, destination, scope: scope)
+        request.schedule = name
+        request.bytesPerSecond = bytesPerSecond
+        return request
+    }
+
+    /// Whether a job is one of its own, and not of a former schedule with its name.
+    func owns(_ request: BackupRequest) -> Bool {
+        request.schedule == name && request.scope == scope && request.destination == destination
+    }
+
+    /// Those of a cluster's backups that are its own and past their retention. The newest always stays. With continuous
+    /// archiving, so does the base for the oldest time within the retention.
+    func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
+        guard let retentionMicroseconds else { return [] }
+        let own: [BackupManifest] = backups.filter { $0.schedule == name && $0.scope == scope }
+            .sorted { $0.epoch < $1.epoch }
+        let old: [BackupManifest] = own.filter { $0.endedMicroseconds < now - retentionMicroseconds }
+        return old.dropLast(isContinuous ? 1 : 0).filter { $0.id != own.last?.id }
+    }
+}
+
+extension BackupSchedule: Report {
+    package var json: JSONValue {
+        .record([
+            "name": .string(name), "scope": scope.json, "destination": .string(destination.description),
+            "every_microseconds": .time(everyMicroseconds), "retention_microseconds": .time(retentionMicroseconds),
+            "bytes_per_second": .integer(bytesPerSecond), "is_continuous": .boolean(isContinuous),
+            "archive_interval_microseconds": .time(archiveIntervalMicroseconds),
+            "created_microseconds": .time(createdMicroseconds), "next_microseconds": .time(nextMicroseconds),
+            "last_success_microseconds": .time(lastSuccessMicroseconds), "last_failure": .optional(lastFailure),
+        ])
+    }
+
+    package init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        name = try record.text("name")
+        scope = try record.report("scope")
+        destination = try record.url("destination")
+        everyMicroseconds = try record.time("every_microseconds")
+        retentionMicroseconds = try record.optionalTime("retention_microseconds")
+        bytesPerSecond = try record.integer("bytes_per_second")
+        isContinuous = try record.boolean("is_continuous")
+        archiveIntervalMicroseconds = try record.time("archive_interval_microseconds")
+        createdMicroseconds = try record.time("created_microseconds")
+        nextMicroseconds = try record.time("next_microseconds")
+        lastSuccessMicroseconds = try record.optionalTime("last_success_microseconds")
+        lastFailure = try record.optionalText("last_failure")
+    }
+}

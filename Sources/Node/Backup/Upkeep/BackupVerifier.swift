@@ -1,0 +1,75 @@
+import Administration
+import Cluster
+import DataModel
+import Primitives
+import Storage
+
+/// Reads a backup back, divided among the live nodes, and decides whether it can be restored.
+struct BackupVerifier {
+    let run: JobRun
+    let repository: BackupRepository
+
+    func drive() async throws {
+        let manifest: BackupManifest = try await repository.manifest(run.request.backup)
+        let contents: BackupContents = try await BackupContents(of: manifest, in: repository)
+        let nodes: [NodeID] = run.context.liveMembers(in: try run.context.current())
+        guard !nodes.isEmpty else { throw BackupError.unavailable("No node is up.") }
+        var shares: [NodeID: [BackupObject]] = [:]
+        for (index, file) in contents.parts.flatMap(\.files).enumerated() {
+            shares[nodes[index % nodes.count], default: []].append(file.object)
+        }
+        run.note("verifying")
+        let findings: [JSONValue.Member] = try await run.perform(on: shares.keys.sorted()) {
+            .reports(shares[$0] ?? [])
+        }
+        .flatMap { try $0.get().members }
+        let corrupt: Set<String> = Set(findings.map(\.name))
+        let problems: [String] = contents.problems + findings.map(\.value.plainText)
+        let warnings: [String] = await mark(corrupt) + problems
+        for table in contents.catalog.tables {
+            let uncovered: TokenRanges = try contents.uncovered(table, without: corrupt)
+            if uncovered.isEmpty { continue }
+            for warning in warnings { run.warn(warning) }
+            throw BackupError.corrupt(
+                "Backup \(manifest.id) has too few intact copies of \(table.keyspace).\(table.name) for "
+                    + "\(uncovered.summary). Take a new backup. Missing or corrupt objects: \(problems.count). "
+                    + warnings.prefix(10).joined(separator: " "))
+        }
+        let message: String =
+            problems.isEmpty
+            ? "The backup is intact."
+            : "Missing or corrupt objects: \(problems.count). The backup can still be restored from other copies."
+        try await run.succeed(
+            BackupJob.Outcome(
+                message: message, backup: manifest.id, byteCount: manifest.byteCount,
+                transferredByteCount: run.progress.doneByteCount, warnings: warnings))
+    }
+
+    /// Keeps later backups from sharing corrupt objects; returns a warning if that fails.
+    private func mark(_ keys: Set<String>) async -> [String] {
+        do {
+            for key in keys.sorted() { try await repository.put(BackupLayout.corruptMarks + key, []) }
+            return []
+        } catch {
+            return [
+                "The corrupt objects could not be marked, so take the next backup WITH incremental = false. \(error)"
+            ]
+        }
+    }
+
+    /// Returns what is wrong with each missing or corrupt object, by its key.
+    static func perform(_ task: NodeTask) async throws -> JSONValue {
+        let objects: [BackupObject] = try task.input.elements.map { try BackupObject(json: $0) }
+        for object in objects { task.meter.expect(object.byteCount) }
+        let findings: [[JSONValue.Member]] = try await task.context.map(objects, width: 2) { object in
+            do {
+                try await task.repository.download(object, meter: task.meter) { _, _ in }
+                return []
+            } catch {
+                guard BackupError(error).kind == .corrupt else { throw error }
+                return [JSONValue.Member(name: object.key, value: .string("\(error)"))]
+            }
+        }
+        return .object(findings.flatMap(\.self))
+    }
+}

@@ -1,0 +1,85 @@
+import Administration
+import Cluster
+import DataModel
+import Primitives
+import Storage
+
+/// One attempt at a backup: has every live replica upload its files, checks the coverage, and writes the manifest.
+struct BackupDriver {
+    let run: JobRun
+    let repository: BackupRepository
+
+    /// Up to this attempt, a backup is repeated if a live node failed, even though the others would suffice.
+    private static let strictAttemptCount: Int = 2
+
+    func drive() async throws {
+        let began: Int64 = run.context.now
+        let (job, metadata): (BackupJob, ClusterMetadata) = try await run.change()
+        let manifest: BackupManifest
+        if job.isCommitting {
+            manifest = try BackupManifest(json: job.checkpoint)
+        } else {
+            manifest = try await collect(try BackupPlan(run.request.scope, in: metadata, beganMicroseconds: began))
+            // Decided first, so that a former driver that wakes up can only write the same manifest.
+            try await run.change { job, _ in (job.checkpoint, job.isCommitting) = (manifest.json, true) }
+        }
+        try await repository.put(manifest.key, document: manifest)
+        try await run.succeed(
+            BackupJob.Outcome(
+                message: "Backed up the \(manifest.scope).", backup: manifest.id, byteCount: manifest.byteCount,
+                transferredByteCount: manifest.sentByteCount, warnings: manifest.warnings))
+    }
+
+    private func collect(_ plan: BackupPlan) async throws -> BackupManifest {
+        let (context, metadata): (BackupContext, ClusterMetadata) = (run.context, plan.metadata)
+        let live: [NodeID] = plan.replicas.filter(context.liveness.isAlive)
+        var failures: [BackupError] = plan.replicas.filter { !live.contains($0) }.map {
+            .unavailable("Node \(context.name(of: $0)) is down.")
+        }
+        try plan.requireCoverage(despite: failures) { table in live.map { plan.tokens(of: $0, in: table.keyspace) } }
+        run.note("uploading")
+        let earlier: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
+        let catalogs: [BackupObject] = [try await putCatalog(of: plan), try await putCatalog(of: plan)]
+        let results: [Result<JSONValue, BackupError>] = try await run.perform(on: live) {
+            plan.order(for: $0, catalog: catalogs[0], earlier: earlier).json
+        }
+        var parts: [BackupPart] = []
+        var entries: [BackupManifest.Part] = []
+        for (node, result) in zip(live, results) {
+            switch result {
+            case .success(let json):
+                let object: BackupObject = try BackupObject(json: json)
+                parts.append(try await readBack(object))
+                entries.append(BackupManifest.Part(node: node, object: object))
+            case .failure(let failure):
+                // A node that is configured wrongly would be left out of every backup.
+                if failure.kind == .invalid { throw failure }
+                if context.liveness.isAlive(node), run.attempt <= BackupDriver.strictAttemptCount {
+                    throw BackupError.unavailable(failure.description)
+                }
+                failures.append(failure)
+            }
+        }
+        failures += parts.flatMap(\.warnings).map(BackupError.unavailable)
+        try plan.requireCoverage(despite: failures) { table in parts.compactMap { $0.table(table.id)?.complete } }
+        try plan.requireNoTruncation(between: parts)
+        return BackupManifest(
+            id: run.id, clusterID: metadata.clusterID, clusterName: metadata.clusterName, scope: run.request.scope,
+            schedule: run.request.schedule, epoch: metadata.epoch, beganMicroseconds: plan.beganMicroseconds,
+            capturedMicroseconds: parts.map(\.capturedMicroseconds).reduce(plan.beganMicroseconds, max),
+            endedMicroseconds: context.now, byteCount: parts.flatMap(\.files).reduce(0) { $0 + $1.object.byteCount },
+            sentByteCount: parts.reduce(0) { $0 + $1.sentByteCount }, warnings: plan.warnings(after: failures),
+            contents: plan.catalog.contents, catalogs: catalogs, coverage: plan.coverage, parts: entries)
+    }
+
+    private func putCatalog(of plan: BackupPlan) async throws -> BackupObject {
+        let key: String = BackupLayout(cluster: plan.metadata.clusterID).catalog(
+            of: run.id, unique: run.context.newID())
+        return try await repository.put(key, plan.catalog.encoded())
+    }
+
+    /// Whatever is wrong with a part, the next attempt writes a new one.
+    private func readBack(_ object: BackupObject) async throws -> BackupPart {
+        do { return try await repository.document(object) } catch { throw BackupError.unavailable("\(error)") }
+    }
+}

@@ -1,0 +1,114 @@
+import Administration
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// What a backup must hold at one epoch, and whether the nodes' parts hold it.
+struct BackupPlan {
+    let metadata: ClusterMetadata
+    let beganMicroseconds: Int64
+    let catalog: BackupCatalog
+    let coverage: [BackupCoverage]
+    /// For each node that is a replica of any table, its tokens by keyspace.
+    private var owned: [NodeID: [String: TokenRanges]] = [:]
+
+    /// How long a truncation may take to reach all nodes.
+    static let truncationMicroseconds: Int64 = 60_000_000
+
+    init(_ scope: BackupScope, in metadata: ClusterMetadata, beganMicroseconds: Int64) throws {
+        let topology: Topology = Topology(metadata, local: .none)
+        self.metadata = metadata
+        self.beganMicroseconds = beganMicroseconds
+        self.catalog = BackupCatalog(of: metadata, scope: scope)
+        self.coverage = try catalog.schema.sortedKeyspaces.map { try BackupCoverage(of: $0, in: topology) }
+        try catalog.require(scope)
+        for keyspace in catalog.schema.sortedKeyspaces where !keyspace.tables.isEmpty {
+            for member in metadata.members {
+                let tokens: TokenRanges = try topology.tokens(of: member.id, in: keyspace)
+                if !tokens.isEmpty { owned[member.id, default: [:]][keyspace.name] = tokens }
+            }
+        }
+    }
+
+    var replicas: [NodeID] { owned.keys.sorted() }
+
+    func tokens(of node: NodeID, in keyspace: String) -> TokenRanges { owned[node]?[keyspace] ?? .none }
+
+    /// Offers a node, for each table, its part of the newest backup that has the table.
+    func order(for node: NodeID, catalog object: BackupObject, earlier: [BackupManifest]) -> BackupOrder {
+        var wanted: Set<BackupScope> = Set(catalog.contents)
+        var parts: [BackupObject] = []
+        for manifest in earlier.reversed() where !wanted.isDisjoint(with: manifest.contents) {
+            guard let part = manifest.parts.first(where: { $0.node == node }) else { continue }
+            parts.append(part.object)
+            wanted.subtract(manifest.contents)
+        }
+        return BackupOrder(placementEpoch: metadata.placementEpoch, catalog: object, earlier: parts)
+    }
+
+    func requireCoverage(
+        despite failures: [BackupError], _ copies: (TableDefinition) -> [TokenRanges]
+    ) throws(BackupError) {
+        for (keyspace, rule) in zip(catalog.schema.sortedKeyspaces, coverage) {
+            for table in keyspace.sortedTables {
+                let uncovered: TokenRanges = rule.uncovered(by: copies(table))
+                if uncovered.isEmpty { continue }
+                throw .unavailable(
+                    "Too few complete replicas of \(table.keyspace).\(table.name) can be backed up for "
+                        + "\(uncovered.summary). \(failures.prefix(5).map(\.description).joined(separator: " ")) "
+                        + "'nodetool status' shows the nodes that are down or incomplete.")
+            }
+        }
+    }
+
+    /// Refuses parts of which some were captured before a truncation and others after it. Older stamps may differ, since
+    /// a node does not know the truncations from before it joined.
+    func requireNoTruncation(between parts: [BackupPart]) throws(BackupError) {
+        for table in catalog.tables {
+            let stamps: Set<Int64> = Set(parts.compactMap { $0.table(table.id)?.truncation })
+            if stamps.count > 1, stamps.contains(where: { $0 > beganMicroseconds - BackupPlan.truncationMicroseconds })
+            {
+                throw .unavailable("The table \(table.keyspace).\(table.name) is being truncated.")
+            }
+        }
+    }
+
+    func warnings(after failures: [BackupError]) -> [String] {
+        var warnings: [String] = failures.map(\.description)
+        if !failures.isEmpty {
+            warnings.append("The backup holds all writes acknowledged at QUORUM, but may lack writes at lower levels.")
+        }
+        for keyspace in catalog.schema.sortedKeyspaces where !metadata.retained.unstreamed(of: keyspace.name).isEmpty {
+            warnings.append(
+                "Ranges of \(keyspace.name) changed owners without streaming, and rows that only their former owners have "
+                    + "are not in the backup. Run 'nodetool rebuild' on the new owners, and back up again.")
+        }
+        return warnings
+    }
+}
+
+/// What the driver of a backup asks of a node.
+struct BackupOrder {
+    let placementEpoch: UInt64
+    let catalog: BackupObject
+    /// The node's parts of earlier backups, newest first.
+    let earlier: [BackupObject]
+}
+
+extension BackupOrder: Report {
+    var json: JSONValue {
+        .record([
+            "placement_epoch": .integer(Int(clamping: placementEpoch)), "catalog": catalog.json,
+            "earlier": .reports(earlier),
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        placementEpoch = UInt64(clamping: try record.integer("placement_epoch"))
+        catalog = try record.report("catalog")
+        earlier = try record.reports("earlier", of: BackupObject.self)
+    }
+}

@@ -1,0 +1,101 @@
+import Administration
+import Cluster
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Stores this node's SSTables in a destination, unless they are there already.
+struct FileUploader: Sendable {
+    struct Upload: Sendable {
+        let file: BackupPart.File
+        let sentByteCount: Int
+    }
+
+    let layout: BackupLayout
+    private let task: NodeTask
+    private let generation: UUID
+    /// The sizes of this node's objects that are not known to be corrupt.
+    private var stored: [String: Int] = [:]
+    private var corrupt: Set<String> = []
+    /// Those of them that an existing backup uses, by fingerprint.
+    private var shared: [UUID: BackupObject] = [:]
+
+    init(_ task: NodeTask, earlier: [BackupObject]) async throws {
+        let metadata: ClusterMetadata = try task.context.current()
+        let isIncremental: Bool = task.job.request.isIncremental
+        self.task = task
+        self.layout = BackupLayout(cluster: metadata.clusterID)
+        self.generation = isIncremental ? try metadata.backupTotals().generation : task.job.id
+        let folder: String = layout.data(of: task.context.local)
+        for mark in try await task.repository.list(BackupLayout.corruptMarks + folder) {
+            corrupt.insert(String(mark.key.dropFirst(BackupLayout.corruptMarks.count)))
+        }
+        for object in try await task.repository.list(folder) where !corrupt.contains(object.key) {
+            stored[object.key] = object.byteCount
+        }
+        for object in earlier.reversed() where isIncremental {
+            do {
+                let part: BackupPart = try await task.repository.document(object)
+                for file in part.files where stored[file.object.key] == file.object.byteCount {
+                    shared[file.fingerprint] = file.object
+                }
+            } catch {
+                // The files of a corrupt part are sent again.
+                guard BackupError(error).kind == .corrupt else { throw error }
+            }
+        }
+    }
+
+    func expect(_ file: BackupCapture.File) {
+        if shared[file.captured.fingerprint] == nil { task.meter.expect(file.captured.byteCount) }
+    }
+
+    /// Nil if the local file is corrupt.
+    func store(_ file: BackupCapture.File) async throws -> Upload? {
+        let (fingerprint, byteCount): (UUID, Int) = (file.captured.fingerprint, file.captured.byteCount)
+        func entry(_ object: BackupObject) -> BackupPart.File {
+            BackupPart.File(object: object, tokens: file.tokens, fingerprint: fingerprint)
+        }
+        if let object = shared[fingerprint] { return Upload(file: entry(object), sentByteCount: 0) }
+        var key: String = layout.file(of: task.context.local, generation: generation, fingerprint: fingerprint)
+        if corrupt.contains(key) {
+            key = layout.file(of: task.context.local, generation: task.job.id, fingerprint: fingerprint)
+        }
+        // An unfinished backup may have sent it; then only its checksum is unknown.
+        let isStored: Bool = stored[key] == byteCount
+        do {
+            let checksum: UInt32 =
+                isStored
+                ? try await read(file, into: nil) : try await task.repository.retrying { try await send(file, as: key) }
+            return Upload(
+                file: entry(BackupObject(key: key, byteCount: byteCount, crc32c: checksum)),
+                sentByteCount: isStored ? 0 : byteCount)
+        } catch StorageError.damaged {
+            return nil
+        }
+    }
+
+    private func send(_ file: BackupCapture.File, as key: String) async throws -> UInt32 {
+        let upload: any ObjectUpload = try await task.repository.beginUpload(key, byteCount: file.captured.byteCount)
+        do {
+            let checksum: UInt32 = try await read(file, into: upload)
+            try await upload.finish()
+            return checksum
+        } catch {
+            await upload.abort()
+            throw error
+        }
+    }
+
+    private func read(_ file: BackupCapture.File, into upload: (any ObjectUpload)?) async throws -> UInt32 {
+        var reader: CheckedFileReader = CheckedFileReader(file)
+        var checksum: UInt32 = 0
+        while let part = try await reader.next(upload?.partByteCount ?? 1 << 20) {
+            checksum = await BackupRepository.checksum(part, seed: checksum)
+            try await task.meter.pay(part.count)
+            try await upload?.append(part)
+        }
+        return checksum
+    }
+}

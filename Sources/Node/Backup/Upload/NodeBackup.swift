@@ -1,0 +1,121 @@
+import Administration
+import AntiEntropy
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// One node's share of a backup. It captures all tables first, so that the upload is independent of later ring and schema
+/// changes.
+struct NodeBackup {
+    private struct Captured {
+        let table: TableDefinition
+        let owned: TokenRanges
+        let complete: TokenRanges
+        let truncation: Int64
+        let files: [BackupCapture.File]
+    }
+
+    private let task: NodeTask
+    private let context: BackupContext
+
+    /// Each upload holds one part in memory.
+    private static let uploadCount: Int = 2
+
+    init(_ task: NodeTask) {
+        self.task = task
+        self.context = task.context
+    }
+
+    func perform() async throws -> JSONValue {
+        let order: BackupOrder = try BackupOrder(json: task.input)
+        let catalog: BackupCatalog = try await readCatalog(order.catalog)
+        let began: Int64 = context.now
+        var waiting: [Captured] = try await capture(catalog, order).reversed()
+        let ended: Int64 = context.now
+        let uploader: FileUploader = try await FileUploader(task, earlier: order.earlier)
+        for file in waiting.flatMap(\.files) { uploader.expect(file) }
+        var tables: [BackupPart.Table] = []
+        var warnings: [String] = []
+        var sent: Int = 0
+        // Taken off the list, so that the files of finished tables can be deleted after a compaction.
+        while let captured = waiting.popLast() {
+            let uploads: [FileUploader.Upload?] = try await context.map(captured.files, width: NodeBackup.uploadCount) {
+                try await uploader.store($0)
+            }
+            let corrupt: TokenRanges = TokenRanges(zip(captured.files, uploads).filter { $1 == nil }.map(\.0.tokens))
+            let complete: TokenRanges = captured.complete.subtracting(corrupt)
+            sent += uploads.reduce(0) { $0 + ($1?.sentByteCount ?? 0) }
+            tables.append(
+                BackupPart.Table(
+                    id: captured.table.id, complete: complete, truncation: captured.truncation,
+                    files: uploads.compactMap { $0?.file }))
+            guard complete != captured.owned else { continue }
+            warnings.append(
+                "Node \(context.name(of: context.local)) has incomplete or corrupt data of \(captured.table.keyspace)."
+                    + "\(captured.table.name) for \(captured.owned.subtracting(complete).summary).")
+        }
+        let part: BackupPart = BackupPart(
+            node: context.local, beganMicroseconds: began, capturedMicroseconds: ended, sentByteCount: sent,
+            warnings: warnings, tables: tables)
+        let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
+        return try await task.repository.put(key, document: part).json
+    }
+
+    /// Reading what the driver wrote also proves that both see the same destination.
+    private func readCatalog(_ object: BackupObject) async throws -> BackupCatalog {
+        do {
+            return try BackupCatalog(decoding: try await task.repository.read(object))
+        } catch ObjectStoreError.notFound {
+            throw BackupError.invalid(
+                "It does not see what node \(context.name(of: task.job.driver)) wrote to \(task.repository.url). All nodes "
+                    + "must share the destination: mount the same file system, or use the same S3 endpoint.")
+        }
+    }
+
+    private func capture(_ catalog: BackupCatalog, _ order: BackupOrder) async throws -> [Captured] {
+        let metadata: ClusterMetadata = try unchanged(catalog, order)
+        let topology: Topology = Topology(metadata, local: context.local)
+        var all: [Captured] = []
+        for keyspace in catalog.schema.sortedKeyspaces {
+            let owned: TokenRanges = try topology.tokens(of: context.local, in: keyspace)
+            let missed: TokenRanges = TokenRanges(metadata.missed[keyspace.name, context.local].ranges)
+            for table in keyspace.sortedTables where !owned.isEmpty {
+                try Task.checkCancellation()
+                all.append(try await capture(table, owned, missed: missed))
+            }
+        }
+        _ = try unchanged(catalog, order)
+        return all
+    }
+
+    private func capture(_ table: TableDefinition, _ owned: TokenRanges, missed: TokenRanges) async throws -> Captured {
+        let truncations: TruncationTimes = context.coordination.parts.truncations
+        let stamp: Int64 = truncations.begun(table.id)
+        guard truncations.finished(table.id) >= stamp || stamp < context.now - BackupPlan.truncationMicroseconds,
+            let capture = try await context.engine.captureForBackup(table: table.id),
+            truncations.begun(table.id) == stamp
+        else {
+            throw BackupError.unavailable("The table \(table.keyspace).\(table.name) is being truncated or dropped.")
+        }
+        let complete: TokenRanges = owned.subtracting(capture.lacking.union(missed))
+        var files: [BackupCapture.File] = capture.files
+        files.removeAll { !complete.intersects($0.tokens) }
+        #if PLANTS
+        if Plant.isOn(.backupOmitsRange) { files.removeAll { $0.tokens.lowerBound.value < 0 } }
+        #endif
+        return Captured(table: table, owned: owned, complete: complete, truncation: stamp, files: files)
+    }
+
+    /// The present metadata, if it places and defines the tables as the driver's did.
+    private func unchanged(_ catalog: BackupCatalog, _ order: BackupOrder) throws(BackupError) -> ClusterMetadata {
+        let metadata: ClusterMetadata = try context.current()
+        guard metadata.placementEpoch == order.placementEpoch else { throw .unavailable("The ring is changing.") }
+        for table in catalog.tables where metadata.schema.table(table.keyspace, table.name) != table {
+            throw .unavailable("The table \(table.keyspace).\(table.name) is being altered or dropped.")
+        }
+        return metadata
+    }
+}

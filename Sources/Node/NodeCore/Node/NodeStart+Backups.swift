@@ -1,0 +1,37 @@
+import Backup
+import Storage
+
+extension NodeStart {
+    /// Has the node take part in backup jobs until it stops.
+    func startBackups(
+        _ place: Place, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair
+    ) throws -> BackupService {
+        let prefix: String = "backup_s3_"
+        var s3: [String: String] = [:]
+        for name in Settings.all.map(\.name) where name.hasPrefix(prefix) && !configuration.text(name).isEmpty {
+            s3[String(name.dropFirst(prefix.count))] = configuration.text(name)
+        }
+        let allowed: [BackupURL] = try NodeConfiguration.backupDestinations(configuration.text("backup_destinations"))
+        let service: BackupService = BackupService(
+            BackupContext(
+                metadata: place.metadata, engine: engine, coordination: data.coordination,
+                watermarks: repair.watermarks,
+                destinations: BackupDestinations(allowed: allowed, s3Settings: s3, host: host),
+                log: logs.logger("backup")))
+        service.start()
+        open.add(.backups) { await service.stop() }
+        return service
+    }
+}
+
+extension NodeConfiguration {
+    static func backupDestinations(_ text: String) throws(ConfigurationError) -> [BackupURL] {
+        try text.split(separator: ",").map { (entry) throws(ConfigurationError) in
+            let trimmed: String = String(
+                entry.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed())
+            do throws(BackupError) {
+                return try BackupURL(trimmed)
+            } catch { throw .permanent("The setting backup_destinations is invalid. \(error)") }
+        }
+    }
+}
