@@ -124,6 +124,7 @@ package final class Login: @unchecked Sendable {
                 try actor.require(need.permission, on: need.resource)
             }
         case .cancel: break  // depends on whose statement it is
+        case .backup: break  // `BackupRights` also applies where there is no authorizer
         case .access, .use, .describe, .nothing: break
         }
     }

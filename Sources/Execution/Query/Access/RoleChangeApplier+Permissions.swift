@@ -5,7 +5,7 @@ import DataModel
 /// GRANT and REVOKE of rights.
 extension RoleChangeApplier {
     mutating func grant(_ statement: PermissionStatement) throws(CQLError) {
-        let (resource, permissions) = try checked(statement)
+        let (resource, permissions) = try checked(statement, isRevoking: false)
         let granted: PermissionSet = rules.grants[resource]?[statement.role] ?? []
         let known: PermissionSet = granted.intersection(permissions)
         if !known.isEmpty {
@@ -16,7 +16,7 @@ extension RoleChangeApplier {
     }
 
     mutating func revoke(_ statement: PermissionStatement) throws(CQLError) {
-        let (resource, permissions) = try checked(statement)
+        let (resource, permissions) = try checked(statement, isRevoking: true)
         let granted: PermissionSet = rules.grants[resource]?[statement.role] ?? []
         let missing: PermissionSet = permissions.subtracting(granted)
         if !missing.isEmpty {
@@ -32,9 +32,21 @@ extension RoleChangeApplier {
     }
 
     /// What the statement is about and the rights that there are to it, once it is clear that its giver has them too.
-    private func checked(_ statement: PermissionStatement) throws(CQLError) -> (AccessResource, PermissionSet) {
+    private func checked(_ statement: PermissionStatement, isRevoking: Bool) throws(CQLError) -> (
+        AccessResource, PermissionSet
+    ) {
         let resource = try statement.resource.accessResource(keyspace: context.keyspace)
-        let permissions: PermissionSet = statement.permissions.set.intersection(resource.permissions)
+        // GRANT ALL means what it does in Cassandra, but REVOKE ALL leaves nothing behind.
+        var byName: PermissionSet = resource.chain.last == .allKeyspaces ? [.backup, .restore] : []
+        if statement.permissions == .all {
+            byName.formIntersection(isRevoking ? rules.grants[resource]?[statement.role] ?? [] : [])
+        }
+        let permissions: PermissionSet = statement.permissions.set.intersection(resource.permissions.union(byName))
+        guard permissions.isDisjoint(with: byName) || metadata.formats >= .backups else {
+            throw .invalid(
+                message: "The BACKUP and RESTORE permissions require the cluster to be upgraded to formats "
+                    + "\(Formats.backups): see nodetool upgrade")
+        }
         guard !permissions.isEmpty else {
             throw .syntaxError(
                 message: "Resource type \(resource.className) does not support any of the requested permissions")

@@ -151,6 +151,9 @@ public final class ShardExecutor: @unchecked Sendable {
             return QueryResult(.setKeyspace(keyspace))
         case .schema(let change):
             return try await changeSchema(change, in: keyspace, context)
+        case .backup(let plan):
+            try plan.check(BackupRights(context.login?.actor))
+            return try await node.runBackup(plan, context)
         case .nothing: return .void
         case .unavailable(_, let refusal): throw refusal
         case .describe(let describe):

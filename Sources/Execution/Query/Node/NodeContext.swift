@@ -25,6 +25,10 @@ public final class NodeContext: @unchecked Sendable {
     package var access: @Sendable () -> AccessRules = { AccessRules() }
     /// Has changes of roles decided; nil where nobody logs in. Set once, at start.
     package var roleChanges: RoleChanges?
+    /// Executes a backup statement whose permissions have been checked. Set once, at start.
+    package var runBackup: @Sendable (BackupPlan, RequestContext) async throws -> QueryResult = { _, _ in
+        throw CQLError.invalid(message: "Backups are not available until the node has started.")
+    }
     /// Told of reads that pass too many tombstones. Set once, at start.
     package var noteTombstones: @Sendable (TombstoneReport) -> Void = { _ in }
     /// Takes traces to a collector; nil where there is none. Set once, at start.

@@ -11,10 +11,10 @@ package protocol RunningStatement: AnyObject {
     var shownText: String { get }
     var consistency: Consistency? { get }
     var arrivedNanoseconds: UInt64 { get }
-    /// Set only while a read executes. Nothing else can be cancelled, since it might take effect anyway.
+    /// Set only while a read or a backup job executes. Nothing else can be cancelled, since it might take effect anyway.
     var cancellation: ReadCancellation? { get }
 
-    /// Stops a read, and fails it with `ReadCancellation.error`.
+    /// Stops a read, and fails it with `ReadCancellation.error`; or asks a backup job to stop.
     func cancel()
 }
 

@@ -15,6 +15,7 @@ package enum StatementPlan: Sendable {
     case explain(ExplainedSelect)
     /// About roles and rights.
     case access(Statement)
+    indirect case backup(BackupPlan)
     /// Removes what cannot be there.
     case nothing
     /// What this server does not carry out, with the error that says so once it is clear that the client might ask.
@@ -117,6 +118,11 @@ public final class PreparedStatement: Sendable {
         }
     }
 
+    /// Whether it starts a backup job, whose outcome becomes that of the statement.
+    package var startsJob: Bool {
+        if case .backup(let backup) = plan { backup.statement.startsJob } else { false }
+    }
+
     /// Whether a plan holds under a schema: tables that it names are the same.
     package func holds(in catalog: Catalog) -> Bool {
         if epoch == catalog.epoch { return true }
@@ -129,7 +135,7 @@ public final class PreparedStatement: Sendable {
         case .batch(let batch):
             return batch.plans.allSatisfy { catalog.table($0.table.keyspace, $0.table.name) === $0.table }
         case .truncate(let table): return catalog.table(table.keyspace, table.name) === table
-        case .cancel, .use, .schema, .describe, .access, .nothing, .unavailable: return true
+        case .cancel, .use, .schema, .describe, .access, .backup, .nothing, .unavailable: return true
         }
     }
 }

@@ -73,6 +73,7 @@ package struct StatementPreparer {
             let table = try self.table(name)
             if table.isComputed { throw .invalid(message: "Cannot truncate virtual tables") }
             return .truncate(table)
+        case .backup(let backup): return .backup(try BackupPlan(backup, keyspace: keyspace))
         case .use(let name): return .use(name)
         case .describe(let describe): return .describe(describe)
         case .createKeyspace, .alterKeyspace, .dropKeyspace, .createTable, .copyTable, .alterTable,

@@ -18,7 +18,7 @@ package enum ViewValue: Sendable {
     case texts([String])
     case textSet([String])
 
-    var bytes: [UInt8] {
+    package var bytes: [UInt8] {
         switch self {
         case .text(let value): NativeValue.text(value)
         case .int(let value): NativeValue.int(Int32(clamping: value))

@@ -10,6 +10,8 @@ package enum Permission: String, Hashable, Sendable, CaseIterable {
     case execute = "EXECUTE"
     case unmask = "UNMASK"
     case selectMasked = "SELECT_MASKED"
+    case backup = "BACKUP"
+    case restore = "RESTORE"
 
     package var set: PermissionSet {
         switch self {
@@ -23,6 +25,8 @@ package enum Permission: String, Hashable, Sendable, CaseIterable {
         case .execute: .execute
         case .unmask: .unmask
         case .selectMasked: .selectMasked
+        case .backup: .backup
+        case .restore: .restore
         }
     }
 }
@@ -45,8 +49,10 @@ package struct PermissionSet: OptionSet, Hashable, Sendable {
     package static let execute = PermissionSet(rawValue: 1 << 7)
     package static let unmask = PermissionSet(rawValue: 1 << 8)
     package static let selectMasked = PermissionSet(rawValue: 1 << 9)
+    package static let backup: PermissionSet = PermissionSet(rawValue: 1 << 10)
+    package static let restore: PermissionSet = PermissionSet(rawValue: 1 << 11)
 
-    package static let all = PermissionSet(rawValue: (1 << 10) - 1)
+    package static let all = PermissionSet(rawValue: (1 << 12) - 1)
 
     /// Each of them, in the order in which they are listed.
     package var permissions: [Permission] { Permission.allCases.filter { contains($0.set) } }

@@ -19,7 +19,8 @@ final class NodeQueue: Sendable {
 /// Sending a request to one node after the other, or to several at once.
 extension ClusterSession {
     package func send(_ request: SessionRequest) async throws -> QueryResult {
-        let request: SessionRequest = stamped(request)
+        var request: SessionRequest = stamped(request)
+        if request.content.isBackup { request.isIdempotent = false }
         var (token, place): (Token?, String?) = (request.token, keyspace)
         if case .prepared(let statement, let values) = request.content {
             token = ClusterSession.token(of: statement, values)

@@ -218,7 +218,7 @@ public final class CQLConnection: Sendable {
         var flags: FrameFlags = request.isTraced ? .tracing : []
         let payload: [String: [UInt8]?] = version >= .v4 ? request.payload : [:]
         if !payload.isEmpty { flags.insert(.customPayload) }
-        let reply = try await response(opcode, flags: flags) { writer, version in
+        let reply = try await response(opcode, flags: flags, hasTimeout: !request.content.isBackup) { writer, version in
             if !payload.isEmpty { writer.writeBytesMap(payload) }
             writeBody(&writer, version)
         }
@@ -232,11 +232,11 @@ public final class CQLConnection: Sendable {
     ///
     /// - Throws: the server's `CQLError`, a `ClientError`, or `CancellationError`.
     private func response(
-        _ opcode: Opcode, flags: FrameFlags = [],
+        _ opcode: Opcode, flags: FrameFlags = [], hasTimeout: Bool = true,
         writeBody: @escaping @Sendable (inout ByteWriter, ProtocolVersion) -> Void
     ) async throws -> DecodedReply {
         let request = PendingRequest()
-        let timeout: Duration = requestTimeout
+        let timeout: Duration? = hasTimeout ? requestTimeout : nil
         let (loop, table) = (pipeline.loop, self.table)
         let outcome: Result<Reply, any Error> = await withTaskCancellationHandler {
             await withUnsafeContinuation { continuation in

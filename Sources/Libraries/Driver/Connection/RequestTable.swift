@@ -63,7 +63,7 @@ final class RequestTable: ResponseHandler, @unchecked Sendable {
 
     /// Sends a request; it leaves together with those that other tasks send in the same turn of the loop.
     func send(
-        _ request: PendingRequest, _ opcode: Opcode, flags: FrameFlags, timeout: Duration,
+        _ request: PendingRequest, _ opcode: Opcode, flags: FrameFlags, timeout: Duration?,
         writeBody: (inout ByteWriter, ProtocolVersion) -> Void
     ) {
         guard let stream = pipeline.send(opcode, flags: flags, writeBody: writeBody) else {
@@ -73,10 +73,12 @@ final class RequestTable: ResponseHandler, @unchecked Sendable {
         }
         while pending.count <= Int(stream) { pending.append(nil) }
         pending[Int(stream)] = request
-        let timer: any LoopTimer = pipeline.loop.schedule(after: timeout) {
-            request.finish(.failure(ClientError.timedOut(timeout)))
+        if let timeout {
+            let timer: any LoopTimer = pipeline.loop.schedule(after: timeout) {
+                request.finish(.failure(ClientError.timedOut(timeout)))
+            }
+            request.limit(timer)
         }
-        request.limit(timer)
         planFlush()
     }
 

@@ -17,6 +17,15 @@ package struct SessionRequest: Sendable {
             }
         }
 
+        /// Whether it is a backup statement. Those may take hours, and a second execution would start a second job.
+        var isBackup: Bool {
+            switch self {
+            case .text(let text, let values): values.isEmpty && BackupStatement.begins(text)
+            case .prepared(let statement, let values): values.isEmpty && BackupStatement.begins(statement.text)
+            case .batch: false
+            }
+        }
+
         private static func isSelect(_ text: String) -> Bool {
             text.drop { $0.isWhitespace }.prefix(6).lowercased() == "select"
         }

@@ -27,13 +27,16 @@ package enum StatementSecrets {
     private static func withoutSecrets(_ text: String) -> String? {
         let bytes = Array(text.utf8)
         let wordEnd: Int? = end(of: "password", in: bytes)
-        if wordEnd == nil, beginsHarmlessly(bytes) { return nil }
+        if wordEnd == nil, beginsHarmlessly(bytes), !BackupStatement.begins(text) { return nil }
         let lexer = Lexer(bytes)
-        if (try? CQLParser.parse(text)) != nil {
+        let credentials: Int? = credentialsOffset(lexer.lexemes, bytes)
+        if credentials == nil, (try? CQLParser.parse(text)) != nil {
             return nameIndex(lexer.lexemes, isStrict: true).flatMap { masked(lexer, nameIndex: $0) }
         }
-        let nameEnd: Int? = nameIndex(lexer.lexemes, isStrict: false).map { Int(lexer.lexemes[$0].end) }
-        let cuts: [Int] = [wordEnd, nameEnd].compactMap { $0 }
+        let nameEnd: Int? =
+            BackupStatement.begins(text)
+            ? nil : nameIndex(lexer.lexemes, isStrict: false).map { Int(lexer.lexemes[$0].end) }
+        let cuts: [Int] = [wordEnd, nameEnd, credentials].compactMap { $0 }
         guard let cut = cuts.min(), cut < bytes.count else { return nil }
         return String(decoding: bytes[..<cut], as: UTF8.self) + " " + mask
     }
@@ -123,8 +126,9 @@ package enum StatementSecrets {
     // MARK: Syntax errors
 
     /// Where secrets may begin in the text in front of a place at which the parser gives up, and there; nil when the text
-    /// is no definition of a role, or has come to none.
-    static func offset(in lexemes: [Lexeme], upTo position: Int) -> Int? {
+    /// has none up to there.
+    static func offset(in lexemes: [Lexeme], of bytes: [UInt8], upTo position: Int) -> Int? {
+        if let start = credentialsOffset(lexemes, bytes), start <= Int(lexemes[position].start) { return start }
         guard let name = nameIndex(lexemes, isStrict: true), name < position else { return nil }
         if isText(lexemes[name + 1]) { return Int(lexemes[name + 1].start) }
         for index in (name + 1)...position {

@@ -37,6 +37,14 @@ struct ConsoleStatement: Sendable {
         case .dropType, .dropIndex, .dropView, .dropFunction, .dropAggregate, .dropTrigger:
             return "This drops part of the schema. Statements that depend on it will fail."
         case .dropRole, .dropUser, .dropIdentity: return "Clients that log in with this role or identity lose access."
+        case .backup(let backup):
+            switch backup.action {
+            case .drop: return "This deletes the backup from its destination."
+            case .dropSchedule: return "This stops the schedule's backups and its continuous archiving."
+            case .restore where backup.options.contains { $0.name == BackupStatement.Option.overwrite.rawValue }:
+                return "With overwrite = true, this replaces existing tables and their data."
+            default: return nil
+            }
         case .alterTable(let alteration):
             guard case .dropColumns = alteration.change else { return nil }
             return "This drops the columns with their values in all rows."

@@ -55,6 +55,16 @@ package enum AuditKind: String, CaseIterable, Sendable {
     case revoke = "REVOKE"
     case listPermissions = "LIST_PERMISSIONS"
 
+    case backup = "BACKUP"
+    case restore = "RESTORE"
+    case verifyBackup = "VERIFY_BACKUP"
+    case dropBackup = "DROP_BACKUP"
+    case cancelBackupJob = "CANCEL_BACKUP_JOB"
+    case createBackupSchedule = "CREATE_BACKUP_SCHEDULE"
+    case dropBackupSchedule = "DROP_BACKUP_SCHEDULE"
+    /// Jobs and schedules too.
+    case listBackups = "LIST_BACKUPS"
+
     case useKeyspace = "USE_KEYSPACE"
     case describe = "DESCRIBE"
     case prepareStatement = "PREPARE_STATEMENT"
@@ -71,7 +81,7 @@ package enum AuditKind: String, CaseIterable, Sendable {
         case .createRole, .alterRole, .dropRole, .listRoles, .listUsers, .listSuperusers, .createIdentity,
             .dropIdentity, .grant, .revoke, .listPermissions:
             .dcl
-        case .useKeyspace, .describe: .other
+        case .useKeyspace, .describe, .verifyBackup, .listBackups: .other
         case .prepareStatement: .prepare
         case .requestFailure: .error
         case .loginSuccess, .loginError, .unauthorizedAttempt: .auth

@@ -47,12 +47,35 @@ struct AuditedStatement: Equatable {
             AuditedStatement.ofData(statement) ?? AuditedStatement.ofSchema(statement)
             ?? AuditedStatement.ofPermissions(statement)
         switch statement {
+        case .backup(let backup): self.init(backup.action, keyspace: session)
         case .use(let keyspace): self.init(kind, keyspace)
         case .createKeyspace(let create): self.init(kind, create.keyspace)
         case .alterKeyspace(let alter): self.init(kind, alter.keyspace)
         case .dropKeyspace(let drop): self.init(kind, drop.keyspace)
         default: self.init(kind, name.flatMap { $0.keyspace ?? session }, name?.name)
         }
+    }
+
+    private init(_ action: BackupStatement.Action, keyspace session: String?) {
+        switch action {
+        case .backup(let scope, _): self.init(.backup, of: scope, session)
+        case .restore(let source, _, let target, _):
+            let origin: String? = source.keyspace ?? session
+            self.init(.restore, of: target ?? source, origin)
+            // A filter on one of two keyspaces must not hide the other.
+            if keyspace != origin { (keyspace, scope) = (nil, nil) }
+        case .createSchedule(_, let scope, _, _): self.init(.createBackupSchedule, of: scope, session)
+        case .dropSchedule: self.init(.dropBackupSchedule)
+        case .verify: self.init(.verifyBackup)
+        case .drop: self.init(.dropBackup)
+        case .cancelJob: self.init(.cancelBackupJob)
+        case .list, .listJobs, .listSchedules: self.init(.listBackups)
+        }
+    }
+
+    private init(_ kind: AuditKind, of subject: BackupStatement.Scope, _ session: String?) {
+        self.init(kind, subject.keyspace)
+        if case .table(let table) = subject { (keyspace, scope) = (table.keyspace ?? session, table.name) }
     }
 
     private static func ofData(_ statement: Statement) -> (AuditKind, QualifiedName?)? {

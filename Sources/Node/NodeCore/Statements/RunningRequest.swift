@@ -40,9 +40,13 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
         String(decoding: StatementSecrets.hidden(text).utf8.prefix(RunningRequest.textByteCount), as: UTF8.self)
     }
 
+    /// A job may finish before it is cancelled, so only its outcome decides the response.
+    var awaitsJob: Bool { statements.first?.startsJob == true }
+
     package func cancel() {
         guard let cancellation else { return }
         cancellation.cancel()
+        if awaitsJob { return }
         #if PLANTS
         if Plant.isOn(.cancelReturnsPartialResult) {
             self.cancellation = nil

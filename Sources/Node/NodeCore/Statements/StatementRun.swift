@@ -192,7 +192,7 @@ package struct StatementRun {
     ) async throws -> QueryResult {
         let executor: ShardExecutor = self.executor
         var context: RequestContext = context
-        if statement.isCancellable {
+        if statement.isCancellable || statement.startsJob {
             context.cancellation = ReadCancellation()
             running.cancellation = context.cancellation
         }

@@ -126,7 +126,7 @@ package final class StatementService: @unchecked Sendable {
             try await body(&run)
         } catch { failure = StorageFailure.cqlError(error) }
         // The read may have been cancelled after its last check. From here on its outcome is fixed.
-        if request.cancellation.take()?.isCancelled == true { failure = ReadCancellation.error }
+        if request.cancellation.take()?.isCancelled == true, !request.awaitsJob { failure = ReadCancellation.error }
         run.endTrace(failure)
         await audit?.note(request, failure, role: client.login?.actor.role, keyspace: client.keyspace)
         ended(request, rowCount: run.rowCount)
@@ -156,7 +156,7 @@ package final class StatementService: @unchecked Sendable {
     private func ended(_ request: RunningRequest, rowCount: Int?) {
         running.byNumber[request.number] = nil
         let duration: UInt64 = time.monotonicNanoseconds &- request.arrivedNanoseconds
-        guard duration >= slowNanoseconds else { return }
+        guard duration >= slowNanoseconds, !request.awaitsJob else { return }
         let queued: UInt64 = (request.beganNanoseconds ?? request.arrivedNanoseconds) &- request.arrivedNanoseconds
         slowRequests?.note(
             StatementShape.of(request.text), client: request.client, shard: executor.loop.index, duration: duration,

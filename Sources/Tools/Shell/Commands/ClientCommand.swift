@@ -1,3 +1,4 @@
+import CQL
 package import DataModel
 
 /// A command that the shell carries out itself, as opposed to a statement that a server does.
@@ -80,7 +81,7 @@ package enum ClientCommand: Equatable, Sendable {
         case "elapsed", "timing": return switched(rest, "ELAPSED", takesNumber: false) { .elapsed($0) }
         case "unicode": return rest.isEmpty ? .unicode : .improper(command: "UNICODE")
         case "describe", "desc": return .describe(statement: text, subject: rest.first?.lowercased() ?? "")
-        case "show": return show(rest)
+        case "show": return BackupStatement.begins(text) ? nil : show(rest)
         case "source":
             return rest.count == 1 ? .source(path: CommandWords.unquoted(rest[0])) : .improper(command: "SOURCE")
         case "capture": return capture(rest)

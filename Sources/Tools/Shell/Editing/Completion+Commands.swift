@@ -12,8 +12,10 @@ extension Completion {
         case "on": return .keywords(isFirst ? ["ERROR"] : words.count == 2 ? ["STOP", "CONTINUE"] : [])
         case "capture": return .keywords(isFirst ? ["OFF"] : [])
         case "show":
+            if !isFirst, ["backup", "backups"].contains(words[1]) { return nil }
             if words.count == 3, words[1] == "replicas" { return .keyspaces }
-            return .keywords(isFirst ? ["VERSION", "HOST", "CONSISTENCY", "SESSION", "REPLICAS", "TABLES"] : [])
+            return .keywords(
+                isFirst ? ["VERSION", "HOST", "CONSISTENCY", "SESSION", "REPLICAS", "TABLES", "BACKUP", "BACKUPS"] : [])
         case "describe": return nil
         case "help", "?":
             let typed: [String] = words.dropFirst().map { $0.uppercased() }

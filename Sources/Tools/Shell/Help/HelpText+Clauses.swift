@@ -73,7 +73,7 @@ extension HelpText {
             """
             ALL [PERMISSIONS]
             {{SELECT | MODIFY | CREATE | ALTER | DROP | AUTHORIZE | DESCRIBE | EXECUTE |
-              UNMASK | SELECT_MASKED} [PERMISSION]} [, …]
+              UNMASK | SELECT_MASKED | BACKUP | RESTORE} [PERMISSION]} [, …]
             """
         ),
         (

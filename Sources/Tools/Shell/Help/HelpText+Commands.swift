@@ -96,6 +96,7 @@ extension HelpText {
             SHOW CONSISTENCY    the consistency and serial consistency levels
             SHOW SESSION <id>   a tracing session
             SHOW REPLICAS <token> [<keyspace>]    the replicas of a token
+            SHOW BACKUPS, SHOW BACKUP JOBS, SHOW BACKUP SCHEDULES    see HELP SHOW BACKUPS
             """),
         HelpTopic(
             "SHORTCUTS",

@@ -6,6 +6,7 @@ import Driver
 package enum ErrorText {
     /// For a read whose cancellation the server has confirmed.
     static let cancelledOnServer: String = "Cancelled: the statement was stopped on the server"
+    static let cancellingJob: String = "Cancelled: the job was asked to stop; SHOW BACKUP JOBS shows its outcome"
 
     /// For example `InvalidRequest: Error from server: code=2200 [Invalid query] message="…"`.
     package static func text(_ error: any Error) -> String {

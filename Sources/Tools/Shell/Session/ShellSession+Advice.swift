@@ -10,7 +10,9 @@ extension ShellSession {
 
     /// Tells an error as scripts know it, and behind it where and what was probably meant.
     func complain(_ error: any Error, of statement: String) async {
-        if error is CancellationError, await cancelOnServer(statement) { return complain(ErrorText.cancelledOnServer) }
+        if error is CancellationError, await cancelOnServer(statement) {
+            return complain(BackupStatement.begins(statement) ? ErrorText.cancellingJob : ErrorText.cancelledOnServer)
+        }
         complain(ErrorText.text(error))
         if case ClientError.timedOut = error, await cancelOnServer(statement) {
             terminal.writeError(ErrorText.cancelledOnServer + "\n")

@@ -3,12 +3,13 @@ import Driver
 import Environment
 import Primitives
 
-/// Cancels on the server a read that the shell no longer waits for.
+/// Cancels on the server a read or a backup job that the shell no longer waits for.
 extension ShellSession {
     /// Whether the server has confirmed that `statement` is cancelled. It never does for a write.
     func cancelOnServer(_ statement: String) async -> Bool {
         switch (try? CQLParser.parse(statement))?.statement {
         case .select?, .explain?: break
+        case .backup(let backup)? where backup.startsJob: break
         default: return false
         }
         let time: any TimeSource = host.time

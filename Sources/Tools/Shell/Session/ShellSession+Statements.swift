@@ -78,7 +78,7 @@ extension ShellSession {
     /// Whether the rows of a statement are counted.
     private static func isQuery(_ statement: String) -> Bool {
         let start: String = statement.prefix(6).lowercased()
-        return start == "select" || start.hasPrefix("list")
+        return start == "select" || start.hasPrefix("list") || start.hasPrefix("show")
     }
 
     private func showPages(

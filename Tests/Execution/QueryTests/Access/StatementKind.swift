@@ -4,7 +4,7 @@ import CQL
 ///
 /// A new one does not compile here until it has a case, and `StatementRightsTests` fails until it says what it takes.
 enum StatementKind: CaseIterable {
-    case select, insert, insertJSON, update, delete, batch, truncate, use, describe, explain
+    case select, insert, insertJSON, update, delete, batch, truncate, use, describe, explain, backup
     case createKeyspace, alterKeyspace, dropKeyspace, createTable, copyTable, alterTable, dropTable
     case createType, alterType, dropType, createIndex, dropIndex, createView, alterView, dropView
     case createFunction, dropFunction, createAggregate, dropAggregate, createTrigger, dropTrigger
@@ -23,6 +23,7 @@ enum StatementKind: CaseIterable {
         case .truncate: self = .truncate
         case .use: self = .use
         case .describe: self = .describe
+        case .backup: self = .backup
         case .explain: self = .explain
         case .createKeyspace: self = .createKeyspace
         case .alterKeyspace: self = .alterKeyspace

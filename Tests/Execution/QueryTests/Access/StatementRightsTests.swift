@@ -97,11 +97,23 @@ import Testing
         ("LIST ALL PERMISSIONS OF ann", []),
     ]
 
+    private static let ofBackups: [Line] = [
+        ("BACKUP TABLE t TO 'u'", [(.backup, t)]),
+        ("CREATE BACKUP SCHEDULE s FOR KEYSPACE ks TO 'u'", [(.backup, .keyspace("ks"))]),
+        ("DROP BACKUP 'b' IN 'u'", [(.backup, .allKeyspaces)]),
+        ("RESTORE KEYSPACE ks FROM 'u'", [(.restore, .keyspace("ks")), (.create, .allKeyspaces)]),
+        ("RESTORE TABLE t FROM 'u' WITH overwrite = true", [(.restore, t), (.create, tables), (.drop, t)]),
+        (
+            "RESTORE TABLE t FROM 'u' AS u",
+            [(.restore, t), (.restore, u), (.create, tables), (.select, t), (.unmask, t)]
+        ),
+    ]
+
     private static let simple = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
-    private static let matrix: [Line] = ofData + ofSchema + ofRoles
+    private static let matrix: [Line] = ofData + ofSchema + ofRoles + ofBackups
 
     /// What is answered to those who may ask where this server does not have what they want.
-    private static let absences = ["are disabled.", "couldn't be loaded"]
+    private static let absences = ["are disabled.", "couldn't be loaded", "until the node has started."]
     /// What says so when it is prepared.
     private static let absentKinds: Set<StatementKind> = [.createView, .createFunction, .createAggregate]
 
@@ -191,6 +203,28 @@ import Testing
         #expect(
             try refusal(text, by: ann([(.describe, .role("cat"))]))
                 == "You are not authorized to view bob's permissions")
+    }
+
+    @Test(
+        arguments: [
+            "BACKUP CLUSTER TO 'u'", "RESTORE CLUSTER FROM 'u'", "CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'u'",
+        ], [true, false])
+    func theClusterScopeNeedsASuperuser(text: String, isChecked: Bool) throws {
+        let actor: Actor = ann([(.all, .allKeyspaces), (.all, .allRoles)], isChecked: isChecked)
+        #expect(try refusal(text, by: actor)?.hasPrefix("Only superusers") == true)
+    }
+
+    @Test(arguments: ["SHOW BACKUPS IN 'u'", "VERIFY BACKUP IN 'u'"], [Permission.backup, .restore])
+    func readingADestinationNeedsEitherPermissionOnAllKeyspaces(text: String, permission: Permission) throws {
+        #expect(try refusal(text, by: ann([(permission.set, .allKeyspaces)])) == nil)
+        #expect(try refusal(text, by: ann([(permission.set, .keyspace("ks"))])) != nil)
+    }
+
+    @Test func backupPermissionsCannotBeGrantedBeforeTheUpgrade() throws {
+        let grant: Statement = try CQLParser.parse("GRANT SELECT, BACKUP ON ALL KEYSPACES TO bob").statement
+        let schema: Schema = try #require(node.log.current).schema
+        let error = #expect(throws: CQLError.self) { try Self.apply(grant, by: ann([(.all, .allKeyspaces)]), schema) }
+        #expect(error?.message.hasSuffix("formats 6: see nodetool upgrade") == true)
     }
 
     @Test func everyKindOfStatementIsInTheMatrix() throws {

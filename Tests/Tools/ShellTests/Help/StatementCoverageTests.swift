@@ -50,6 +50,7 @@ enum StatementExample: String, CaseIterable {
     case revokePermissions = "REVOKE ALL PERMISSIONS ON TABLE t FROM r"
     case listPermissions = "LIST ALL PERMISSIONS ON ROLE r OF s"
     case describe = "DESCRIBE ONLY KEYSPACE k WITH INTERNALS"
+    case backup = "RESTORE TABLE t FROM 'u' AS v AS OF 't' WITH OVERWRITE = TRUE AND REPLICATION = {} AND BACKUP = 'b'"
     case explain = "EXPLAIN ANALYZE SELECT a FROM t GROUP BY k PER PARTITION LIMIT 1 ALLOW FILTERING"
 
     /// Has no default, so that a new kind of statement does not compile without an example.
@@ -101,6 +102,7 @@ enum StatementExample: String, CaseIterable {
         case .revokePermissions: self = .revokePermissions
         case .listPermissions: self = .listPermissions
         case .describe: self = .describe
+        case .backup: self = .backup
         case .explain: self = .explain
         }
     }

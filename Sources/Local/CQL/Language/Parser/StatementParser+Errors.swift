@@ -24,7 +24,7 @@ extension StatementParser {
 
     /// The error at the next lexeme: place, what is wrong, the lexeme, `suffix`, and the text around it.
     func failure(_ problem: String, _ suffix: String = "") -> CQLSyntaxError {
-        let secrets: Int? = StatementSecrets.offset(in: lexemes, upTo: position)
+        let secrets: Int? = StatementSecrets.offset(in: lexemes, of: bytes, upTo: position)
         if isAt(.invalid), let lexicalFailure {
             let place = place(of: lexicalFailure.offset)
             // The character that no rule matches may be one of a password.

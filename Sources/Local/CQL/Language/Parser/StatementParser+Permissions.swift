@@ -6,7 +6,7 @@ extension StatementParser {
         let isGrant = isAt(.grant)
         let preposition: Keyword = isGrant ? .to : .from
         advance()
-        // ALL, UNMASK and SELECT_MASKED may be names of roles too; only what follows tells.
+        // ALL, UNMASK, BACKUP and others may be names of roles too; only what follows tells.
         guard isAtPermissions, peek(1).keyword != preposition else {
             let role = try roleName()
             try expect(preposition)
@@ -24,7 +24,7 @@ extension StatementParser {
     private var isAtPermissions: Bool { isAt(.all) || currentPermission != nil }
 
     private var currentPermission: Permission? {
-        current.keyword.flatMap { Permission(rawValue: $0.rawValue.uppercased()) }
+        Permission(rawValue: decoded(current.range).uppercased())
     }
 
     private mutating func permissionSelection() throws(CQLSyntaxError) -> PermissionSelection {

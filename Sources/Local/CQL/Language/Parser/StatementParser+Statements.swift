@@ -1,6 +1,7 @@
 /// The first words of a statement decide which rule reads the rest.
 extension StatementParser {
     mutating func statement() throws(CQLSyntaxError) -> Statement {
+        if let backup = try backupStatement() { return .backup(backup) }
         guard let keyword = current.keyword else { throw noViableAlternative() }
         switch keyword {
         case .select: return .select(try selectStatement())

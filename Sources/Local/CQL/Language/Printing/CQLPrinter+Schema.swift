@@ -2,8 +2,8 @@ import DataModel
 
 /// Keyspaces, tables, types, indexes, views, functions and triggers.
 extension CQLPrinter {
-    private func ifExists(_ isConditional: Bool) -> String { isConditional ? "IF EXISTS " : "" }
-    private func ifNotExists(_ isConditional: Bool) -> String { isConditional ? "IF NOT EXISTS " : "" }
+    func ifExists(_ isConditional: Bool) -> String { isConditional ? "IF EXISTS " : "" }
+    func ifNotExists(_ isConditional: Bool) -> String { isConditional ? "IF NOT EXISTS " : "" }
 
     func property(_ property: Property) -> String {
         name(property.name) + " = " + propertyValue(property.value)
@@ -21,7 +21,7 @@ extension CQLPrinter {
         "{" + list(entries) { literal($0.key) + ": " + literal($0.value) } + "}"
     }
 
-    private func with(_ parts: [String]) -> String {
+    func with(_ parts: [String]) -> String {
         parts.isEmpty ? "" : " WITH " + joined(parts, " AND ") { $0 }
     }
 

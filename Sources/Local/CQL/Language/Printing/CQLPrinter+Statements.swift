@@ -13,6 +13,7 @@ extension CQLPrinter {
         case .use(let keyspace): "USE " + name(keyspace)
         case .describe(let statement): describe(statement)
         case .explain(let statement): "EXPLAIN " + (statement.isCarriedOut ? "ANALYZE " : "") + select(statement.select)
+        case .backup(let statement): backup(statement)
         default: schemaStatement(statement) ?? roleStatement(statement) ?? ""
         }
     }

@@ -50,4 +50,5 @@ package enum Statement: Hashable, Sendable {
 
     case describe(DescribeStatement)
     case explain(ExplainStatement)
+    indirect case backup(BackupStatement)
 }

@@ -1,0 +1,46 @@
+/// Backup statements take no credentials, but those of other databases do, so users will write them there.
+extension StatementSecrets {
+    /// Whether a URL has a user, a password or a query. A secret key may contain slashes, so any `@` counts.
+    package static func areIn(url: String) -> Bool {
+        if url.utf8.contains(UInt8(ascii: "?")) { return true }
+        if url.hasPrefix("file:///") { return false }
+        if url.utf8.contains(UInt8(ascii: "@")) { return true }
+        guard let scheme = url.firstRange(of: "://") else { return false }
+        return url[scheme.upperBound...].prefix { $0 != "/" }.contains(":")
+    }
+
+    /// Where credentials may begin in a backup statement, which need not be valid; nil for other texts.
+    ///
+    /// That is at a URL that has some, at the value of an unknown option, or at any other unexpected string.
+    static func credentialsOffset(_ lexemes: [Lexeme], _ bytes: [UInt8]) -> Int? {
+        func word(_ index: Int) -> String {
+            index < 0 ? "" : String(decoding: bytes[lexemes[index].range], as: UTF8.self).lowercased()
+        }
+        let text: String = String(decoding: bytes, as: UTF8.self)
+        let isMisspelled: Bool = lexemes.first?.kind == .identifier && text.contains("://")
+        guard isMisspelled || BackupStatement.begins(text) else { return nil }
+        var isInReplication: Bool = false
+        for (index, lexeme) in lexemes.enumerated().dropFirst() {
+            let before: String = word(index - 1)
+            var isSecret: Bool = false
+            switch lexeme.kind {
+            case .equal: isSecret = BackupStatement.Option(rawValue: before.filter { $0 != "\"" }) == nil
+            case .leftBrace: isInReplication = word(index - 2).contains(BackupStatement.Option.replication.rawValue)
+            case .rightBrace: isInReplication = false
+            case .colon: isSecret = !isInReplication  // a URL without quotes
+            case .invalid: isSecret = true
+            case .quotedName: isSecret = areIn(url: word(index))
+            case .string, .dollarString:
+                let content: String = word(index).filter { $0 != "'" && $0 != "$" }
+                let isExpected: Bool =
+                    isInReplication
+                    ? before != ":" || word(index - 2) == "'class'" || Int(content) != nil
+                    : ["to", "from", "in", "of", "backup", "job", "="].contains(before) || content.contains("://")
+                isSecret = !isExpected || areIn(url: content)
+            default: break
+            }
+            if isSecret { return Int(lexemes[index - 1].end) }
+        }
+        return nil
+    }
+}
