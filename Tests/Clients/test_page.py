@@ -62,6 +62,21 @@ def run_in_query_box(page, statement):
     page.evaluate(f"at('statement').value = {json.dumps(statement)}; at('run').click()")
 
 
+def test_the_page_shows_backups(make_node, page, tmp_path):
+    url = f"file://{tmp_path}"
+    node = make_node(backup_destinations=url).start()
+    open_dashboard(page, node.admin_port)
+    page.wait_for("#backups-age", "has not been backed up")
+    for route in ["schedules/create?name=nightly&every=1d", "create?detached=true"]:
+        assert ask(node, f"/backups/{route}&cluster=true&destination={url}/backups", {})[0] == 200
+    page.wait_for("#backups", "succeeded")
+    page.wait_for("#backups", "nightly")
+    page.wait_for("#backups-age", "The last successful backup")
+    page.call("Emulation.setDeviceMetricsOverride", width=360, height=700, deviceScaleFactor=1, mobile=False)
+    assert page.evaluate("at('backups').scrollWidth <= at('backups').clientWidth")
+    page.call("Emulation.clearDeviceMetricsOverride")
+
+
 def test_the_page_shows_the_node(make_node, page):
     node = make_node().start()
     with connections.connected(node) as session:

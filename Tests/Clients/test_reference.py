@@ -35,9 +35,12 @@ def test_the_check_reports_a_stale_page_and_leaves_it_unchanged(tmp_path):
 
 def test_the_cql_examples_run_and_print_what_the_page_shows(make_node, tmp_path):
     password = "a password for the examples"
-    node = make_node(authenticator="PasswordAuthenticator", initial_password=password).start()
+    backups = tmp_path / "backups"
+    backups.mkdir()
+    url = f"file://{backups}"
+    node = make_node(authenticator="PasswordAuthenticator", initial_password=password, backup_destinations=url).start()
     environment = {**os.environ, "HOME": str(tmp_path), "MARTLET_USERNAME": "cassandra", "MARTLET_PASSWORD": password}
-    page = (PAGES / "cql.md").read_text()
+    page = (PAGES / "cql.md").read_text().replace("file:///mnt/backups", url)
     examples = EXAMPLE.findall(page)
     assert len(examples) == page.count("\n### "), "each statement has one example"
     assert sum(bool(expected) for _, expected in examples) == page.count("```output")

@@ -79,3 +79,16 @@ groups:
         annotations:
           summary: 'The certificate of {{ $labels.instance }}, port {{ $labels.port }}, expires in {{ $value | humanizeDuration }}.'
           runbook: docs/operating/monitoring.md#a-certificate-is-expiring
+      - alert: MartletBackupOverdue
+        expr: min without (instance) (martlet_backup_schedule_age_seconds) > 2 * max without (instance) (martlet_backup_schedule_period_seconds)
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The schedule {{ $labels.schedule }} has had no successful backup for {{ $value | humanizeDuration }}.'
+          runbook: docs/operating/monitoring.md#backups-are-failing
+      - alert: MartletBackupJobFailed
+        expr: max without (instance) (increase(martlet_backup_failed_jobs_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'A backup, restore, verify or expire job has failed in the last hour.'
+          runbook: docs/operating/monitoring.md#backups-are-failing

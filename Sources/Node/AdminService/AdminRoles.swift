@@ -32,8 +32,8 @@ package final class AdminRoles: Sendable {
         return held.withLock { $0 }?.role(of: certificate)
     }
 
-    /// Why a request is not answered; nil when it is.
-    func refusal(of request: HTTPRequest, from caller: AdminCaller, changes: Bool) async -> AdminAnswer? {
+    /// Why a request is not answered; nil when it is. Sets the role of a caller who is authenticated.
+    func refusal(of request: HTTPRequest, from caller: inout AdminCaller, changes: Bool) async -> AdminAnswer? {
         guard let authenticator = held.withLock({ $0 }), let address = caller.address else {
             return .failure(status: 503, reason: "The node is starting and has not loaded the cluster's roles yet.")
         }
@@ -62,6 +62,7 @@ package final class AdminRoles: Sendable {
         guard let actor = authenticator.actor(role) else {
             return .failure(status: 401, reason: "The role \(role) no longer exists.")
         }
+        caller.role = role
         // Where rights are asked for nowhere, those who may everything are left.
         let permissions: PermissionSet = actor.isChecked || actor.isSuperuser ? actor.permissions(on: .allBeans) : []
         let isAllowed: Bool =

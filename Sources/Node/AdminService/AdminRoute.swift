@@ -109,13 +109,17 @@ extension HTTPRequest {
         throw .invalid("The parameter \(empty.name) is empty: give it a value, or omit it.")
     }
 
-    /// Refuses what a destructive route would ignore: without its filter, the request would affect more than was meant.
-    func refuseParameters(except names: String...) throws(AdminFailure) {
+    func refuseBody() throws(AdminFailure) {
         // Many HTTP clients send an empty JSON object with every POST.
         let content: [UInt8] = body.filter { !" \t\r\n".utf8.contains($0) }
         guard content.isEmpty || content.elementsEqual("{}".utf8) else {
             throw .invalid("\(path) takes no request body: put parameters in the query string.")
         }
+    }
+
+    /// Refuses what a destructive route would ignore: without its filter, the request would affect more than was meant.
+    func refuseParameters(except names: String...) throws(AdminFailure) {
+        try refuseBody()
         guard let other = query.first(where: { $0.name != "wait" && !names.contains($0.name) }) else { return }
         throw .invalid("\(path) has no parameter \(other.name): it takes \(names.joined(separator: ", ")).")
     }

@@ -64,8 +64,9 @@ package struct AdminRoutes: Sendable {
                 status: 401,
                 reason: isAsked ? "A username and a password are required." : "The username or password is incorrect.")
         }
+        var caller: AdminCaller = caller
         if let roles, !AdminRoutes.open.contains(request.path),
-            let refusal = await roles.refusal(of: request, from: caller, changes: request.method == "POST")
+            let refusal = await roles.refusal(of: request, from: &caller, changes: request.method == "POST")
         {
             let user: String? = roles.certifiedRole(of: caller) ?? named
             if case .failure(403, _) = refusal { node.auditor?.hasForbidden(request, by: user, from: caller.address) }
@@ -81,15 +82,16 @@ package struct AdminRoutes: Sendable {
             let methods: String = known.flatMap(AdminRoutes.methods).joined(separator: " and ")
             return .failure(status: 405, reason: "\(request.path) accepts only \(methods).")
         }
-        if route.method == .post {
-            node.auditor?.willChange(request, by: roles?.certifiedRole(of: caller) ?? named, from: caller.address)
-        }
+        if route.method == .post { node.auditor?.willChange(request, by: caller.role ?? named, from: caller.address) }
         do throws(AdminFailure) {
             return try await route.answer(request, caller)
         } catch {
             switch error {
             case .invalid(let reason): return .failure(status: 400, reason: reason)
             case .unavailable(let reason): return .failure(status: 503, reason: reason)
+            case .forbidden(let reason):
+                node.auditor?.hasForbidden(request, by: caller.role, from: caller.address)
+                return .failure(status: 403, reason: reason)
             }
         }
     }

@@ -69,6 +69,8 @@ package struct AdminCaller: Equatable, Sendable {
     package var address: SocketAddress?
     /// What was shown, and stands on one of `admin_tls_trusted_certificates`.
     package var certificate: PeerCertificate?
+    /// The authenticated role; nil where the port does not use roles.
+    var role: String?
 
     package init(address: SocketAddress? = nil, certificate: PeerCertificate? = nil) {
         self.address = address

@@ -67,6 +67,7 @@ final class LiveAdministration: NodeAdministration {
             OperationRoutes(operations: operations).routes,
             FileRoutes(lifecycle, time: time, operations: operations).routes,
             ImportRoutes(lifecycle, operations: operations).routes,
+            BackupRoutes(lifecycle, time: time, operations: operations).routes,
             settingRoutes.routes,
             SwitchRoutes(
                 lifecycle, settings: settings, operations: operations, certificates: certificates, draining: draining

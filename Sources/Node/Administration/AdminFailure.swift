@@ -6,10 +6,12 @@ package enum AdminFailure: Error, Equatable, Sendable, CustomStringConvertible {
     case invalid(String)
     /// It cannot be done now.
     case unavailable(String)
+    /// The caller's role lacks a permission.
+    case forbidden(String)
 
     package var reason: String {
         switch self {
-        case .invalid(let reason), .unavailable(let reason): reason
+        case .invalid(let reason), .unavailable(let reason), .forbidden(let reason): reason
         }
     }
 

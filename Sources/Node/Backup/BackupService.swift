@@ -159,8 +159,13 @@ package final class BackupService: Sendable {
     }
 
     /// Its backups stay, and no longer expire.
-    package func dropSchedule(_ name: String, ifExists: Bool) async throws {
+    ///
+    /// - Parameter authorize: may refuse the schedule that has the name when the change is decided.
+    package func dropSchedule(
+        _ name: String, ifExists: Bool, authorize: @Sendable (BackupSchedule) throws -> Void = { _ in }
+    ) async throws {
         try await context.change { metadata in
+            if let schedule = try metadata.schedule(name) { try authorize(schedule) }
             guard try ifExists || metadata.schedule(name) != nil else {
                 throw BackupError.invalid("There is no backup schedule \(name). SHOW BACKUP SCHEDULES lists them.")
             }

@@ -140,3 +140,26 @@ at("nodes").onclick = (event) => {
   changeView({ node: node === view.node ? "" : node });
   at("metrics").scrollIntoView();
 };
+
+async function showBackups() {
+  let answer;
+  try {
+    answer = await ask("/overview/backups");
+  } catch (error) { return fill("backups-problem", `Not updated. ${error.message}`); }
+  const when = (text) => shown(text, () => new Date(text).toLocaleString("en", { dateStyle: "medium", timeStyle: "short", hourCycle: "h23" }));
+  const age = answer.last_success_age_ms, ended = answer.jobs.filter((job) => job.ended);
+  const jobs = [...answer.jobs.filter((job) => !job.ended), ...ended.reverse().slice(0, 5)];
+  fill("backups-problem");
+  fill("backups-age", isKnown(age) ? `The last successful backup started ${span(age / 1000)} ago.` : "This cluster has not been backed up.",
+    answer.is_filtered ? " Schedules and jobs are listed only where your role has the BACKUP or RESTORE permission." : "");
+  fill("backups", table([["schedule", (each) => each.name, "text lead"], ["scope", (each) => each.scope, "text"],
+    ["destination", (each) => each.destination, "text long"],
+    ["every", (each) => each.every + (each.continuous ? ", continuous" : ""), "text"],
+    ["last success", (each) => when(each.last_success), "text"], ["next", (each) => when(each.next_backup), "text"],
+    ["last failure", (each) => shown(each.last_failure, (text) => make("span", { class: "bad" }, text)), "text long"],
+  ], answer.schedules, "No schedules. CREATE BACKUP SCHEDULE adds one."),
+  table([["job", (each) => `${each.kind} ${each.scope ?? ""}`, "text lead"], ["started", (each) => when(each.started), "text"],
+    ["state", (each) => make("span", { class: each.state === "failed" ? "bad" : "" }, each.state), "text"],
+    ["transferred", (each) => `${bytes(each.transferred_bytes)} of ${bytes(each.total_bytes)}`],
+    ["message", (each) => each.message, "text long"]], jobs, "No recent jobs."));
+}

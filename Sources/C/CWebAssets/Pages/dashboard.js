@@ -86,4 +86,5 @@ readView();
 poll(refreshOverview, 2);
 poll(refreshHistory, sampleSeconds);
 poll(showTables, 10);
+poll(showBackups, 5);
 poll(showHealth, 1);

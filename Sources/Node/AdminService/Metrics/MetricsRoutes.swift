@@ -1,4 +1,5 @@
 import Administration
+import Backup
 import Cluster
 import Coordination
 import DataModel
@@ -62,6 +63,7 @@ final class MetricsRoutes: Sendable {
         MetricsTables.writeCache(&writer, numbers.work)
         await writeInternode(&writer, parts, metadata)
         await writeHints(&writer, parts)
+        try await writeBackups(&writer, parts.backups, now: time.wallMicroseconds)
         return writer.finish()
     }
 
@@ -239,6 +241,7 @@ protocol MetricsParts: Sendable {
     var engine: StorageEngine { get }
     var gossip: GossipLoop { get }
     var hints: HintStore { get }
+    var backups: BackupService { get }
     var delivery: HintDelivery { get }
     var condition: ConditionKeeper { get }
     var authenticator: Authenticator { get }

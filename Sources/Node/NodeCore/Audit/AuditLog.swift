@@ -116,7 +116,8 @@ package final class AuditLog: Sendable {
     /// Notes what somebody has the node do through the admin port, before it is done: it may be that nothing is to be
     /// audited any more.
     package func noteChange(_ request: HTTPRequest, by user: String?, from address: SocketAddress?) {
-        let parameters: String = request.query.map { "\($0.name)=\($0.value)" }.joined(separator: "&")
+        let parameters: String = BackupParameter.redactedQuery(of: request).map { "\($0.name)=\($0.value)" }.joined(
+            separator: "&")
         writeAtOnce(makeEntry(.jmx, user, address, request.path + (parameters.isEmpty ? "" : "?" + parameters)))
     }
 

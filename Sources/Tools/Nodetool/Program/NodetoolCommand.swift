@@ -88,7 +88,8 @@ package struct NodetoolCommand: Sendable, Equatable {
     /// Those that do something, by name.
     package static let all: [NodetoolCommand] =
         (RingCommands.all + FileCommands.all + SnapshotCommands.all + StatisticsCommands.all + SettingCommands.all
-        + NetworkCommands.all + SwitchCommands.all + AuditCommands.all + RepairCommands.all + MembershipCommands.all)
+        + NetworkCommands.all + SwitchCommands.all + AuditCommands.all + RepairCommands.all + MembershipCommands.all
+        + BackupCommands.all)
         .sorted {
             $0.name < $1.name
         }

@@ -73,6 +73,9 @@ package struct NodetoolProgram: Sendable {
         guard let parsed = try? NodetoolArguments(arguments), case .run(let command) = parsed.request,
             command.options.contains(where: { $0.names == ["--background"] }), !parsed.flags.contains("--status")
         else { return nil }
+        if BackupCommands.all.contains(command) {
+            return "The job continues; 'nodetool backupjobs' shows it, and 'nodetool cancelbackup' can cancel it."
+        }
         if command.name == "repair", RepairCommands.isResumable(parsed) {
             return
                 "The repair continues; 'nodetool repair --resume' follows it, and 'nodetool repair_admin' can cancel it."

@@ -132,6 +132,8 @@ package struct ScriptReader {
             while: \.isWhitespace)
         let word: String = code.prefix { !$0.isWhitespace && $0 != "'" }.lowercased()
         guard ClientCommand.words.contains(word) else { return word.hasPrefix("\\") }
+        // Like other SHOW commands these need no semicolon, but an incomplete one continues on the next line.
+        if BackupStatement.begins(String(code)) { return (try? CQLParser.parse(String(code))) != nil }
         return LevelPrefix(String(code)) == nil && !BatchBounds.opens(String(code))
     }
 }

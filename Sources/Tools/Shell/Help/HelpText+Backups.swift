@@ -61,7 +61,7 @@ extension HelpText {
                   continuous = {true | false} | throttle = '<rate>'} [AND …]
                 """,
             """
-            The options every and retention are required. A continuous schedule allows
+            Without a retention, backups never expire. A continuous schedule allows
             point-in-time restore.
 
               CREATE BACKUP SCHEDULE daily FOR CLUSTER TO 's3://bucket/prefix'

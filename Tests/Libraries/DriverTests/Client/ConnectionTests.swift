@@ -198,6 +198,18 @@ import Testing
         }
     }
 
+    @Test func aBackupHasNoTimeout() throws {
+        let fake: FakeWorld = try FakeWorld(FakeBehaviour { _ in .silence })
+        try fake.run { host in
+            let connection: CQLConnection = try await connect(fake, host)
+            let result: QueryResult? = try await host.within(.seconds(100), on: host.loops[0], "backup") {
+                try await connection.query("BACKUP CLUSTER TO 'u'")
+            }
+            #expect(result == nil)
+            connection.close()
+        }
+    }
+
     @Test func requestsFailWhenTheServerHangsUp() throws {
         let fake = try FakeWorld(FakeBehaviour { _ in .hangUp })
         let outcome = try fake.run { host in

@@ -142,6 +142,17 @@ import Testing
         #expect(count.withLock { $0 } == 2)
     }
 
+    @Test func aBackupIsSentOnceEvenIfMarkedIdempotent() throws {
+        let cluster: FakeCluster = try FakeCluster(3)
+        let text: String = "BACKUP CLUSTER TO 'u'"
+        cluster.state.withLock { $0.answer = { _, request in request.text == text ? .hangUp : nil } }
+        try cluster.run { host in
+            let session = try await connect(cluster, host)
+            await #expect(throws: ClientError.self) { _ = try await session.query(text, isIdempotent: true) }
+        }
+        #expect(cluster.answerers(text).count == 1)
+    }
+
     @Test func aKeyspaceIsEnteredOnEveryConnection() throws {
         let cluster = try FakeCluster(3)
         cluster.state.withLock { state in

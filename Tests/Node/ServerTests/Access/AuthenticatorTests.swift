@@ -241,7 +241,8 @@ private final class CountingHashing: PasswordHashing {
         }
         let (asked, caller) = (request, AdminCaller(address: Self.here, certificate: certificate))
         let answer: AdminAnswer? = try world.run(on: host.loops[0]) {
-            await roles.refusal(of: asked, from: caller, changes: changes)
+            var caller: AdminCaller = caller
+            return await roles.refusal(of: asked, from: &caller, changes: changes)
         }
         guard case .failure(let status, let reason) = answer else { return nil }
         return "\(status) \(reason)"

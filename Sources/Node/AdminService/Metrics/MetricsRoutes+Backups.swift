@@ -1,0 +1,31 @@
+import Administration
+import Backup
+
+extension MetricsRoutes {
+    /// - Parameter now: microseconds since 1970.
+    func writeBackups(_ writer: inout MetricsWriter, _ service: BackupService, now: Int64) async throws(AdminFailure) {
+        let (totals, schedules): (BackupTotals, [BackupSchedule]) = try await carryOut {
+            (try service.totals(), try service.schedules())
+        }
+        func seconds(_ microseconds: Int64) -> Int { Int(max(0, microseconds) / 1_000_000) }
+        writer.family(
+            "martlet_backup_age_seconds", .gauge,
+            "Time since the start of the cluster's last successful backup, if any.")
+        if let last = totals.lastSuccessMicroseconds { writer.sample(.none, seconds(now - last)) }
+        writer.family(
+            "martlet_backup_failed_jobs_total", .counter,
+            "Failed backup, restore, verify and expire jobs since the cluster was created.")
+        writer.sample(.none, totals.failedJobCount)
+        writer.family(
+            "martlet_backup_schedule_age_seconds", .gauge,
+            "Time since the start of a schedule's last successful backup, or else since its creation.")
+        for schedule in schedules {
+            let since: Int64 = schedule.lastSuccessMicroseconds ?? schedule.createdMicroseconds
+            writer.sample(MetricsWriter.Labels(["schedule": schedule.name]), seconds(now - since))
+        }
+        writer.family("martlet_backup_schedule_period_seconds", .gauge, "The time between a schedule's backups.")
+        for schedule in schedules {
+            writer.sample(MetricsWriter.Labels(["schedule": schedule.name]), seconds(schedule.everyMicroseconds))
+        }
+    }
+}

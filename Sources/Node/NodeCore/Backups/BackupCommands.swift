@@ -1,0 +1,101 @@
+package import Backup
+import CQL
+import DataModel
+package import Primitives
+package import Query
+
+/// Executes the backup statements of one client, for CQL and for the admin port. The caller has checked each plan
+/// against the same rights.
+package struct BackupCommands: Sendable {
+    private let service: BackupService
+    private let rights: BackupRights
+
+    package init(_ service: BackupService, _ rights: BackupRights) {
+        self.service = service
+        self.rights = rights
+    }
+
+    /// Executes a statement of a CQL client. Failures are INVALID, because drivers retry most other errors.
+    func execute(_ plan: BackupPlan, _ cancellation: ReadCancellation?) async throws -> QueryResult {
+        do {
+            return try await run(plan, cancellation)?.result ?? .void
+        } catch {
+            throw error as? CQLError ?? .invalid(message: BackupError(error).description)
+        }
+    }
+
+    /// - Returns: nil for a statement without a result.
+    package func run(_ plan: BackupPlan, _ cancellation: ReadCancellation? = nil) async throws -> BackupRows? {
+        switch plan.statement.action {
+        case .backup, .restore, .verify, .drop:
+            let isDetached: Bool = try plan.flag(.detached) ?? false
+            let id: UUID = try await submit(plan)
+            if isDetached, cancellation?.isCancelled != true { return await rows(of: [try service.job(id)]) }
+            return try await outcome(of: id, cancellation)
+        case .list(let url): return BackupRows(try await service.list(try BackupURL(url)))
+        case .listJobs: return try await jobs()
+        case .listSchedules: return try schedules()
+        case .cancelJob(let id): try await cancel(try BackupPlan.id(id))
+        case .createSchedule(let name, let scope, let url, let ifNotExists):
+            try await service.create(try plan.schedule(name, scope, url), ifNotExists: ifNotExists)
+        case .dropSchedule(let name, let ifExists):
+            try await service.dropSchedule(name, ifExists: ifExists) { [rights] in
+                try rights.require(.backup, on: $0.scope.written)
+            }
+        }
+        return nil
+    }
+
+    package func submit(_ plan: BackupPlan) async throws -> UUID { try await service.submit(try plan.request()) }
+
+    /// Waits for a job, and throws unless it succeeds.
+    package func outcome(of id: UUID, _ cancellation: ReadCancellation? = nil) async throws -> BackupRows {
+        var refusal: String?
+        let job: BackupJob = try await service.wait(for: id) {
+            guard cancellation?.isCancelled == true, refusal == nil else { return }
+            do {
+                try await service.cancel(id)
+            } catch {
+                let failure: BackupError = BackupError(error)
+                guard failure.kind == .invalid else {
+                    throw BackupError.unavailable(
+                        "Job \(id) could not be cancelled, and may still be running. \(failure)")
+                }
+                refusal = failure.description
+            }
+        }
+        if job.state == .cancelled { throw BackupError.invalid("Job \(id) was cancelled.") }
+        guard job.state == .succeeded else {
+            throw BackupError.invalid("Job \(id) failed. \(job.outcome.failure?.description ?? job.outcome.message)")
+        }
+        var rows: BackupRows = await rows(of: [job])
+        rows.warnings = job.outcome.warnings
+        if let refusal { rows.warnings.append(refusal) }
+        return rows
+    }
+
+    package func jobs() async throws -> BackupRows {
+        await rows(of: try service.jobs().filter { rights.sees($0.request.scope.written) })
+    }
+
+    package func schedules() throws -> BackupRows {
+        BackupRows(try service.schedules().filter { rights.sees($0.scope.written) })
+    }
+
+    private func cancel(_ id: UUID) async throws {
+        let request: BackupRequest = try service.job(id).request
+        switch request.kind {
+        case .backup: try rights.require(.backup, on: request.scope.written)
+        case .restore: try rights.require(.restore, on: (request.target ?? request.scope).written)
+        case .verify: try rights.requireReadingDestinations()
+        case .expire: try rights.require(.backup, on: nil)
+        }
+        try await service.cancel(id)
+    }
+
+    private func rows(of jobs: [BackupJob]) async -> BackupRows {
+        var found: [(BackupJob, BackupProgress)] = []
+        for job in jobs { found.append((job, await service.progress(of: job))) }
+        return BackupRows(found)
+    }
+}

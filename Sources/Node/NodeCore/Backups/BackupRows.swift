@@ -1,0 +1,114 @@
+import Administration
+import Backup
+import CQL
+package import DataModel
+import Primitives
+import Query
+
+/// Jobs, backups or schedules, with the same columns in CQL and in JSON.
+package struct BackupRows: Sendable {
+    private let columns: KeyValuePairs<String, CQLType>
+    private var rows: [[String: ViewValue?]] = []
+    var warnings: [String] = []
+
+    init(_ jobs: [(BackupJob, BackupProgress)]) {
+        columns = [
+            "id": .uuid, "kind": .text, "scope": .text, "destination": .text, "state": .text, "started": .timestamp,
+            "ended": .timestamp, "backup": .uuid, "transferred_bytes": .bigint, "total_bytes": .bigint,
+            "message": .text,
+        ]
+        for (job, progress) in jobs {
+            let request: BackupRequest = job.request
+            let hasScope: Bool = request.kind == .backup || request.kind == .restore || request.schedule != nil
+            let scope: String = request.scope.description + (request.target.map { " as \($0)" } ?? "")
+            let notes: [String] = [job.outcome.failure?.description ?? progress.note] + job.outcome.warnings
+            rows.append([
+                "id": .uuid(job.id), "kind": .text(request.kind.rawValue), "scope": hasScope ? .text(scope) : nil,
+                "destination": .text(request.destination.description), "state": .text(job.state.rawValue),
+                "started": Self.time(job.createdMicroseconds), "ended": Self.time(job.endedMicroseconds),
+                "backup": job.outcome.backup.map(ViewValue.uuid), "transferred_bytes": .bigint(progress.doneByteCount),
+                "total_bytes": .bigint(job.hasEnded ? job.outcome.byteCount : progress.totalByteCount),
+                "message": .text(notes.joined(separator: " ")),
+            ])
+        }
+    }
+
+    init(_ listing: BackupListing) {
+        columns = [
+            "id": .uuid, "kind": .text, "cluster": .text, "scope": .text, "schedule": .text, "started": .timestamp,
+            "ended": .timestamp, "transferred_bytes": .bigint, "total_bytes": .bigint, "message": .text,
+        ]
+        for backup in listing.backups {
+            rows.append([
+                "id": .uuid(backup.id), "kind": .text("backup"), "cluster": .text(backup.clusterName),
+                "scope": .text(backup.scope.description), "schedule": backup.schedule.map(ViewValue.text),
+                "started": Self.time(backup.beganMicroseconds), "ended": Self.time(backup.endedMicroseconds),
+                "transferred_bytes": .bigint(backup.sentByteCount), "total_bytes": .bigint(backup.byteCount),
+                "message": .text(backup.warnings.joined(separator: " ")),
+            ])
+        }
+        for (_, reason) in listing.unreadable { rows.append(["kind": .text("corrupt"), "message": .text(reason)]) }
+    }
+
+    init(_ schedules: [BackupSchedule]) {
+        columns = [
+            "name": .text, "scope": .text, "destination": .text, "every": .text, "retention": .text,
+            "continuous": .boolean, "archive_interval": .text, "bytes_per_second": .bigint, "last_success": .timestamp,
+            "next_backup": .timestamp, "last_failure": .text,
+        ]
+        for schedule in schedules {
+            rows.append([
+                "name": .text(schedule.name), "scope": .text(schedule.scope.description),
+                "destination": .text(schedule.destination.description),
+                "every": Self.duration(schedule.everyMicroseconds),
+                "retention": schedule.retentionMicroseconds.map(Self.duration),
+                "continuous": .boolean(schedule.isContinuous),
+                "archive_interval": schedule.isContinuous ? Self.duration(schedule.archiveIntervalMicroseconds) : nil,
+                "bytes_per_second": schedule.bytesPerSecond > 0 ? .bigint(schedule.bytesPerSecond) : nil,
+                "last_success": Self.time(schedule.lastSuccessMicroseconds),
+                "next_backup": Self.time(schedule.nextMicroseconds),
+                "last_failure": schedule.lastFailure.map(ViewValue.text),
+            ])
+        }
+    }
+
+    var result: QueryResult {
+        let specifications: [ColumnSpecification] = columns.map {
+            ColumnSpecification(keyspace: "system", table: "backups", name: $0.key, type: $0.value)
+        }
+        let values: [[[UInt8]?]] = rows.map { row in columns.map { row[$0.key]??.bytes } }
+        return QueryResult(.rows(QueryRows(columns: specifications, rows: values)), warnings: warnings)
+    }
+
+    /// An array with an object for each row.
+    package var json: JSONValue {
+        .array(
+            rows.map { row in
+                .object(columns.map { JSONValue.Member(name: $0.key, value: Self.json(row[$0.key] ?? nil)) })
+            })
+    }
+
+    private static func json(_ value: ViewValue?) -> JSONValue {
+        switch value {
+        case .text(let text)?: .string(text)
+        case .uuid(let id)?: .string(id.description)
+        case .bigint(let number)?: .integer(number)
+        case .boolean(let flag)?: .boolean(flag)
+        case .timestamp(let milliseconds)?: .string(TimestampText.text(milliseconds))
+        default: .null
+        }
+    }
+
+    private static func time(_ microseconds: Int64?) -> ViewValue? { microseconds.map { .timestamp($0 / 1_000) } }
+
+    /// In the largest unit that is exact.
+    private static func duration(_ microseconds: Int64) -> ViewValue {
+        for unit in ["d", "h", "m", "s", "ms"] {
+            guard let size = SettingText.duration("1" + unit), microseconds.isMultiple(of: size / 1_000) else {
+                continue
+            }
+            return .text("\(microseconds / (size / 1_000))\(unit)")
+        }
+        return .text("\(microseconds)us")
+    }
+}
