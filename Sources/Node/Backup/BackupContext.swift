@@ -39,7 +39,7 @@ package struct BackupContext: Sendable {
     }
 
     /// Microseconds since 1970, on the clock that dates writes.
-    var now: Int64 { coordination.parts.clock.current }
+    var now: Int64 { coordination.parts.clock.data.current }
 
     func newID() -> UUID { .version4(high: host.entropy.next(), low: host.entropy.next()) }
 
@@ -66,6 +66,11 @@ package struct BackupContext: Sendable {
     /// The members that are up, ascending.
     func liveMembers(in metadata: ClusterMetadata) -> [NodeID] {
         metadata.members.filter { $0.state != .left && liveness.isAlive($0.id) }.map(\.id)
+    }
+
+    /// Whether this is the node that starts scheduled backups. One that is still joining may not be ready for it.
+    func runsSchedules(in metadata: ClusterMetadata) -> Bool {
+        liveMembers(in: metadata).first { metadata.member($0)?.state == .normal } == local
     }
 
     /// What operators call a node.

@@ -13,11 +13,14 @@ import Synchronization
 package final class BackupService: Sendable {
     private let context: BackupContext
     private let supervisor: JobSupervisor
+    package let archiver: Archiver
     private let rounds: Mutex<(any BackgroundWork)?> = Mutex(nil)
 
     private static let maximumScheduleCount: Int = 100
 
-    package init(_ context: BackupContext) {
+    /// - Parameter directory: that of the node's metadata.
+    package init(_ context: BackupContext, directory: String) {
+        self.archiver = Archiver(context, directory: directory)
         self.context = context
         self.supervisor = JobSupervisor(context)
     }
@@ -32,9 +35,14 @@ package final class BackupService: Sendable {
             guard let id = UUID(body.span.bytes) else { throw Refusal(code: 1, reason: "the job ID is malformed") }
             return supervisor.progress(of: id).bytes
         }
+        let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [context] in
+            await ArchiveGapWatch.run(context)
+        }
         let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) {
             while (try? await host.time.sleep(for: .seconds(1))) != nil { await supervisor.round() }
+            watch.cancel()
             await supervisor.stop()
+            await watch.wait()
         }
         rounds.withLock { $0 = work }
     }
@@ -130,8 +138,17 @@ package final class BackupService: Sendable {
     package func totals() throws -> BackupTotals { try context.current().backupTotals() }
 
     package func list(_ destination: BackupURL) async throws -> BackupListing {
-        try await context.destinations.open(destination).listing()
+        let repository: BackupRepository = try await context.destinations.open(destination)
+        var listing: BackupListing = try await repository.listing()
+        let now: Int64 = context.now
+        let index: ArchiveIndex = try await ArchiveIndex(repository)
+        listing.spans = index.spans(among: listing.backups, now: now)
+        listing.unreadable += index.unreadable
+        return listing
     }
+
+    /// How far this node is with each continuous schedule.
+    package func archiveStatuses() async -> [ArchiveStatus] { await archiver.statuses() }
 
     // MARK: Schedules
 

@@ -10,7 +10,10 @@ extension TableOptions {
     private static let graceFloorName = "martlet_grace_floor"
 
     /// The extensions that the database keeps for itself: users neither see nor set them, and copies do not get them.
-    package static let hiddenExtensionNames: Set<String> = [incarnationName, graceFloorName]
+    package static let hiddenExtensionNames: Set<String> = [incarnationName, graceFloorName, restoredName]
+
+    /// Present, and empty, in a table that RESTORE has created: its first rows were never written as mutations.
+    package static let restoredName: String = "martlet_restored"
 
     /// Tombstones from before this time outlived a former, shorter grace period; `.min` if there was none.
     package var graceFloorMicroseconds: Int64 {

@@ -18,7 +18,7 @@ package enum BasicCredentials {
         return (String(plain[..<colon]), String(plain[plain.utf8.index(after: colon)...]))
     }
 
-    static func base64(_ bytes: [UInt8]) -> String {
+    package static func base64(_ bytes: [UInt8]) -> String {
         var text: [UInt8] = []
         var start = 0
         while start < bytes.count {
@@ -34,7 +34,7 @@ package enum BasicCredentials {
         return String(decoding: text, as: UTF8.self)
     }
 
-    static func bytes(ofBase64 text: Substring) -> [UInt8]? {
+    package static func bytes(ofBase64 text: Substring) -> [UInt8]? {
         var bytes: [UInt8] = []
         var bits: UInt32 = 0
         var count = 0

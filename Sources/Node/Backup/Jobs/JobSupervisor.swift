@@ -42,8 +42,7 @@ final class JobSupervisor: @unchecked Sendable {
             orphaned = orphaned.filter { entry in open.contains { $0.id == entry.key } }
             let live: [NodeID] = context.liveMembers(in: metadata)
             for job in open where isToBeDriven(job, live) { try await claim(job) }
-            // A node that is still joining may not be ready for it.
-            if live.first(where: { metadata.member($0)?.state == .normal }) == context.local {
+            if context.runsSchedules(in: metadata) {
                 for schedule in try metadata.schedules() { try await startIfDue(schedule) }
             }
             obstacle = nil

@@ -6,8 +6,10 @@ import Primitives
 package struct BackupListing: Sendable {
     /// Oldest first.
     package var backups: [BackupManifest] = []
-    /// The manifests that are corrupt.
+    /// The manifests and archive logs that are corrupt.
     package var unreadable: [(key: String, reason: String)] = []
+    /// What the continuous archives can restore.
+    package var spans: [ArchiveSpan] = []
 }
 
 extension BackupRepository {

@@ -103,6 +103,17 @@ struct BackupRepository: Sendable {
         return bytes
     }
 
+    /// Reads an object whose size is not known or may change. `decode` checks it, and gets the bytes of one request.
+    func read<Value>(_ key: String, decode: ([UInt8]) async throws -> Value) async throws -> Value {
+        try await retrying {
+            for count in [256 << 10, BackupRepository.readByteCount, BackupRepository.maximumByteCount] {
+                let bytes: [UInt8] = try await store.get(path(key), count, at: 0)
+                if bytes.count < count { return try await decode(bytes) }
+            }
+            throw corrupt(key, "is too large")
+        }
+    }
+
     /// CRC-32C, in steps between which the loop serves requests.
     static func checksum(_ bytes: [UInt8], seed: UInt32 = 0) async -> UInt32 {
         let step: Int = 256 << 10
@@ -138,6 +149,10 @@ struct BackupRepository: Sendable {
         try await decode(try await get(object.key, object.byteCount), object.key)
     }
 
+    func document<Value: Report>(at key: String) async throws -> Value {
+        try await read(key) { try await decode($0, key) }
+    }
+
     private func decode<Value: Report>(_ bytes: [UInt8], _ key: String) async throws -> Value {
         guard let envelope = try? JSONValue(parsing: String(decoding: bytes, as: UTF8.self)) else {
             throw corrupt(key, "is not valid JSON")
@@ -150,7 +165,7 @@ struct BackupRepository: Sendable {
         do { return try Value(json: envelope["content"]) } catch { throw corrupt(key, "is malformed (\(error))") }
     }
 
-    private func corrupt(_ key: String, _ reason: String) -> BackupError {
+    func corrupt(_ key: String, _ reason: String) -> BackupError {
         .corrupt("The object \(prefix + key) \(reason).")
     }
 }

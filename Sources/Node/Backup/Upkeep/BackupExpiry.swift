@@ -71,6 +71,8 @@ struct BackupExpiry {
                 }
             }
         }
-        return objects.filter { !used.contains($0.key) }
+        let archive: ArchiveExpiry = try await ArchiveExpiry(repository, cluster: layout.cluster)
+        let schedules: [BackupSchedule] = try await run.change().metadata.schedules()
+        return objects.filter { !used.contains($0.key) } + archive.unused(by: remaining.backups, schedules)
     }
 }

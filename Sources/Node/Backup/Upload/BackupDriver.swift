@@ -65,7 +65,8 @@ struct BackupDriver {
         try plan.requireNoTruncation(between: parts)
         return BackupManifest(
             id: run.id, clusterID: metadata.clusterID, clusterName: metadata.clusterName, scope: run.request.scope,
-            schedule: run.request.schedule, epoch: metadata.epoch, beganMicroseconds: plan.beganMicroseconds,
+            schedule: run.request.schedule, epoch: metadata.epoch,
+            beganMicroseconds: parts.map(\.beganMicroseconds).reduce(plan.beganMicroseconds, min),
             capturedMicroseconds: parts.map(\.capturedMicroseconds).reduce(plan.beganMicroseconds, max),
             endedMicroseconds: context.now, byteCount: parts.flatMap(\.files).reduce(0) { $0 + $1.object.byteCount },
             sentByteCount: parts.reduce(0) { $0 + $1.sentByteCount }, warnings: plan.warnings(after: failures),

@@ -1,4 +1,5 @@
 import AntiEntropy
+import Backup
 import Cluster
 import Coordination
 import DataModel
@@ -27,6 +28,7 @@ actor MetadataFollower {
         var ring: RingOperations
         var seeds: SeedDirectory
         var access: NodeAccess
+        var backups: BackupService
         var missed: MissedRangeMarker
         var repair: NodeRepair
     }
@@ -93,6 +95,7 @@ actor MetadataFollower {
             await parts.access.follow(metadata.access)
             access = metadata.access
         }
+        await parts.backups.archiver.follow(metadata)
         do {
             if formats != metadata.formats {
                 try await parts.storage.setFileForm(SSTableForm(metadata.formats))

@@ -2,10 +2,10 @@ import Backup
 import Storage
 
 extension NodeStart {
-    /// Has the node take part in backup jobs until it stops.
-    func startBackups(
+    /// Prepares archiving, which has to begin before the node accepts writes.
+    func openBackups(
         _ place: Place, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair
-    ) throws -> BackupService {
+    ) async throws -> BackupService {
         let prefix: String = "backup_s3_"
         var s3: [String: String] = [:]
         for name in Settings.all.map(\.name) where name.hasPrefix(prefix) && !configuration.text(name).isEmpty {
@@ -17,7 +17,14 @@ extension NodeStart {
                 metadata: place.metadata, engine: engine, coordination: data.coordination,
                 watermarks: repair.watermarks,
                 destinations: BackupDestinations(allowed: allowed, s3Settings: s3, host: host),
-                log: logs.logger("backup")))
+                log: logs.logger("backup")), directory: repair.directory)
+        try await service.archiver.start()
+        open.add(.archive) { await service.archiver.stop() }
+        return service
+    }
+
+    /// Has the node take part in backup jobs until it stops.
+    func startJobs(of service: BackupService) -> BackupService {
         service.start()
         open.add(.backups) { await service.stop() }
         return service

@@ -1,4 +1,5 @@
 import AntiEntropy
+import Backup
 import CQL
 import Cluster
 import Coordination
@@ -83,11 +84,12 @@ struct NodeStart {
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group,
             tellClients: schemaTeller(sessions, admin))
+        let backups: BackupService = try await openBackups(place, data, engine, repair)
         await place.follower.attach(
             MetadataFollower.Parts(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
                 schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds,
-                access: NodeAccess(authenticator, statements, sessions, on: host),
+                access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
         // Before gossip, so that nobody sees this node up without hearing that it is incomplete.
         let mender: DamageMender = makeMender(streams, data, repair)
@@ -101,7 +103,7 @@ struct NodeStart {
             group: group, authenticator: authenticator, statements: statements, sessions: sessions,
             door: transport.makeListener(at: place.wantedNative, security: security, statements: statements),
             audit: AuditSwitch(statements, sessions, at: place.internode, on: host, logs),
-            backups: try startBackups(place, data, engine, repair), log: log)
+            backups: startJobs(of: backups), log: log)
         addClosings(of: parts)
         try await parts.audit.take(configuration)
         try await tell(admin, parts, context)

@@ -10,7 +10,7 @@ final class OpenParts: Sendable {
             mender,
             streams,
             metadata
-        case messages, hints, storage, folder
+        case messages, archive, hints, storage, folder
     }
 
     private let closings = Mutex<[Part: @Sendable () async -> Void]>([:])

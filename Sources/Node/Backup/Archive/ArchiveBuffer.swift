@@ -1,0 +1,137 @@
+import Cluster
+import DataModel
+import Primitives
+import Storage
+import Synchronization
+
+/// The changes of one schedule's tables that wait for their upload. Safe to use from any loop.
+///
+/// Each shard has its own lane, whose lock is contended only when the buffer is drained. A write never waits for room: a
+/// lane that finds none drops everything until it is next drained, and says since when.
+final class ArchiveBuffer: Sendable {
+    struct Batch {
+        var blocks: [[UInt8]] = []
+        var events: [ArchiveEvent] = []
+        /// The time of the first change that was dropped; `.max` if none was.
+        var lostFrom: Int64 = .max
+        /// No change has a later time.
+        var latest: Int64 = 0
+    }
+
+    private struct State: ~Copyable {
+        var tables: Set<UUID> = []
+        /// The last answer of `tables`, which saves hashing an ID for each write.
+        var lastTable: UUID?
+        var isLastTableArchived: Bool = false
+        var records: ByteWriter = ByteWriter()
+        var recordsFrom: Int64 = 0
+        var batch: Batch = Batch()
+    }
+
+    private final class Lane: Sendable {
+        let state: Mutex<State> = Mutex(State())
+    }
+
+    /// Rung when an upload should not wait for its time.
+    let due: AsyncSignal = AsyncSignal()
+    private let lanes: [Lane]
+    private let clock: DataClock
+    /// Compressed bytes, including those that are being uploaded.
+    private let takenByteCount: Atomic<Int> = Atomic(0)
+    private let waitingByteCount: Atomic<Int> = Atomic(0)
+    /// Tests lower it.
+    let byteLimit: Atomic<Int> = Atomic(32 << 20)
+
+    private static let blockByteCount: Int = 64 << 10
+    private static let segmentByteCount: Int = 4 << 20
+    private static let maximumEventCount: Int = 16_384
+
+    init(shardCount: Int, clock: DataClock) {
+        self.lanes = (0..<shardCount).map { _ in Lane() }
+        self.clock = clock
+    }
+
+    func setTables(_ tables: Set<UUID>) {
+        for lane in lanes {
+            lane.state.withLock { state in
+                state.tables = tables
+                state.lastTable = nil
+            }
+        }
+    }
+
+    /// Hot: once per write while archiving is on.
+    func append(_ mutation: RawSpan, to table: TableStore, shard: Int) {
+        let (id, incarnation): (UUID, UInt64) = (table.id, table.incarnation)
+        lanes[shard].state.withLock { state in
+            if state.lastTable != id {
+                state.lastTable = id
+                state.isLastTableArchived = state.tables.contains(id)
+            }
+            guard state.isLastTableArchived, state.batch.lostFrom == .max else { return }
+            let now: Int64 = max(state.batch.latest, clock.current)
+            state.batch.latest = now
+            if state.records.isEmpty { state.recordsFrom = now }
+            ArchiveSegment.append(mutation, incarnation: incarnation, at: now, to: &state.records)
+            if state.records.count >= ArchiveBuffer.blockByteCount, seal(&state) { due.ring() }
+        }
+    }
+
+    /// Records an event. The shard's earlier mutations have earlier times, and its later ones do not.
+    func append(_ kind: ArchiveEvent.Kind, of table: TableDefinition, stamp: Int64, shard: Int) {
+        let isArchived: Bool = lanes[shard].state.withLock { state in
+            guard state.tables.contains(table.id) else { return false }
+            let now: Int64 = max(state.batch.latest + 1, clock.current)
+            state.batch.latest = now
+            guard state.batch.events.count < ArchiveBuffer.maximumEventCount / lanes.count else {
+                state.batch.lostFrom = min(state.batch.lostFrom, now)
+                return true
+            }
+            state.batch.events.append(
+                ArchiveEvent(
+                    kind: kind, microseconds: now, table: table.id,
+                    name: .table(keyspace: table.keyspace, name: table.name),
+                    tokens: ShardSlices(count: lanes.count).tokens(of: shard), stamp: stamp))
+            return true
+        }
+        if isArchived { due.ring() }
+    }
+
+    /// Takes all changes. Those that follow get later times than `microseconds`. The blocks count against the limit until
+    /// they are released.
+    func drain(through microseconds: Int64) -> Batch {
+        var all: Batch = Batch()
+        for lane in lanes {
+            let batch: Batch = lane.state.withLock { state in
+                if !state.records.isEmpty { _ = seal(&state) }
+                let batch: Batch = state.batch
+                let isSetBack: Bool = batch.latest > clock.current + ArchiveLog.clockToleranceMicroseconds
+                state.batch = Batch(latest: max(microseconds + 1, isSetBack ? 0 : batch.latest))
+                return batch
+            }
+            all.blocks += batch.blocks
+            all.events += batch.events
+            all.lostFrom = min(all.lostFrom, batch.lostFrom)
+            all.latest = max(all.latest, batch.latest)
+        }
+        waitingByteCount.store(0, ordering: .relaxed)
+        return all
+    }
+
+    func release(_ byteCount: Int) { takenByteCount.subtract(byteCount, ordering: .relaxed) }
+
+    /// Compresses a lane's records into a block. Returns whether an upload is due.
+    private func seal(_ state: inout State) -> Bool {
+        let isReadable: Bool = state.records.count <= ArchiveSegment.maximumBlockByteCount
+        let block: [UInt8] = ArchiveSegment.block(of: state.records)
+        state.records.removeAll(keepingAtMost: 4 * ArchiveBuffer.blockByteCount)
+        let taken: Int = takenByteCount.add(block.count, ordering: .relaxed).newValue
+        guard isReadable, taken <= byteLimit.load(ordering: .relaxed) else {
+            release(block.count)
+            state.batch.lostFrom = min(state.batch.lostFrom, state.recordsFrom)
+            return true
+        }
+        state.batch.blocks.append(block)
+        return waitingByteCount.add(block.count, ordering: .relaxed).newValue >= ArchiveBuffer.segmentByteCount
+    }
+}

@@ -1,0 +1,93 @@
+import Cluster
+import Environment
+
+/// The times for which the archive has all writes of each node. A pure value.
+struct ArchiveCoverage {
+    /// Logs of one node that continue each other.
+    struct Chain {
+        let first: ArchiveLog
+        var end: Int64
+
+        var span: Range<Int64> { (first.keys.start + 1)..<(max(end, first.keys.start) + 1) }
+    }
+
+    /// Times whose segments cannot be read.
+    struct Hole {
+        let node: NodeID
+        let span: Range<Int64>
+    }
+
+    /// Ascending by their start.
+    private(set) var chains: [NodeID: [Chain]] = [:]
+    private var spans: [NodeID: [Range<Int64>]] = [:]
+
+    /// A node counts only some time after a gap. Otherwise one write could fall into the end of one replica's gap and into
+    /// the start of another's.
+    init(_ logs: [ArchiveLog], base: BackupManifest?, holes: [Hole] = []) {
+        for log in logs.sorted(by: { $0.keys.start < $1.keys.start }) {
+            var known: [Chain] = chains[log.keys.node] ?? []
+            var index: Int? = log.origin == .continued ? known.lastIndex { $0.end == log.keys.start } : nil
+            #if PLANTS
+            if Plant.isOn(.archiveHidesGap) { index = known.indices.last }
+            #endif
+            if let index = index.take() {
+                known[index].end = log.end
+            } else {
+                known.append(Chain(first: log, end: log.end))
+            }
+            chains[log.keys.node] = known
+        }
+        for (node, known) in chains {
+            var excluded: [Range<Int64>] = holes.filter { $0.node == node }.map(\.span)
+            var reached: Int64 = .min
+            var covered: [Range<Int64>] = []
+            for chain in known {
+                let span: Range<Int64> = chain.span
+                // The clock was set back, so these times are ambiguous.
+                if reached > span.lowerBound { excluded.append(span.lowerBound..<min(reached, span.upperBound)) }
+                reached = max(reached, span.upperBound)
+                covered.append(min(ArchiveCoverage.start(of: chain.first, base), span.upperBound)..<span.upperBound)
+            }
+            for hole in excluded {
+                let end: Int64 = hole.upperBound + ArchiveLog.writeSpreadMicroseconds
+                covered = covered.flatMap { (span: Range<Int64>) -> [Range<Int64>] in
+                    [span.clamped(to: Int64.min..<hole.lowerBound), span.clamped(to: end..<Int64.max)].filter {
+                        !$0.isEmpty
+                    }
+                }
+            }
+            spans[node] = covered
+        }
+    }
+
+    private static func start(of log: ArchiveLog, _ base: BackupManifest?) -> Int64 {
+        if log.origin == .joined { return log.keys.start }
+        // The node began to archive before it captured its part of the backup, which has everything earlier.
+        if log.origin == .scheduled, let base, log.versions.first?.epoch ?? .max <= base.epoch,
+            base.parts.contains(where: { $0.node == log.keys.node })
+        {
+            return .min
+        }
+        return log.keys.start + ArchiveLog.writeSpreadMicroseconds
+    }
+
+    /// The times at which `nodes(at:)` may change, in any order.
+    var changes: [Int64] { spans.values.joined().flatMap { [$0.lowerBound, $0.upperBound] } }
+
+    func nodes(at time: Int64) -> Set<NodeID> { Set(spans.filter { $0.value.contains { $0.contains(time) } }.keys) }
+
+    /// Why a node does not count at a time.
+    func reason(_ node: NodeID, at time: Int64) -> String {
+        guard let known = chains[node], let last = known.last else { return "node \(node) has archived nothing" }
+        let name: String = "node \(last.first.address)"
+        let next: Chain? = known.first { $0.first.keys.start + ArchiveLog.writeSpreadMicroseconds >= time }
+        switch next?.first.origin {
+        case .restarted: return "\(name) crashed, or stopped before it had uploaded its writes"
+        case .overflow: return "\(name) dropped writes because the destination was unreachable or too slow"
+        case .clock: return "\(name) had a wrong clock"
+        case .scheduled, .joined: return "\(name) had not begun to archive"
+        case nil where last.end < time: return "\(name) has archived nothing since \(ArchiveLog.text(last.end))"
+        case .continued, nil: return "objects of \(name) are missing or corrupt"
+        }
+    }
+}

@@ -1,0 +1,125 @@
+import Cluster
+import Primitives
+
+/// Decides which times the archive of one schedule can restore. A pure value; times are in microseconds since 1970.
+struct ArchiveHistory {
+    /// The first time that cannot be restored from a base backup, nor can any later one.
+    struct Gap {
+        let from: Int64
+        let reason: String
+        /// Whether the archive goes on after it, so that a new base backup helps and waiting does not.
+        let isFinal: Bool
+    }
+
+    /// Never empty.
+    let logs: [ArchiveLog]
+    /// Ascending by time and by epoch. Each counts from when the first node acted by it.
+    let versions: [ArchiveLog.Version]
+    let truncations: [ArchivedTruncation]
+    /// By digest; without those that cannot be read.
+    var placements: [UUID: ArchivePlacement] = [:]
+
+    init(_ logs: [ArchiveLog]) {
+        var versions: [ArchiveLog.Version] = []
+        for version in logs.flatMap(\.versions).sorted(by: { ($0.microseconds, $0.epoch) < ($1.microseconds, $1.epoch) }
+        )
+        where version.epoch > versions.last?.epoch ?? 0 {
+            versions.append(version)
+        }
+        self.logs = logs
+        self.versions = versions
+        self.truncations = ArchivedTruncation.all(in: logs)
+    }
+
+    var id: UUID { logs[0].keys.archive }
+    var cluster: UUID { logs[0].keys.cluster }
+    var schedule: String { logs[0].schedule }
+    var scope: BackupScope { logs[0].scope }
+
+    /// A node that is further behind than this is not just about to upload.
+    var patienceMicroseconds: Int64 { logs[0].intervalMicroseconds + ArchiveLog.clockToleranceMicroseconds }
+
+    /// The start of the schedule's oldest backup. The archive expires up to there.
+    func horizon(among backups: [BackupManifest]) -> Int64? {
+        backups.filter { $0.clusterID == cluster && $0.schedule == schedule && $0.scope == scope }
+            .map(\.beganMicroseconds).min()
+    }
+
+    /// The backups from which a restore of a scope may start, oldest first.
+    func bases(for wanted: BackupScope, among backups: [BackupManifest]) -> [BackupManifest] {
+        guard scope.contains(wanted), let first = versions.first else { return [] }
+        let horizon: Int64 = horizon(among: backups) ?? .min
+        return backups.filter {
+            $0.clusterID == cluster && $0.scope.contains(wanted) && $0.beganMicroseconds >= horizon
+                && $0.epoch >= first.epoch
+        }.sorted { $0.capturedMicroseconds < $1.capturedMicroseconds }
+    }
+
+    func version(at time: Int64) -> ArchiveLog.Version? { versions.last { $0.microseconds <= time } ?? versions.first }
+
+    func placement(at time: Int64) -> ArchivePlacement? { version(at: time).flatMap { placements[$0.placement] } }
+
+    /// Whether a node was archiving shortly before a time and has not reached it.
+    func awaitsUpload(of time: Int64) -> Bool {
+        Dictionary(logs.map { ($0.keys.node, $0.end) }, uniquingKeysWith: max).values
+            .contains { $0 < time && $0 >= time - patienceMicroseconds }
+    }
+
+    /// Whether a backup that is taken at a time would be followed by a continuous archive, as far as is known.
+    func isRunning(at now: Int64) -> Bool {
+        fault(at: now - patienceMicroseconds, in: scope, ArchiveCoverage(logs, base: nil)) == nil
+    }
+
+    func firstGap(after base: BackupManifest, in wanted: BackupScope, holes: [ArchiveCoverage.Hole] = []) -> Gap {
+        let coverage: ArchiveCoverage = ArchiveCoverage(logs, base: base, holes: holes)
+        let began: Int64 = base.beganMicroseconds
+        let times: [Int64] = Set(coverage.changes + versions.map(\.microseconds) + [began]).filter { $0 >= began }
+            .sorted()
+        var gaps: [Gap] = bypasses(after: base, in: wanted)
+        for (index, time) in times.enumerated() {
+            guard let reason = fault(at: time, in: wanted, coverage) else { continue }
+            let resumes: Bool = times[index...].contains { fault(at: $0, in: wanted, coverage) == nil }
+            gaps.append(Gap(from: time, reason: reason, isFinal: resumes))
+            break
+        }
+        guard let first = gaps.min(by: { $0.from < $1.from }) else { preconditionFailure("every log has an end") }
+        return first
+    }
+
+    /// Why a QUORUM write of a time may be missing; nil if none can be.
+    private func fault(at time: Int64, in wanted: BackupScope, _ coverage: ArchiveCoverage) -> String? {
+        guard let placement = placement(at: time) else { return "the archived replica placement is missing or corrupt" }
+        let covered: Set<NodeID> = coverage.nodes(at: time)
+        for group in placement.groups(in: wanted) where group.nodes.count(where: covered.contains) < group.needed {
+            return group.nodes.filter { !covered.contains($0) }.map { coverage.reason($0, at: time) }.joined(
+                separator: "; ")
+        }
+        return covered.isEmpty ? "no node was archiving" : nil
+    }
+
+    /// The changes of data that neither the backup nor the archived mutations are known to have.
+    private func bypasses(after base: BackupManifest, in wanted: BackupScope) -> [Gap] {
+        var gaps: [Gap] = []
+        func add(_ table: BackupScope, at time: Int64, _ reason: String) {
+            if wanted.contains(table) { gaps.append(Gap(from: time, reason: reason, isFinal: true)) }
+        }
+        for event in logs.flatMap(\.events) where event.microseconds >= base.beganMicroseconds {
+            switch event.kind {
+            case .import: add(event.name, at: event.microseconds, "SSTables were imported into the \(event.name)")
+            case .failedTruncation: add(event.name, at: event.microseconds, "a truncation of the \(event.name) failed")
+            case .truncation: break
+            }
+        }
+        for one in truncations where one.first <= base.capturedMicroseconds && one.last >= base.beganMicroseconds {
+            add(one.name, at: base.beganMicroseconds, "the \(one.name) was truncated while the backup began")
+        }
+        let atBase: ArchivePlacement? = versions.last { $0.epoch <= base.epoch }.flatMap { placements[$0.placement] }
+        var known: Set<UUID> = Set(atBase?.restored.map(\.id) ?? [])
+        for version in versions where version.epoch > base.epoch {
+            for table in placements[version.placement]?.restored ?? [] where known.insert(table.id).inserted {
+                add(table.name, at: version.microseconds, "the \(table.name) was restored")
+            }
+        }
+        return gaps
+    }
+}

@@ -1,0 +1,66 @@
+import Administration
+import Cluster
+import Environment
+import Primitives
+
+/// The logs of a destination. Reading them takes one request for each node and day, however many segments there are.
+struct ArchiveIndex {
+    private(set) var histories: [ArchiveHistory] = []
+    /// The logs that are corrupt. They count as gaps.
+    private(set) var unreadable: [(key: String, reason: String)] = []
+
+    /// - Parameters:
+    ///   - path: nothing, a cluster, or a cluster and an archive.
+    ///   - since: leaves out logs that another one followed before this time.
+    init(_ repository: BackupRepository, below path: [UUID] = [], since: Int64 = .min) async throws {
+        let folder: String = ArchiveKeys.logs + path.map { "\($0)/" }.joined()
+        let listed: [(keys: ArchiveKeys, object: StoredObject)] = try await repository.list(folder).compactMap {
+            object in
+            ArchiveKeys(object.key).map { ($0, object) }
+        }
+        var logs: [String: [ArchiveLog]] = [:]
+        for (index, (keys, object)) in listed.enumerated() {
+            if let next = listed.dropFirst(index + 1).first?.keys, next.archive == keys.archive, next.node == keys.node,
+                keys.start < next.start, next.start < since
+            {
+                continue
+            }
+            do {
+                let log: ArchiveLog = try await repository.document(at: object.key)
+                guard log.keys == keys else { throw repository.corrupt(object.key, "belongs under another key") }
+                logs["\(keys.cluster)/\(keys.archive)", default: []].append(log)
+            } catch ObjectStoreError.notFound {
+                // It has expired since it was listed.
+            } catch let error as BackupError where error.kind == .corrupt {
+                unreadable.append((object.key, error.description))
+            }
+        }
+        for (_, own) in logs.sorted(by: { $0.key < $1.key }) {
+            var history: ArchiveHistory = ArchiveHistory(own)
+            var seen: Set<UUID> = []
+            for digest in history.versions.map(\.placement) where seen.insert(digest).inserted {
+                guard let bytes = try await ArchiveIndex.definition(digest, of: own, in: repository) else { continue }
+                // Without it, its times are a gap, which names the cause.
+                history.placements[digest] = try? ArchivePlacement(bytes: bytes)
+            }
+            histories.append(history)
+        }
+    }
+
+    /// A catalog or a placement, from the first log that has an intact copy; nil if none has.
+    static func definition(_ digest: UUID, of logs: [ArchiveLog], in repository: BackupRepository) async throws
+        -> [UInt8]?
+    {
+        for log in logs where log.versions.contains(where: { $0.catalog == digest || $0.placement == digest }) {
+            do {
+                return try await repository.read(log.keys.definition(digest)) { bytes in
+                    guard ArchiveKeys.digest(bytes) == digest else { throw BackupError.corrupt("A digest is wrong.") }
+                    return bytes
+                }
+            } catch {
+                guard BackupError(error).kind == .corrupt else { throw error }
+            }
+        }
+        return nil
+    }
+}

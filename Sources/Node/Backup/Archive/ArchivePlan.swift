@@ -1,0 +1,188 @@
+import Administration
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// What a point-in-time restore reads. It fixes how far each log counts, so all nodes replay the same mutations.
+struct ArchivePlan: Sendable {
+    /// A log as it was when the plan was made.
+    struct Source {
+        let keys: ArchiveKeys
+        let end: Int64
+        let segmentsEnd: Int64
+    }
+
+    struct Table {
+        let id: UUID
+        let usesBase: Bool
+        /// Those of its last truncation.
+        let cutoffs: [ArchivedTruncation.Cutoff]
+    }
+
+    /// The backup that it starts from.
+    let base: UUID
+    /// The schema and the access rules as of the time, limited to the scope.
+    let catalog: BackupCatalog
+    let scope: BackupScope
+    /// The arrival times of the mutations to replay.
+    let times: Range<Int64>
+    let sources: [Source]
+    let tables: [Table]
+
+    /// How long a time of the last moments is waited for.
+    private static let maximumWaitSeconds: Int = 120
+
+    /// False if the table was created, recreated or truncated after the base backup.
+    func usesBase(_ table: UUID) -> Bool { tables.contains { $0.id == table && $0.usesBase } }
+
+    /// Chooses the newest base backup that was captured before the time.
+    ///
+    /// - Throws: a `BackupError` that names the gap, if the archive cannot prove that it has every QUORUM write.
+    static func make(
+        _ repository: BackupRepository, scope: BackupScope, asOfMicroseconds time: Int64, backup: UUID?
+    ) async throws -> ArchivePlan {
+        let refusal: String = "The \(scope) cannot be restored as of \(ArchiveLog.text(time))"
+        let advice: String = "SHOW BACKUPS lists the times that can be restored."
+        guard time <= repository.host.time.wallMicroseconds + ArchiveLog.clockToleranceMicroseconds else {
+            throw BackupError.invalid("\(refusal): that is in the future.")
+        }
+        let backups: [BackupManifest] = try await repository.candidates(backup, holding: nil)
+        let index: ArchiveIndex = try await index(of: backups[0].clusterID, reaching: time, scope, repository)
+        let problem: String = index.unreadable.first.map { " " + $0.reason } ?? ""
+        guard index.histories.contains(where: { $0.scope.contains(scope) }) else {
+            throw BackupError.invalid(
+                "\(refusal): \(repository.url) has no archive of it. AS OF needs a backup schedule with "
+                    + "continuous = true.\(problem)")
+        }
+        let choices: [(history: ArchiveHistory, base: BackupManifest)] = index.histories.flatMap { history in
+            history.bases(for: scope, among: backups).filter { $0.capturedMicroseconds <= time }.map { (history, $0) }
+        }
+        var gaps: [ArchiveHistory.Gap] = []
+        for (history, base) in choices.sorted(by: { $0.base.capturedMicroseconds > $1.base.capturedMicroseconds }) {
+            let gap: ArchiveHistory.Gap = history.firstGap(after: base, in: scope)
+            if gap.from > time { return try await ArchivePlan(history, base, scope, asOf: time, repository) }
+            gaps.append(gap)
+        }
+        guard let gap = gaps.max(by: { $0.from < $1.from }) else {
+            let subject: String = backup.map { "backup \($0) was not" } ?? "no backup was"
+            throw BackupError.invalid(
+                "\(refusal): \(subject) taken of it between the start of the archive and then. \(advice)")
+        }
+        throw BackupError.invalid(
+            "\(refusal): the archive has a gap from \(ArchiveLog.text(gap.from)) (\(gap.reason)).\(problem) \(advice)")
+    }
+
+    /// Reads the logs once all running nodes have archived a time, or should have.
+    private static func index(
+        of cluster: UUID, reaching time: Int64, _ scope: BackupScope, _ repository: BackupRepository
+    ) async throws -> ArchiveIndex {
+        for _ in 0..<maximumWaitSeconds {
+            let age: Int64 = repository.host.time.wallMicroseconds - time
+            let index: ArchiveIndex = try await ArchiveIndex(repository, below: [cluster])
+            let isEarly: Bool = index.histories.contains {
+                $0.scope.contains(scope) && age < $0.patienceMicroseconds && $0.awaitsUpload(of: time)
+            }
+            guard isEarly else { return index }
+            try await repository.host.time.sleep(for: .seconds(1))
+        }
+        return try await ArchiveIndex(repository, below: [cluster])
+    }
+
+    private init(
+        _ history: ArchiveHistory, _ base: BackupManifest, _ scope: BackupScope, asOf time: Int64,
+        _ repository: BackupRepository
+    ) async throws {
+        let catalog: BackupCatalog = try await ArchivePlan.catalog(at: time, history, repository).limited(to: scope)
+        guard scope == .cluster || catalog.contents.contains(scope) else {
+            throw BackupError.invalid("The \(scope) did not exist at \(ArchiveLog.text(time)). Choose another time.")
+        }
+        let saved: Schema = try await BackupContents(of: base, in: repository).catalog.schema
+        let coverage: ArchiveCoverage = ArchiveCoverage(history.logs, base: nil)
+        let times: Range<Int64> = (min(time, base.beganMicroseconds) - ArchiveLog.writeSpreadMicroseconds)..<(time + 1)
+        self.base = base.id
+        self.catalog = catalog
+        self.scope = scope
+        self.times = times
+        self.sources = history.logs.filter { $0.keys.start < time && $0.end >= times.lowerBound }.map {
+            Source(keys: $0.keys, end: $0.end, segmentsEnd: $0.segmentsEnd)
+        }
+        self.tables = catalog.tables.map { table in
+            let old: TableDefinition? = saved.table(table.keyspace, table.name)
+            let isSaved: Bool = old?.id == table.id && old?.incarnation == table.incarnation
+            for one in history.truncations.reversed() where one.table == table.id {
+                let replicas: Set<NodeID> = Set(
+                    history.placement(at: one.first)?.groups(in: one.name).flatMap(\.nodes) ?? [])
+                guard one.isComplete(at: time, replicas: replicas, coverage) else { continue }
+                return Table(
+                    id: table.id, usesBase: isSaved && one.last < base.beganMicroseconds,
+                    cutoffs: one.cutoffs(replicas: replicas, coverage))
+            }
+            return Table(id: table.id, usesBase: isSaved, cutoffs: [])
+        }
+    }
+
+    private static func catalog(at time: Int64, _ history: ArchiveHistory, _ repository: BackupRepository) async throws
+        -> BackupCatalog
+    {
+        let subject: String = "The archived schema of \(ArchiveLog.text(time))"
+        guard let digest = history.version(at: time)?.catalog,
+            let bytes = try await ArchiveIndex.definition(digest, of: history.logs, in: repository)
+        else { throw BackupError.corrupt("\(subject) is missing or corrupt in the logs of all nodes.") }
+        do { return try BackupCatalog(decoding: bytes) } catch {
+            throw BackupError.corrupt("\(subject) cannot be read: \(error)")
+        }
+    }
+}
+
+extension ArchivePlan: Report {
+    var json: JSONValue {
+        .record([
+            "base": .id(base), "catalog": .string(BasicCredentials.base64(catalog.encoded())),
+            "scope": scope.json, "from": .time(times.lowerBound), "until": .time(times.upperBound),
+            "sources": .reports(sources), "tables": .reports(tables),
+        ])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        guard let bytes = BasicCredentials.bytes(ofBase64: try record.text("catalog")[...]) else {
+            throw MalformedReport("The catalog is not in Base64.")
+        }
+        let until: Int64 = try record.time("until")
+        do { catalog = try BackupCatalog(decoding: bytes) } catch {
+            throw MalformedReport("The catalog is invalid: \(error)")
+        }
+        base = try record.id("base")
+        scope = try record.report("scope")
+        times = min(until, try record.time("from"))..<until
+        sources = try record.reports("sources", of: Source.self)
+        tables = try record.reports("tables", of: Table.self)
+    }
+}
+
+extension ArchivePlan.Source: Report {
+    var json: JSONValue {
+        .record(["key": .string(keys.log), "end": .time(end), "segments_end": .time(segmentsEnd)])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        keys = try record.archiveKeys("key")
+        end = try record.time("end")
+        segmentsEnd = try record.time("segments_end")
+    }
+}
+
+extension ArchivePlan.Table: Report {
+    var json: JSONValue {
+        .record(["id": .id(id), "uses_base": .boolean(usesBase), "cutoffs": .reports(cutoffs)])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        id = try record.id("id")
+        usesBase = try record.boolean("uses_base")
+        cutoffs = try record.reports("cutoffs", of: ArchivedTruncation.Cutoff.self)
+    }
+}

@@ -1,0 +1,238 @@
+import Administration
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Logging
+import Primitives
+import Storage
+
+/// Uploads this node's part of one schedule's archive.
+///
+///     ArchiveBuffer ─▶ segment and definitions ─▶ the log, which makes them count
+///
+/// Confined to loop 0; `Sendable` is unchecked for that reason.
+final class ArchiveWriter: @unchecked Sendable {
+    private struct Definitions {
+        var version: ArchiveLog.Version
+        let catalog: [UInt8]
+        let placement: [UInt8]
+    }
+
+    let schedule: BackupSchedule
+    let id: UUID
+    let buffer: ArchiveBuffer
+    private let context: BackupContext
+    private let cluster: UUID
+    private var repository: BackupRepository?
+    private var log: ArchiveLog?
+    /// The origin of the next log.
+    private var origin: ArchiveLog.Origin
+    /// Up to when the buffer has been drained.
+    private var drained: Int64
+    /// Both clocks at the last drain.
+    private var reading: (microseconds: Int64, nanoseconds: UInt64)
+    /// The version at the last drain, and those since.
+    private var definitions: [Definitions] = []
+    private var definitionsLostFrom: Int64 = .max
+    /// Why the present metadata cannot be archived.
+    private var metadataFault: String?
+    /// The definitions that the present log's folder has.
+    private var stored: Set<UUID> = []
+    private var archivedNanoseconds: UInt64
+    private var failure: String?
+    private var isFinishing: Bool = false
+    private var work: (any BackgroundWork)?
+    /// Set once the writer has finished and everything up to this time is in the destination.
+    private(set) var finishedMicroseconds: Int64?
+
+    private static let definitionByteLimit: Int = 16 << 20
+    private static let finishTimeout: Duration = .seconds(10)
+
+    init(_ schedule: BackupSchedule, cluster: UUID, origin: ArchiveLog.Origin, start: Int64, _ context: BackupContext) {
+        self.schedule = schedule
+        self.id = schedule.archiveID
+        self.buffer = ArchiveBuffer(
+            shardCount: context.engine.shards.count, clock: context.coordination.parts.clock.data)
+        self.context = context
+        self.cluster = cluster
+        self.origin = origin
+        self.drained = start
+        self.reading = (context.now, context.host.time.monotonicNanoseconds)
+        self.archivedNanoseconds = reading.nanoseconds
+    }
+
+    var status: ArchiveStatus {
+        ArchiveStatus(
+            schedule: schedule.name, intervalMicroseconds: schedule.archiveIntervalMicroseconds,
+            lagMicroseconds: Int64((context.host.time.monotonicNanoseconds &- archivedNanoseconds) / 1_000),
+            failure: failure)
+    }
+
+    func follow(_ metadata: ClusterMetadata) {
+        let catalog: BackupCatalog = BackupCatalog(of: metadata, scope: schedule.scope)
+        buffer.setTables(Set(catalog.tables.map(\.id)))
+        let placement: [UInt8]
+        do {
+            placement = try ArchivePlacement(of: catalog, in: metadata).bytes
+            metadataFault = nil
+        } catch {
+            metadataFault = "The replicas of the \(schedule.scope) cannot be determined: \(error)"
+            definitionsLostFrom = min(definitionsLostFrom, context.now)
+            return
+        }
+        let encoded: [UInt8] = catalog.encoded()
+        if let last = definitions.last, last.catalog == encoded, last.placement == placement { return }
+        let byteCount: Int = definitions.dropFirst().reduce(0) { $0 + $1.catalog.count + $1.placement.count }
+        if byteCount > ArchiveWriter.definitionByteLimit {
+            definitionsLostFrom = min(definitionsLostFrom, definitions.removeLast().version.microseconds)
+        }
+        let version: ArchiveLog.Version = ArchiveLog.Version(
+            microseconds: max(context.now, drained + 1), epoch: Int(clamping: metadata.epoch),
+            catalog: ArchiveKeys.digest(encoded), placement: ArchiveKeys.digest(placement))
+        definitions.append(Definitions(version: version, catalog: encoded, placement: placement))
+        buffer.due.ring()
+    }
+
+    /// Begins to upload, once all shards write to the buffer.
+    func start() {
+        if origin != .continued { drained = context.now }
+        let loop: any Loop = context.host.loops[0]
+        // The other half of the interval is left for the upload.
+        let period: Duration = .microseconds(schedule.archiveIntervalMicroseconds / 2)
+        buffer.due.ring()
+        work = context.host.background.run("archive writes", on: loop) { [self] in
+            var timer: (any LoopTimer)?
+            defer { timer?.cancel() }
+            while true {
+                await buffer.due.wait()
+                timer?.cancel()
+                timer = loop.schedule(after: period) { [buffer] in buffer.due.ring() }
+                let isLast: Bool = isFinishing
+                do throws(CancellationError) { try await flush() } catch { return }
+                guard isLast else { continue }
+                if origin == .continued { finishedMicroseconds = drained }
+                return
+            }
+        }
+    }
+
+    /// Has the rest uploaded, within a limited time.
+    func finish() {
+        guard !isFinishing, let work else { return }
+        isFinishing = true
+        buffer.due.ring()
+        _ = context.host.loops[0].schedule(after: ArchiveWriter.finishTimeout) { work.cancel() }
+    }
+
+    func wait() async { await work?.wait() }
+
+    private func flush() async throws(CancellationError) {
+        let (now, nanoseconds): (Int64, UInt64) = (context.now, context.host.time.monotonicNanoseconds)
+        var fault: String? = clockFault(now, nanoseconds)
+        let after: Int64 = drained
+        drained = fault == nil ? max(now, after + 1) : now
+        reading = (now, nanoseconds)
+        var batch: ArchiveBuffer.Batch = buffer.drain(through: drained)
+        let byteCount: Int = batch.blocks.reduce(0) { $0 + $1.count }
+        defer { buffer.release(byteCount) }
+        let versions: [Definitions] = definitions
+        var lostFrom: Int64 = min(batch.lostFrom, definitionsLostFrom)
+        #if PLANTS
+        if Plant.isOn(.archiveHidesGap) { lostFrom = .max }
+        #endif
+        definitions = definitions.suffix(1)
+        definitionsLostFrom = metadataFault == nil ? .max : drained
+        if batch.latest > context.now + ArchiveLog.clockToleranceMicroseconds { fault = fault ?? "clock was set back" }
+        if let fault {
+            for index in definitions.indices { definitions[index].version.microseconds = now }
+            return leaveGap(.clock, "The node's \(fault), so its writes cannot be dated.")
+        }
+        if case let through = min(drained, lostFrom - 1), through > after {
+            try await upload(&batch, versions, after: after, through: through)
+        }
+        guard lostFrom == .max else {
+            return leaveGap(.overflow, metadataFault ?? "Writes were dropped because the archive buffer was full.")
+        }
+        if failure != nil { context.log.notice("Archiving has resumed", metadata: ["schedule": "\(schedule.name)"]) }
+        (archivedNanoseconds, failure) = (nanoseconds, nil)
+    }
+
+    /// Why the times since the last drain cannot be trusted. NTP slews a clock by less than one part in a thousand.
+    private func clockFault(_ now: Int64, _ nanoseconds: UInt64) -> String? {
+        let elapsed: Int64 = Int64((nanoseconds &- reading.nanoseconds) / 1_000)
+        let step: Int64 = abs(now - reading.microseconds - elapsed)
+        if step > ArchiveLog.clockToleranceMicroseconds + elapsed / 1_000 { return "clock was set" }
+        return context.coordination.parts.clock.data.standing.fault
+    }
+
+    private func upload(
+        _ batch: inout ArchiveBuffer.Batch, _ versions: [Definitions], after: Int64, through: Int64
+    ) async throws(CancellationError) {
+        var next: ArchiveLog = log ?? beginLog(after: after)
+        next.versions += versions.map(\.version).filter { $0.epoch > next.versions.last?.epoch ?? 0 }
+        next.events += batch.events
+        next.end = through
+        let key: String = next.keys.segment(after: next.segmentsEnd, through: through)
+        var segment: [UInt8]?
+        if !batch.blocks.isEmpty {
+            segment = await ArchiveSegment.encode(&batch.blocks, key: key)
+            next.segmentsEnd = through
+        }
+        try await persist { repository in
+            if let segment { try await repository.put(key, segment) }
+            segment = nil
+            for one in versions {
+                for (digest, bytes) in [(one.version.catalog, one.catalog), (one.version.placement, one.placement)]
+                where !stored.contains(digest) {
+                    try await repository.put(next.keys.definition(digest), bytes)
+                    stored.insert(digest)
+                }
+            }
+            try await repository.put(next.keys.log, document: next)
+        }
+        (log, origin) = (next.isFull ? nil : next, .continued)
+    }
+
+    private func beginLog(after start: Int64) -> ArchiveLog {
+        stored = []
+        return ArchiveLog(
+            keys: ArchiveKeys(
+                cluster: cluster, archive: id, node: context.local, start: start, unique: context.newID()),
+            schedule: schedule.name, scope: schedule.scope, intervalMicroseconds: schedule.archiveIntervalMicroseconds,
+            address: context.name(of: context.local), origin: origin, end: start, segmentsEnd: start)
+    }
+
+    /// Repeats an upload until it succeeds or is cancelled.
+    private func persist(_ body: (BackupRepository) async throws -> Void) async throws(CancellationError) {
+        while true {
+            do {
+                if repository == nil { repository = try await context.destinations.open(schedule.destination) }
+                if let repository { return try await body(repository) }
+            } catch {
+                note("\(BackupError(error))")
+                // The log may expire during a long outage.
+                stored = []
+            }
+            try await context.host.time.sleep(for: .seconds(1))
+        }
+    }
+
+    private func leaveGap(_ cause: ArchiveLog.Origin, _ reason: String) {
+        if origin != cause {
+            context.log.warning(
+                "This node's archive has a gap; SHOW BACKUPS tells whether other replicas cover it",
+                metadata: ["schedule": "\(schedule.name)", "reason": "\(reason)"])
+        }
+        (log, origin, failure) = (nil, cause, reason)
+    }
+
+    private func note(_ reason: String) {
+        if failure == nil {
+            context.log.warning(
+                "Cannot upload to the archive; retrying",
+                metadata: ["schedule": "\(schedule.name)", "reason": "\(reason)"])
+        }
+        failure = reason
+    }
+}

@@ -1,0 +1,85 @@
+import Administration
+import Cluster
+import DataModel
+import Primitives
+import Storage
+
+/// One TRUNCATE, which each shard of each node carried out at its own time. A pure value.
+struct ArchivedTruncation {
+    /// A node's mutations of some tokens from before a time were removed.
+    struct Cutoff {
+        let node: NodeID
+        let tokens: ClosedRange<Token>
+        let microseconds: Int64
+    }
+
+    let table: UUID
+    let name: BackupScope
+    let stamp: Int64
+    private(set) var first: Int64 = .max
+    private(set) var last: Int64 = .min
+    private(set) var recorded: [Cutoff] = []
+
+    /// Ascending by stamp.
+    static func all(in logs: [ArchiveLog]) -> [ArchivedTruncation] {
+        var found: [String: ArchivedTruncation] = [:]
+        for log in logs {
+            for event in log.events where event.kind == .truncation {
+                let key: String = "\(event.table) \(event.stamp)"
+                var one: ArchivedTruncation =
+                    found.removeValue(forKey: key)
+                    ?? ArchivedTruncation(table: event.table, name: event.name, stamp: event.stamp)
+                (one.first, one.last) = (min(one.first, event.microseconds), max(one.last, event.microseconds))
+                one.recorded.append(Cutoff(node: log.keys.node, tokens: event.tokens, microseconds: event.microseconds))
+                found[key] = one
+            }
+        }
+        return found.sorted { ($0.value.stamp, $0.key) < ($1.value.stamp, $1.key) }.map(\.value)
+    }
+
+    /// Whether it may have been acknowledged by a time. It was not if a replica is known to have had its rows still.
+    func isComplete(at time: Int64, replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> Bool {
+        guard last <= time else { return false }
+        return replicas.allSatisfy { node in
+            if TokenRanges(recorded.filter { $0.node == node }.map(\.tokens)) == .all { return true }
+            guard let chain = chain(of: node, coverage) else { return true }
+            return chain.end < min(time, first + BackupPlan.truncationMicroseconds)
+                || chain.first.keys.start > first - ArchiveLog.clockToleranceMicroseconds
+        }
+    }
+
+    /// For all tokens of all nodes. Where a node's record fell into a gap, all that it archived before the gap is older.
+    func cutoffs(replicas: Set<NodeID>, _ coverage: ArchiveCoverage) -> [Cutoff] {
+        coverage.chains.keys.sorted().flatMap { (node: NodeID) -> [Cutoff] in
+            let own: [Cutoff] = recorded.filter { $0.node == node }
+            var time: Int64 = last
+            if replicas.contains(node), let end = chain(of: node, coverage)?.end,
+                end < first + BackupPlan.truncationMicroseconds
+            {
+                time = max(time, end + 1)
+            }
+            return own
+                + TokenRanges(own.map(\.tokens)).missing(in: Token.minimum...Token.maximum).map {
+                    Cutoff(node: node, tokens: $0, microseconds: time)
+                }
+        }
+    }
+
+    /// The logs that a node was writing when the truncation began.
+    private func chain(of node: NodeID, _ coverage: ArchiveCoverage) -> ArchiveCoverage.Chain? {
+        coverage.chains[node]?.first { $0.span.contains(first) }
+    }
+}
+
+extension ArchivedTruncation.Cutoff: Report {
+    var json: JSONValue {
+        .record(["node": .id(node.uuid), "tokens": .tokens(TokenRanges([tokens])), "microseconds": .time(microseconds)])
+    }
+
+    init(json: JSONValue) throws(MalformedReport) {
+        let record: JSONRecord = try JSONRecord(json)
+        node = NodeID(try record.id("node"))
+        tokens = try record.run("tokens")
+        microseconds = try record.time("microseconds")
+    }
+}

@@ -1,0 +1,131 @@
+package import Cluster
+import Coordination
+import DataModel
+import Environment
+import Logging
+import Primitives
+import Storage
+
+/// How far one node is with the archive of a schedule.
+package struct ArchiveStatus: Sendable, Equatable {
+    package let schedule: String
+    package let intervalMicroseconds: Int64
+    /// The age of the newest time that the node has archived.
+    package let lagMicroseconds: Int64
+    /// Why it does not advance; nil while it does.
+    package let failure: String?
+}
+
+/// Continuous archiving on one node: keeps an `ArchiveWriter` for each continuous schedule.
+///
+/// Callable from any loop. `Sendable` is unchecked because its state is used on loop 0 only.
+package final class Archiver: @unchecked Sendable {
+    private let context: BackupContext
+    private let cleanStop: ArchiveStopRecord
+    private let gate: SerialGate = SerialGate()
+    private var writers: [ArchiveWriter] = []
+    /// Those of dropped schedules, until they have uploaded the rest.
+    private var finishing: [ArchiveWriter] = []
+    private var followed: ClusterMetadata?
+    private var stoppedAt: [UUID: Int64] = [:]
+    private var isStopped: Bool = false
+
+    /// - Parameter directory: that of the node's metadata.
+    package init(_ context: BackupContext, directory: String) {
+        self.context = context
+        self.cleanStop = ArchiveStopRecord(disk: context.host.disk, directory: directory)
+    }
+
+    /// To be called before `follow`, and before the node accepts writes.
+    package func start() async throws {
+        let ends: [UUID: Int64] = try await cleanStop.take(log: context.log)
+        await exclusively { self.stoppedAt = ends }
+    }
+
+    /// To be called with each value of the metadata, before the node acts by it.
+    package func follow(_ metadata: ClusterMetadata) async {
+        await exclusively { await self.apply(metadata) }
+    }
+
+    package func statuses() async -> [ArchiveStatus] {
+        await context.host.loops[0].value { self.writers.map(\.status) }
+    }
+
+    /// On loop 0.
+    var buffers: [ArchiveBuffer] { writers.map(\.buffer) }
+
+    /// Uploads the rest. To be called once the node acknowledges no more writes.
+    package func stop() async {
+        await exclusively { [self] in
+            isStopped = true
+            for writer in writers { writer.finish() }
+            for writer in writers + finishing { await writer.wait() }
+            for writer in writers { stoppedAt[writer.id] = writer.finishedMicroseconds }
+            await cleanStop.store(stoppedAt, log: context.log)
+        }
+    }
+
+    private func exclusively(_ body: @escaping @Sendable () async -> Void) async {
+        await context.host.background.run("control archiving", on: context.host.loops[0]) { [gate] in
+            await gate.enter()
+            defer { gate.leave() }
+            await body()
+        }.wait()
+    }
+
+    private func apply(_ metadata: ClusterMetadata) async {
+        guard !isStopped, metadata.epoch > followed?.epoch ?? 0 else { return }
+        var schedules: [BackupSchedule] = writers.map(\.schedule)
+        do {
+            schedules = try metadata.schedules().filter(\.isContinuous)
+        } catch {
+            context.log.error("Cannot read the backup schedules", metadata: ["reason": "\(error)"])
+        }
+        let wanted: [UUID] = schedules.map(\.archiveID)
+        let dropped: [ArchiveWriter] = writers.filter { !wanted.contains($0.id) }
+        let added: [ArchiveWriter] = zip(schedules, wanted).filter { _, id in !writers.contains { $0.id == id } }
+            .map { makeWriter($0.0, metadata) }
+        let isUnchanged: Bool =
+            followed?.schema.epoch == metadata.schema.epoch && followed?.placementEpoch == metadata.placementEpoch
+            && followed?.access == metadata.access
+        writers = writers.filter { wanted.contains($0.id) } + added
+        finishing += dropped
+        (followed, stoppedAt) = (metadata, [:])
+        for writer in isUnchanged ? added : writers + finishing { writer.follow(metadata) }
+        if !added.isEmpty { await installTaps() }
+        for writer in added { writer.start() }
+        for writer in dropped { retire(writer) }
+    }
+
+    private func makeWriter(_ schedule: BackupSchedule, _ metadata: ClusterMetadata) -> ArchiveWriter {
+        var origin: ArchiveLog.Origin = followed == nil ? .restarted : .scheduled
+        var start: Int64 = context.now
+        if let end = stoppedAt[schedule.archiveID], end <= start + ArchiveLog.clockToleranceMicroseconds / 2 {
+            (origin, start) = (.continued, end)
+        } else if metadata.member(context.local) == nil {
+            origin = .joined
+        }
+        return ArchiveWriter(schedule, cluster: metadata.clusterID, origin: origin, start: start, context)
+    }
+
+    /// Its buffer is filled until its last drain, since its log claims all writes up to then.
+    private func retire(_ writer: ArchiveWriter) {
+        writer.finish()
+        context.host.background.run("end an archive", on: context.host.loops[0]) { [self] in
+            await writer.wait()
+            await exclusively { [self] in
+                finishing.removeAll { $0 === writer }
+                await installTaps()
+            }
+        }
+    }
+
+    private func installTaps() async {
+        let all: [ArchiveBuffer] = buffers + finishing.map(\.buffer)
+        for shard in context.engine.shards {
+            let tap: ArchiveTap = ArchiveTap(
+                shard: shard.index, buffers: all, truncations: context.coordination.parts.truncations)
+            await shard.loop.value { shard.observer = all.isEmpty ? nil : tap }
+        }
+    }
+}
