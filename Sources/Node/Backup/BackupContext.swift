@@ -18,13 +18,14 @@ package struct BackupContext: Sendable {
     let coordination: NodeCoordination
     let watermarks: RepairWatermarks
     let destinations: BackupDestinations
+    let staging: RestoreStaging
     let log: Logger
 
     private static let metadataTimeout: Duration = .seconds(7)
 
     package init(
         metadata: MetadataLog, engine: StorageEngine, coordination: NodeCoordination, watermarks: RepairWatermarks,
-        destinations: BackupDestinations, log: Logger
+        destinations: BackupDestinations, staging: RestoreStaging, log: Logger
     ) {
         self.host = coordination.parts.host
         self.local = coordination.parts.local
@@ -35,6 +36,7 @@ package struct BackupContext: Sendable {
         self.coordination = coordination
         self.watermarks = watermarks
         self.destinations = destinations
+        self.staging = staging
         self.log = log
     }
 

@@ -25,6 +25,8 @@ package final class BackupService: Sendable {
         self.supervisor = JobSupervisor(context)
     }
 
+    package var staging: RestoreStaging { context.staging }
+
     package func start() {
         let (host, supervisor): (Host, JobSupervisor) = (context.host, supervisor)
         context.messenger.handle(.backupTask) {
@@ -38,8 +40,11 @@ package final class BackupService: Sendable {
         let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [context] in
             await ArchiveGapWatch.run(context)
         }
-        let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) {
-            while (try? await host.time.sleep(for: .seconds(1))) != nil { await supervisor.round() }
+        let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) { [context] in
+            while (try? await host.time.sleep(for: .seconds(1))) != nil {
+                await supervisor.round()
+                await context.staging.cleanUp(context)
+            }
             watch.cancel()
             await supervisor.stop()
             await watch.wait()

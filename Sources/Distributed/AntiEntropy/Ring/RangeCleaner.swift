@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 import DataModel
 import Environment
 import Primitives
@@ -230,7 +230,7 @@ actor RangeCleaner {
 
 extension ClusterMetadata {
     /// The tokens of each keyspace that a node owns or is about to own.
-    func ranges(ownedBy node: NodeID) -> [String: RangeSet] {
+    package func ranges(ownedBy node: NodeID) -> [String: RangeSet] {
         let topology = Topology(self, local: node)
         func ranges(_ placement: Placement) -> RangeSet {
             RangeSet(placement.ranges(of: node) + placement.ranges(of: node, pending: true))

@@ -1,4 +1,5 @@
 internal import CQL
+internal import Cluster
 internal import Coordination
 internal import DataModel
 internal import Storage
@@ -46,7 +47,7 @@ extension SchemaChangeApplier {
             var column: ColumnDefinition = column
             if !statement.copiesIndexes { column.indexes = [] }
             for place in column.indexes.indices {
-                let name: String = SchemaChangeApplier.freeName("\(statement.table.name)_\(column.name)_idx", taken)
+                let name: String = SchemaNames.freeName("\(statement.table.name)_\(column.name)_idx", taken)
                 taken.insert(name)
                 count += 1
                 column.indexes[place].name = name

@@ -101,11 +101,11 @@ extension SchemaChangeApplier {
     static let maximumColumnID = Int(UInt16.max) - 1
 
     func checkTableName(_ name: String, keyspace: String) throws(CQLError) {
-        guard SchemaChangeApplier.isValidName(name, upTo: SchemaChangeApplier.maximumTableNameLength) else {
+        guard SchemaNames.isValidName(name, upTo: SchemaNames.maximumTableNameLength) else {
             // Cassandra says 48 as well, and takes names that are longer.
             throw .configError(
                 message: "\(keyspace).\(name): Table name must not be empty, more than "
-                    + "\(SchemaChangeApplier.maximumNameLength) characters long, or contain "
+                    + "\(SchemaNames.maximumNameLength) characters long, or contain "
                     + "non-alphanumeric-underscore characters (got \"\(name)\")")
         }
     }

@@ -23,7 +23,7 @@ extension SchemaChangeApplier {
         }
         if table.isCounter { throw .invalid(message: "Secondary indexes on counter tables aren't supported") }
         let (column, part) = try target(of: statement, className, in: table)
-        let name: String = statement.name ?? SchemaChangeApplier.freeName("\(tableName)_\(column.name)_idx", taken)
+        let name: String = statement.name ?? SchemaNames.freeName("\(tableName)_\(column.name)_idx", taken)
         let index = IndexDefinition(
             name: name, id: newIndexID, part: part, className: className,
             options: options)
@@ -157,16 +157,6 @@ extension SchemaChangeApplier {
         if case .userDefined(_, true) = type {
             throw .invalid(message: "Cannot create index on non-frozen UDT column \(name)")
         }
-    }
-
-    /// The name that an index gets whose statement gives none.
-    static func freeName(_ wanted: String, _ taken: Set<String>) -> String {
-        let plain: String = String(
-            wanted.filter { $0.isASCII && ($0.isLetter || $0.isNumber) || $0 == "_" })
-        if !taken.contains(plain) { return plain }
-        var number = 1
-        while taken.contains("\(plain)_\(number)") { number += 1 }
-        return "\(plain)_\(number)"
     }
 
     /// Refuses to change a column on which indexes stand.

@@ -1,4 +1,5 @@
 package import CQL
+internal import Cluster
 package import DataModel
 
 /// What a statement makes of a schema: the next schema, and what follows from the difference.
@@ -88,23 +89,6 @@ struct SchemaChangeApplier {
     let schema: Schema
     let context: SchemaContext
 
-    /// The longest name of a keyspace.
-    static let maximumNameLength = 48
-    /// The longest name of a table: what a folder's name may have, without the table's id in it.
-    static let maximumTableNameLength = 222
-
-    static func isValidName(_ name: String, upTo maximum: Int = maximumNameLength) -> Bool {
-        guard !name.isEmpty, name.utf8.count <= maximum else { return false }
-        return name.utf8.allSatisfy { byte in
-            switch byte {
-            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "_"):
-                true
-            default: false
-            }
-        }
-    }
-
     /// The keyspace that a name means.
     func keyspaceName(of name: QualifiedName) throws(CQLError) -> String {
         if let keyspace = name.keyspace ?? context.keyspace { return keyspace }
@@ -129,9 +113,9 @@ struct SchemaChangeApplier {
     }
 
     func checkKeyspaceName(_ name: String) throws(CQLError) {
-        guard SchemaChangeApplier.isValidName(name) else {
+        guard SchemaNames.isValidName(name) else {
             throw .invalid(
-                message: "Keyspace name must not be empty, more than \(SchemaChangeApplier.maximumNameLength) "
+                message: "Keyspace name must not be empty, more than \(SchemaNames.maximumNameLength) "
                     + "characters long, or contain non-alphanumeric-underscore characters (got '\(name)')")
         }
     }

@@ -10,7 +10,7 @@ package enum SystemKeyspaceNames {
     package static let virtualSchema = "system_virtual_schema"
     package static let views = "system_views"
 
-    private static let local: Set<String> = [system, schema, virtualSchema, views]
+    private static let local: Set<String> = SchemaNames.localKeyspaces
     private static let replicated: Set<String> = ClusterMetadata.ownKeyspaces
 
     /// Whether each node has a keyspace of its own of this name, which no statement changes.

@@ -154,6 +154,9 @@ package struct ClusterMetadata: Hashable, Sendable {
         formerReplications[name] = replication == schema.keyspaces[name]?.replication ? nil : replication
     }
 
+    /// Makes replicas apply this change before they answer requests from coordinators that have applied it.
+    package mutating func fenceReplicas() { placementEpoch = epoch &+ 1 }
+
     /// Moves to an epoch far ahead, past anything that lost voters may have decided on their own.
     mutating func skip(epochs count: UInt64) {
         epoch &+= count

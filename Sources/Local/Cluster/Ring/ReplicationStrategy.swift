@@ -60,6 +60,21 @@ package enum ReplicationStrategy: Hashable, Sendable {
         }
     }
 
+    /// The replication map, as the schema stores it.
+    package var options: [String: String] {
+        let prefix: String = ReplicationStrategy.package
+        switch self {
+        case .simple(let factor):
+            return ["class": prefix + "SimpleStrategy", ReplicationStrategy.factorKey: "\(factor)"]
+        case .networkTopology(let factors):
+            return factors.reduce(into: ["class": prefix + "NetworkTopologyStrategy"]) {
+                $0[$1.datacenter] = "\($1.factor)"
+            }
+        case .everywhere: return ["class": prefix + "EverywhereStrategy"]
+        case .local: return ["class": prefix + "LocalStrategy"]
+        }
+    }
+
     /// A number, or the full copies of the form `full/transient`.
     private static func factor(_ text: String) throws(ReplicationError) -> Int {
         let digits: Substring = text.prefix { $0 != "/" }

@@ -68,6 +68,11 @@ enum BlockEnvelope {
         return BlockLocation(offset: offset, storedByteCount: writer.count - start)
     }
 
+    /// Whether a stored block has a valid trailer and checksum.
+    static func isIntact(_ stored: UnsafeRawBufferPointer, at offset: Int) -> Bool {
+        (try? StoredPart(stored, at: offset)) != nil
+    }
+
     /// Checks a stored part and returns its contents in new memory, which the caller frees.
     static func open(
         _ stored: UnsafeRawBufferPointer, at offset: Int, decompressor: BlockDecompressor

@@ -6,7 +6,7 @@ import Environment
 /// A link costs nothing and leaves the file where it is, but ends at the file system: what stands on another one, as a
 /// mounted backup does, or belongs to somebody else is copied into a folder beside the data first, once for all shards.
 struct ImportedFiles {
-    private static let folderName = "/import"
+    static let folderName: String = "/import"
     private static let partByteCount = 1 << 20
 
     struct File: Sendable {

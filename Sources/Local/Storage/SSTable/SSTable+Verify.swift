@@ -23,6 +23,41 @@ extension SSTable {
         }
     }
 
+    /// Checks the checksum of every block. Much faster than `verify`, because no row is decompressed.
+    ///
+    /// - Throws: `.damaged` at the first mismatch.
+    package func verifyChecksums() async throws(StorageError) {
+        try await verifyFilter()
+        try await verifyChecksums(of: rows)
+        if let deletions { try await verifyChecksums(of: deletions) }
+    }
+
+    private func verifyChecksums(of tree: BlockTree) async throws(StorageError) {
+        var fetcher: BlockFetcher = BlockFetcher(self, cache: nil, isScan: false)
+        var walk: TreeWalk = TreeWalk(tree)
+        let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        var window: (offset: Int, bytes: [UInt8]) = (0, [])
+        var isFirst: Bool = true
+        while true {
+            switch isFirst ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher) {
+            case .end: return
+            case .blocked: try await fetcher.load()
+            case .moved(let location):
+                isFirst = false
+                try check(location)
+                let (offset, count): (Int, Int) = (location.offset, location.storedByteCount)
+                if offset < window.offset || offset + count > window.offset + window.bytes.count {
+                    if Task.isCancelled { throw .cancelled }
+                    window = (offset, try await readBytes(min(max(count, 1 << 20), byteCount - offset), at: offset))
+                }
+                let stored: ArraySlice<UInt8> = window.bytes.dropFirst(offset - window.offset).prefix(count)
+                guard stored.withUnsafeBytes({ BlockEnvelope.isIntact($0, at: offset) }) else {
+                    throw .damaged(file: path, offset: offset, reason: "the checksum of a block does not match")
+                }
+            }
+        }
+    }
+
     /// Reads the parts of the filter that are not in memory.
     private func verifyFilter() async throws(StorageError) {
         guard let filterParts else { return }

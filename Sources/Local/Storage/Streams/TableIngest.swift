@@ -169,7 +169,7 @@ package final class TableIngest: Sendable {
         }
     }
 
-    private func on<Value>(
+    func on<Value>(
         _ shard: Int, _ body: @escaping @Sendable (ShardIngest) async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {
         guard shards.indices.contains(shard) else { throw .closed }

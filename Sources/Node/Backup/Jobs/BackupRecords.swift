@@ -105,6 +105,7 @@ extension ClusterMetadata {
             job.outcome.warnings = outcome.warnings.dropLast(excess) + ["\(excess) more warnings are in the log."]
         }
         store(job)
+        unstage(id)
         for old in try endedJobs().dropLast(ClusterMetadata.keptJobCount) { backupRecords["ended/\(old.id)"] = nil }
         try changeTotals { totals in
             if state == .failed { totals.failedJobCount += 1 }

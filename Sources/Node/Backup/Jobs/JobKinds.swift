@@ -8,7 +8,7 @@ extension BackupRequest.Kind {
         case .backup: try await BackupDriver(run: run, repository: repository).drive()
         case .verify: try await BackupVerifier(run: run, repository: repository).drive()
         case .expire: try await BackupExpiry(run: run, repository: repository).drive()
-        case .restore: throw BackupError.invalid("RESTORE is not available.")
+        case .restore: try await RestoreDriver(run: run, repository: repository).drive()
         }
     }
 
@@ -17,7 +17,8 @@ extension BackupRequest.Kind {
         switch self {
         case .backup: try await NodeBackup(task).perform()
         case .verify: try await BackupVerifier.perform(task)
-        case .expire, .restore: throw BackupError.invalid("This kind of job has no tasks.")
+        case .restore: try await NodeRestore(task).perform()
+        case .expire: throw BackupError.invalid("This kind of job has no tasks.")
         }
     }
 }

@@ -113,6 +113,7 @@ actor MetadataFollower {
                 placementEpoch = metadata.placementEpoch
                 replications = effective
             }
+            try await parts.backups.staging.follow(metadata)
             if schema != metadata.schema {
                 try await parts.schema.follow(metadata.schema)
                 warnOfIgnoredOptions(in: metadata.schema)

@@ -4,7 +4,7 @@ import Storage
 extension NodeStart {
     /// Prepares archiving, which has to begin before the node accepts writes.
     func openBackups(
-        _ place: Place, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair
+        _ place: Place, _ data: DataParts, _ engine: StorageEngine, _ repair: NodeRepair, _ staging: RestoreStaging
     ) async throws -> BackupService {
         let prefix: String = "backup_s3_"
         var s3: [String: String] = [:]
@@ -17,7 +17,7 @@ extension NodeStart {
                 metadata: place.metadata, engine: engine, coordination: data.coordination,
                 watermarks: repair.watermarks,
                 destinations: BackupDestinations(allowed: allowed, s3Settings: s3, host: host),
-                log: logs.logger("backup")), directory: repair.directory)
+                staging: staging, log: logs.logger("backup")), directory: repair.directory)
         try await service.archiver.start()
         open.add(.archive) { await service.archiver.stop() }
         return service

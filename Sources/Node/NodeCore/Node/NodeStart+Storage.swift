@@ -1,4 +1,5 @@
 import AntiEntropy
+import Backup
 import Cluster
 import Coordination
 import DataModel
@@ -13,12 +14,26 @@ extension NodeStart {
     private static let fillingPatience: Duration = .seconds(2)
     private static let fillingPause: Duration = .milliseconds(20)
 
+    /// Opens storage by one value of the metadata: between two, a restored table could be neither staged nor published.
+    func openTables(
+        _ local: LocalNode, _ place: Place, _ repair: NodeRepair
+    ) async throws -> (Schema, StorageEngine, RestoreStaging) {
+        let metadata: ClusterMetadata? = place.metadata.current
+        let schema: Schema = LiveSchema.whole(metadata?.schema ?? Schema())
+        let engine: StorageEngine = try await openStorage(schema, repair, metadata)
+        let staging: RestoreStaging = try await RestoreStaging(
+            engine, place.metadata, opened: metadata, local: NodeID(local.hostID), host: host,
+            log: logs.logger("backup"))
+        return (schema, engine, staging)
+    }
+
     /// - Parameter metadata: what the schema comes from.
-    func openStorage(
+    private func openStorage(
         _ schema: Schema, _ repair: NodeRepair, _ metadata: ClusterMetadata?
     ) async throws -> StorageEngine {
         let formats: Formats = metadata?.formats ?? .first
-        var tables: [TableDefinition] = []
+        var tables: [TableDefinition] = try metadata?.stagingTables() ?? []
+        let staged: Set<UUID> = Set(tables.map(\.id))
         var unlogged: [UUID] = []
         for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
             for table in keyspace.sortedTables where !SystemTables.isComputed(keyspace.name, table.name) {
@@ -36,7 +51,10 @@ extension NodeStart {
         let expendable: Set<UUID> = Set(tables.filter { SystemKeyspaceNames.isReplicated($0.keyspace) }.map(\.id))
         let engine = try await StorageEngine.open(
             options, host: host, tables: tables, purgeRule: repair.purgeRule,
-            logLoss: { needed.contains($0) && !expendable.contains($0) ? repair.logLoss(of: $0) : .bearable },
+            logLoss: { id in
+                if staged.contains(id) { return .mended }
+                return needed.contains(id) && !expendable.contains(id) ? repair.logLoss(of: id) : .bearable
+            },
             isLocked: true, events: storage.hear)
         open.add(.storage) { await engine.close() }
         for id in unlogged { try await engine.setLogged(false, table: id) }

@@ -61,10 +61,9 @@ struct NodeStart {
         try await takeFolder(folder)
         let local = try await identity(folder)
         let place = try await joinCluster(local, folder, ports)
-        let schema: Schema = LiveSchema.whole(place.metadata.current?.schema ?? Schema())
         let repair = try await NodeRepair.open(
             directory: folder + "/metadata", host: host, local: NodeID(local.hostID), metadata: place.metadata)
-        let engine = try await openStorage(schema, repair, place.metadata.current)
+        let (schema, engine, staging) = try await openTables(local, place, repair)
         let catalog = Catalog(schema, localDatacenter: local.dataCenter)
         let data = try await coordinate(local, place, engine, repair)
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
@@ -84,7 +83,7 @@ struct NodeStart {
         let live = LiveSchema(
             catalog: catalog, localDatacenter: local.dataCenter, group: group,
             tellClients: schemaTeller(sessions, admin))
-        let backups: BackupService = try await openBackups(place, data, engine, repair)
+        let backups: BackupService = try await openBackups(place, data, engine, repair, staging)
         await place.follower.attach(
             MetadataFollower.Parts(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,

@@ -1,0 +1,33 @@
+/// The rules for the names of keyspaces, tables and indexes.
+package enum SchemaNames {
+    /// The keyspaces of which each node has its own.
+    package static let localKeyspaces: Set<String> = [
+        "system", "system_schema", "system_virtual_schema", "system_views",
+    ]
+    /// The longest name of a keyspace.
+    package static let maximumNameLength: Int = 48
+    /// The longest name of a table: what a folder's name may have, without the table's id in it.
+    package static let maximumTableNameLength: Int = 222
+
+    package static func isValidName(_ name: String, upTo maximum: Int = maximumNameLength) -> Bool {
+        guard !name.isEmpty, name.utf8.count <= maximum else { return false }
+        return name.utf8.allSatisfy { byte in
+            switch byte {
+            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
+                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "_"):
+                true
+            default: false
+            }
+        }
+    }
+
+    /// The name that an index gets whose statement gives none.
+    package static func freeName(_ wanted: String, _ taken: Set<String>) -> String {
+        let plain: String = String(
+            wanted.filter { $0.isASCII && ($0.isLetter || $0.isNumber) || $0 == "_" })
+        if !taken.contains(plain) { return plain }
+        var number = 1
+        while taken.contains("\(plain)_\(number)") { number += 1 }
+        return "\(plain)_\(number)"
+    }
+}

@@ -1,0 +1,41 @@
+internal import Environment
+internal import Primitives
+
+extension SSTable {
+    /// Where every form of the statistics has the table ID (docs/formats/sstable.md, Statistics).
+    private static let tableIDOffsets: Range<Int> = 1..<17
+
+    /// Gives an SSTable another table ID, in place and durably. It must open without error, and must not be live.
+    static func relabel(_ path: String, as table: UUID, on disk: any Disk) async throws(StorageError) {
+        let file: any DiskFile
+        do throws(DiskError) { file = try await disk.open(path, .update) } catch { throw StorageError(error) }
+        var failure: StorageError?
+        do {
+            try await relabel(file, as: table)
+        } catch let error as DiskError {
+            failure = StorageError(error)
+        } catch {
+            let damage: BlockDamage? = error as? BlockDamage
+            failure = .damaged(file: path, offset: damage?.offset ?? 0, reason: damage?.reason ?? "\(error)")
+        }
+        await file.close()
+        if let failure { throw failure }
+    }
+
+    private static func relabel(_ file: any DiskFile, as table: UUID) async throws {
+        let start: Int = max(0, file.byteCount - SSTableFooter.largestByteCount)
+        let tail: [UInt8] = try await file.read(file.byteCount - start, at: start)
+        let location: BlockLocation = try SSTableFooter(tail, endingAt: file.byteCount).statistics
+        var block: [UInt8] = try await file.read(location.storedByteCount, at: location.offset)
+        let payloadCount: Int = block.count - BlockEnvelope.trailerByteCount
+        guard payloadCount >= tableIDOffsets.upperBound, block[payloadCount] == BlockKind.plain.rawValue else {
+            throw BlockDamage(offset: location.offset, reason: "the statistics are invalid")
+        }
+        block.replaceSubrange(tableIDOffsets, with: table.bytes)
+        block.removeLast(4)
+        let sum: UInt32 = block.withUnsafeBytes { BlockEnvelope.checksum(of: $0, at: location.offset) }
+        block += withUnsafeBytes(of: sum.bigEndian) { [UInt8]($0) }
+        try await file.write(block, at: location.offset)
+        try await file.sync()
+    }
+}

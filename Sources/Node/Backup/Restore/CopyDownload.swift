@@ -1,0 +1,81 @@
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Loads some tokens of one backed-up node's SSTables into a staging table.
+///
+/// Nothing is added unless all of them are intact: a lost SSTable may have held the tombstones for rows of the others.
+struct CopyDownload: Sendable {
+    struct CorruptObject: Error {
+        let key: String
+        let reason: String
+    }
+
+    let task: NodeTask
+    let table: UUID
+    let wanted: TokenRanges
+
+    /// How many SSTables are downloaded at once.
+    private static let width: Int = 3
+
+    private var disk: any Disk { task.context.host.disk }
+    private var folder: String { task.context.engine.scratchFolder("restore") }
+
+    /// On loop 0.
+    func load(_ files: [BackupPart.File]) async throws {
+        let context: BackupContext = task.context
+        try await disk.createDirectory(folder)
+        guard let ingest = try await TableIngest.begin(table, in: context.engine, origin: .import) else {
+            throw CancellationError()
+        }
+        do {
+            _ = try await context.map(files, width: CopyDownload.width) { try await add($0, to: ingest) }
+            try await context.staging.whileStaged(task.job.id) {
+                guard try await ingest.commit() == .live else { throw CancellationError() }
+            }
+        } catch {
+            await ingest.abort()
+            throw error
+        }
+    }
+
+    private func add(_ file: BackupPart.File, to ingest: TableIngest) async throws {
+        let (path, key): (String, String) = ("\(folder)/\(task.context.newID()).sst", file.object.key)
+        try await requireSpace(for: file.object)
+        do {
+            try await download(file.object, to: path)
+            try await ingest.restore(path, visible: file.tokens, wanted: wanted)
+        } catch {
+            // The first error is the one to report, and the next start removes what stays.
+            try? await disk.remove(path)
+            if case StorageError.damaged(path, _, let reason) = error {
+                throw CorruptObject(key: key, reason: "The object \(key) is a corrupt SSTable: \(reason).")
+            }
+            throw BackupError(error).kind == .corrupt ? CorruptObject(key: key, reason: "\(error)") : error
+        }
+        try await disk.remove(path)
+    }
+
+    /// Ends the job before a full disk makes the node reject the writes of clients. A rewrite needs the space twice.
+    private func requireSpace(for object: BackupObject) async throws {
+        let free: Int = try await disk.freeByteCount(folder)
+        guard free / 2 < object.byteCount else { return }
+        throw BackupError.invalid(
+            "The data directory has \(free) bytes free, and the next SSTable needs \(2 * object.byteCount). Free disk "
+                + "space, and run the restore again.")
+    }
+
+    private func download(_ object: BackupObject, to path: String) async throws {
+        let file: any DiskFile = try await disk.open(path, .create)
+        do {
+            try await task.repository.retrying {
+                try await task.repository.download(object, meter: task.meter) { try await file.write($0, at: $1) }
+            }
+        } catch {
+            await file.close()
+            throw error
+        }
+        await file.close()
+    }
+}

@@ -1,0 +1,135 @@
+import Administration
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// One replica's task of a restore: loads every intact copy of its tokens into the staging tables, durably. On loop 0.
+struct NodeRestore {
+    private let task: NodeTask
+    private let source: RestoreSource
+    private let ledger: RestoreStaging.Ledger
+    private var tables: [(definition: TableDefinition, source: UUID, tokens: TokenRanges)] = []
+    private var context: BackupContext { task.context }
+
+    static func input(_ source: RestoreSource, _ share: RestorePlacement.Share) -> JSONValue {
+        let tokens: [JSONValue.Member] = share.sorted { $0.key < $1.key }.map {
+            JSONValue.Member(name: $0.key, value: .tokens($0.value))
+        }
+        return .record([
+            "backup": .id(source.contents.manifest.id), "archive": source.archive?.json ?? .null,
+            "tokens": .object(tokens),
+        ])
+    }
+
+    init(_ task: NodeTask) async throws {
+        let input: JSONRecord = try JSONRecord(task.input)
+        self.task = task
+        self.source = try await RestoreSource(
+            task.job.request.scope, backup: try input.id("backup"),
+            archive: try input["archive"].map { try ArchivePlan(json: $0) }, in: task.repository)
+        self.ledger = try task.context.staging.ledger(of: task.job.id)
+        let share: JSONRecord = try JSONRecord(task.input["tokens"])
+        for table in ledger.staged.tables where share[table.keyspace] != nil {
+            tables.append((table, ledger.staged.source(of: table), try share.tokens(table.keyspace)))
+        }
+    }
+
+    func perform() async throws -> JSONValue {
+        try await context.staging.whileStaged(task.job.id) {
+            for table in tables { try await context.engine.createTable(table.definition.forStaging, isLogged: false) }
+            // The backup may have counts under this node's counter ID, in several versions.
+            try await context.engine.renewLossSalts(of: tables.map(\.definition).filter(\.isCounter).map(\.id))
+        }
+        for (table, id, tokens) in tables {
+            for (part, copy) in source.copies(of: id) {
+                let wanted: TokenRanges = missing(tokens, of: table.id, in: copy, from: part.node)
+                for file in copy.files where wanted.intersects(file.tokens) { task.meter.expect(file.object.byteCount) }
+            }
+        }
+        for (table, id, tokens) in tables {
+            try source.requireCoverage(of: id, in: tokens, corrupt: ledger.corrupt)
+            for (part, copy) in source.copies(of: id) {
+                try await load(tokens, of: table.id, in: copy, from: part.node)
+            }
+        }
+        if let archive = source.archive { try await replay(archive) }
+        let problems: [String] = source.contents.problems + ledger.corrupt.values.sorted()
+        return .record([
+            "byte_count": .integer(ledger.downloadedByteCount),
+            "warnings": .texts(problems.map { "\($0) Other copies were used." } + ledger.archiveWarnings),
+        ])
+    }
+
+    // MARK: SSTables
+
+    /// The tokens for which a copy is complete and has not been loaded.
+    private func missing(_ tokens: TokenRanges, of table: UUID, in copy: BackupPart.Table, from node: NodeID)
+        -> TokenRanges
+    {
+        copy.complete(without: Set(ledger.corrupt.keys)).intersection(tokens)
+            .subtracting(ledger.loaded[table]?[node] ?? TokenRanges.none)
+    }
+
+    private func load(_ tokens: TokenRanges, of table: UUID, in copy: BackupPart.Table, from node: NodeID) async throws
+    {
+        while case let wanted = missing(tokens, of: table, in: copy, from: node), !wanted.isEmpty {
+            let files: [BackupPart.File] = copy.files.filter { wanted.intersects($0.tokens) }
+            do {
+                try await CopyDownload(task: task, table: table, wanted: wanted).load(files)
+                let before: TokenRanges = ledger.loaded[table]?[node] ?? TokenRanges.none
+                ledger.loaded[table, default: [:]][node] = before.union(wanted)
+                for file in files { ledger.downloadedByteCount &+= file.object.byteCount }
+            } catch let corrupt as CopyDownload.CorruptObject {
+                ledger.corrupt[corrupt.key] = corrupt.reason
+                try source.requireCoverage(of: copy.id, in: tokens, corrupt: ledger.corrupt)
+            }
+        }
+    }
+
+    // MARK: The archive
+
+    private func replay(_ archive: ArchivePlan) async throws {
+        var wanted: [UUID: TokenRanges] = [:]
+        var targets: [UUID: UUID] = [:]
+        for (table, id, tokens) in tables {
+            let rest: TokenRanges = tokens.subtracting(ledger.replayed[table.id] ?? TokenRanges.none)
+            if !rest.isEmpty { (wanted[id], targets[id]) = (rest, table.id) }
+        }
+        if wanted.isEmpty { return }
+        let warnings: [String] = try await archive.replay(task.repository, tables: wanted) { mutations in
+            let byteCount: Int = mutations.reduce(0) { $0 + $1.count }
+            try await task.meter.pay(byteCount)
+            ledger.downloadedByteCount &+= byteCount
+            try await context.staging.whileStaged(task.job.id) { try await apply(mutations, to: targets) }
+        }
+        ledger.archiveWarnings += warnings
+        // Staging tables bypass the commit log.
+        try await context.engine.flush(tables: tables.map(\.definition.id))
+        for (table, _, tokens) in tables { ledger.replayed[table.id] = tokens }
+    }
+
+    private func apply(_ mutations: [[UInt8]], to targets: [UUID: UUID]) async throws {
+        let replica: NodeReplica = context.coordination.replica
+        var batches: [[[UInt8]]] = replica.shards.map { _ in [] }
+        for mutation in mutations {
+            let head: MutationReader = try MutationReader(mutation.span.bytes)
+            guard let id = targets[head.table]?.bytes else {
+                throw BackupError.corrupt("The archive returned a write to another table.")
+            }
+            // This cluster may have a lower limit than the one that wrote the archive.
+            batches[replica.slices.shard(of: head.token)] += try MutationSplitter.split(
+                id + mutation.dropFirst(id.count), byteLimit: replica.mutationLimit)
+        }
+        for (index, batch) in batches.enumerated() where !batch.isEmpty {
+            try await replica.run(on: index) { shard in
+                for (count, mutation) in batch.enumerated() {
+                    try await shard.apply(mutation, WriteTicket(.import))
+                    if count % 64 == 63 { await Task.yield() }
+                }
+            }
+        }
+    }
+}

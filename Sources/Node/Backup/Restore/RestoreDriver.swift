@@ -1,0 +1,145 @@
+import Administration
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// One attempt at a restore.
+///
+///     check for conflicts ─▶ stage ─▶ every live replica loads its tokens ─▶ publish, in one metadata change
+///                                      ▲──────── the placement has changed ──┘
+struct RestoreDriver {
+    private struct PlacementChanged: Error {}
+
+    /// What the replicas have reported.
+    private struct Loads {
+        var shares: [NodeID: RestorePlacement.Share] = [:]
+        var byteCounts: [NodeID: Int] = [:]
+        var warnings: Set<String> = []
+        /// How often each node went down during its task.
+        var lossCounts: [NodeID: Int] = [:]
+    }
+
+    /// A node that keeps going down is left to self-healing.
+    private static let lossLimit: Int = 2
+
+    private let run: JobRun
+    private let source: RestoreSource
+    private var context: BackupContext { run.context }
+
+    init(run: JobRun, repository: BackupRepository) async throws {
+        run.note("reading the backup")
+        let request: BackupRequest = run.request
+        let backup: UUID? = UUID(text: try await run.change().job.checkpoint.plainText) ?? request.backup
+        var archive: ArchivePlan?
+        if let time = request.asOfMicroseconds {
+            archive = try await ArchivePlan.make(
+                repository, scope: request.scope, asOfMicroseconds: time, backup: backup)
+        }
+        self.run = run
+        self.source = try await RestoreSource(request.scope, backup: backup, archive: archive, in: repository)
+    }
+
+    func drive() async throws {
+        let staged: RestoredSchema = try await stage()
+        var loads: Loads = Loads()
+        while true {
+            guard let placement = try RestorePlacement(staged, in: try await run.change().metadata) else {
+                run.note("waiting for a ring change to end; see nodetool ringchanges")
+                try await context.host.time.sleep(for: .seconds(1))
+                continue
+            }
+            let unloaded: [NodeID] = placement.unloaded(after: loads.shares)
+            let due: [NodeID] = unloaded.filter {
+                context.liveness.isAlive($0) && loads.lossCounts[$0, default: 0] < RestoreDriver.lossLimit
+            }
+            try placement.requireReplicas(without: unloaded.filter { !due.contains($0) }, name: context.name)
+            guard due.isEmpty else {
+                try await load(on: due, placement, into: &loads)
+                continue
+            }
+            do { return try await publish(staged, loads, placement) } catch is PlacementChanged { continue }
+        }
+    }
+
+    /// Records the backup and the staging tables, unless an earlier attempt has.
+    private func stage() async throws -> RestoredSchema {
+        let decided: ClusterMetadata = try await run.change { job, metadata in
+            let staged: RestoredSchema =
+                try metadata.staged(run.id)
+                ?? RestoredSchema(source.catalog, for: run.request, in: metadata, makeID: context.newID)
+            let backup: JSONValue = .id(source.contents.manifest.id)
+            guard job.checkpoint == .null || job.checkpoint == backup else {
+                throw BackupError.unavailable("An earlier attempt has chosen another backup.")
+            }
+            var trial: ClusterMetadata = metadata
+            try merge(staged, into: &trial)
+            job.checkpoint = backup
+            metadata.stage(staged, for: run.id)
+        }.metadata
+        guard let staged = try decided.staged(run.id) else { throw CancellationError() }
+        return staged
+    }
+
+    private func load(on nodes: [NodeID], _ placement: RestorePlacement, into loads: inout Loads) async throws {
+        run.note("downloading")
+        let results: [Result<JSONValue, BackupError>] = try await run.perform(on: nodes) {
+            NodeRestore.input(source, placement.shares[$0] ?? [:])
+        }
+        for (node, result) in zip(nodes, results) {
+            switch result {
+            case .success(let json):
+                let record: JSONRecord = try JSONRecord(json)
+                loads.shares[node] = placement.shares[node]
+                loads.byteCounts[node] = try record.integer("byte_count")
+                loads.warnings.formUnion(try record.texts("warnings"))
+            case .failure(let failure):
+                guard failure.kind == .unavailable, !context.liveness.isAlive(node) else { throw failure }
+                loads.lossCounts[node, default: 0] += 1
+            }
+        }
+    }
+
+    private func publish(_ staged: RestoredSchema, _ loads: Loads, _ placement: RestorePlacement) async throws {
+        let absent: [NodeID] = placement.unloaded(after: loads.shares)
+        var warnings: [String] = try access(in: try context.current()).warnings
+        warnings += absent.map {
+            "Node \(context.name(of: $0)) was down. It fetches the restored rows from the other replicas when it returns."
+        }
+        warnings += loads.warnings.sorted()
+        let files: [BackupPart.File] = staged.sources.values.flatMap(source.copies).flatMap(\.copy.files)
+        let name: String = run.request.target.map { " as \($0.names.joined(separator: "."))" } ?? ""
+        let outcome: BackupJob.Outcome = BackupJob.Outcome(
+            message: "Restored the \(run.request.scope)\(name).", backup: source.contents.manifest.id,
+            byteCount: files.reduce(0) { $0 &+ $1.object.byteCount },
+            transferredByteCount: loads.byteCounts.values.reduce(0, &+), warnings: warnings)
+        try await run.succeed(outcome) { metadata in
+            guard try RestorePlacement(staged, in: metadata)?.shares == placement.shares else {
+                throw PlacementChanged()
+            }
+            try merge(staged, into: &metadata)
+            for node in absent { metadata.setUnloadedTables(staged.tables.map(\.id), of: node, job: run.id) }
+            for node in metadata.members.filter({ $0.state == .left }).map(\.id) {
+                for job in metadata.missedRestores(of: node) { metadata.setUnloadedTables([], of: node, job: job) }
+            }
+            // A replica that lags behind would answer from its partly loaded staging table.
+            if !absent.isEmpty { metadata.fenceReplicas() }
+        }
+    }
+
+    /// - Throws: at the first conflict.
+    private func merge(_ staged: RestoredSchema, into metadata: inout ClusterMetadata) throws {
+        let datacenters: [String] = Topology(metadata, local: .none).datacenters
+        for keyspace in staged.schema.sortedKeyspaces where metadata.schema.keyspace(keyspace.name) == nil {
+            _ = try RestoredSchema.checkedReplication(of: keyspace, datacenters)
+        }
+        metadata.set(try staged.merged(into: metadata.schema, overwrites: run.request.overwrites))
+        metadata.access = try access(in: metadata).rules
+    }
+
+    private func access(in metadata: ClusterMetadata) throws -> RestoredAccess {
+        try RestoredAccess(
+            source.catalog.access, into: metadata.access, overwrites: run.request.overwrites, epoch: metadata.epoch &+ 1
+        )
+    }
+}

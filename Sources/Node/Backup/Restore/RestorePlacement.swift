@@ -1,0 +1,53 @@
+import Cluster
+import DataModel
+import Primitives
+import Storage
+
+/// Which node has to load which tokens of a restore, under one value of the metadata. A pure value.
+struct RestorePlacement {
+    /// Tokens by keyspace.
+    typealias Share = [String: TokenRanges]
+
+    private let keyspaces: [KeyspaceDefinition]
+    private let topology: Topology
+    private(set) var shares: [NodeID: Share] = [:]
+
+    /// Nil while replicas change: streaming does not see staging tables.
+    init?(_ staged: RestoredSchema, in metadata: ClusterMetadata) throws {
+        let keyspaces: [KeyspaceDefinition] = staged.schema.sortedKeyspaces.filter { !$0.tables.isEmpty }
+        guard metadata.changes.allSatisfy({ $0.kind == .replication }),
+            !keyspaces.contains(where: { metadata.isChangingReplication(of: $0.name) })
+        else { return nil }
+        self.keyspaces = keyspaces
+        self.topology = Topology(metadata, local: .none)
+        for keyspace in keyspaces {
+            for node in topology.owners.map(\.id) {
+                let tokens: TokenRanges = try topology.tokens(of: node, in: keyspace)
+                if !tokens.isEmpty { shares[node, default: [:]][keyspace.name] = tokens }
+            }
+        }
+    }
+
+    /// The replicas that lack some of their tokens, ascending.
+    func unloaded(after loaded: [NodeID: Share]) -> [NodeID] {
+        shares.filter { node, share in
+            share.contains { !$0.value.subtracting(loaded[node]?[$0.key] ?? TokenRanges.none).isEmpty }
+        }.keys.sorted()
+    }
+
+    /// - Throws: unless every token has a replica besides these.
+    func requireReplicas(without absent: [NodeID], name: (NodeID) -> String) throws {
+        for keyspace in keyspaces {
+            let placement: Placement = try topology.placement(
+                forKeyspace: keyspace.name, replication: keyspace.replication)
+            for replicas in placement.distinctSets.map(\.natural) where replicas.allSatisfy(absent.contains) {
+                if replicas.isEmpty {
+                    throw BackupError.invalid("The keyspace \(keyspace.name) has no replicas. Check its replication.")
+                }
+                throw BackupError.unavailable(
+                    "All replicas of a token range of \(keyspace.name) are down. Start or replace one of them: "
+                        + "\(replicas.map(name).joined(separator: ", ")).")
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+package import Cluster
+package import DataModel
+import Primitives
+
+/// What restores keep in the metadata, besides their jobs.
+///
+///     staged/JOB          count · (new table ID 16 · ID in the backup 16)* · schema      until the job ends
+///     unloaded/NODE/JOB   (table ID 16)*      published tables that the node lacks, until it has marked them
+extension ClusterMetadata {
+    /// The tables that storage must keep although the schema does not have them yet.
+    package func stagingTables() throws -> [TableDefinition] {
+        try stagingJobs.flatMap { try staged($0)?.tables.map(\.forStaging) ?? [] }
+    }
+
+    var stagingJobs: [UUID] { jobs(below: "staged/") }
+
+    func isStaged(_ job: UUID) -> Bool { backupRecords["staged/\(job)"] != nil }
+
+    func staged(_ job: UUID) throws -> RestoredSchema? {
+        guard let bytes = backupRecords["staged/\(job)"] else { return nil }
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        var staged: RestoredSchema = RestoredSchema()
+        for _ in 0..<(try reader.readLength()) {
+            let id: UUID = try reader.readTableID()
+            staged.sources[id] = try reader.readTableID()
+        }
+        let rest: [UInt8] = Array(bytes[reader.offset...])
+        staged.schema = try SchemaCodec.decode(rest.span.bytes)
+        return staged
+    }
+
+    mutating func stage(_ staged: RestoredSchema, for job: UUID) {
+        var writer: ByteWriter = ByteWriter()
+        writer.writeLength(staged.sources.count)
+        for table in staged.tables { writer.write(table.id.bytes + staged.source(of: table).bytes) }
+        backupRecords["staged/\(job)"] = writer.array() + SchemaCodec.encode(staged.schema)
+    }
+
+    mutating func unstage(_ job: UUID) { backupRecords["staged/\(job)"] = nil }
+
+    /// The restores that were published without a node.
+    func missedRestores(of node: NodeID) -> [UUID] { jobs(below: "unloaded/\(node)/") }
+
+    func unloadedTables(of node: NodeID, job: UUID) throws -> Set<UUID> {
+        let bytes: [UInt8] = backupRecords["unloaded/\(node)/\(job)"] ?? []
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        var tables: Set<UUID> = []
+        while !reader.isAtEnd { tables.insert(try reader.readTableID()) }
+        return tables
+    }
+
+    mutating func setUnloadedTables(_ tables: [UUID], of node: NodeID, job: UUID) {
+        backupRecords["unloaded/\(node)/\(job)"] = tables.isEmpty ? nil : tables.flatMap(\.bytes)
+    }
+
+    private func jobs(below folder: String) -> [UUID] {
+        backupRecords.keys.filter { $0.hasPrefix(folder) }.sorted().compactMap {
+            UUID(text: String($0.dropFirst(folder.count)))
+        }
+    }
+}
+
+extension TableDefinition {
+    /// Rows arrive in any order, so no tombstone is purged. A partly loaded table is not worth a snapshot.
+    var forStaging: TableDefinition {
+        var table: TableDefinition = self
+        table.options.tombstoneGC = ["mode": "disabled"]
+        table.options.allowAutoSnapshot = false
+        return table
+    }
+}
+
+extension ByteReader {
+    fileprivate mutating func readTableID() throws(DecodingError) -> UUID {
+        UUID(high: try readUInt64(), low: try readUInt64())
+    }
+}

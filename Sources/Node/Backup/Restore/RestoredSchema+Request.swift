@@ -1,0 +1,71 @@
+import Cluster
+import DataModel
+import Primitives
+
+/// Applies the names and the replication that a request asks for.
+extension RestoredSchema {
+    /// - Parameter catalog: limited to the scope of the request.
+    init(
+        _ catalog: BackupCatalog, for request: BackupRequest, in metadata: ClusterMetadata, makeID: () -> UUID
+    ) throws {
+        let names: [String] = (request.target ?? request.scope).names
+        guard names.count == request.scope.names.count else {
+            throw BackupError.invalid("The \(request.scope) cannot be restored as \(request.target ?? .cluster).")
+        }
+        self.init()
+        let datacenters: [String] = Topology(metadata, local: .none).datacenters
+        for var keyspace in catalog.schema.sortedKeyspaces {
+            keyspace.name = names.first ?? keyspace.name
+            if names.count == 2, let table = keyspace.sortedTables.first { keyspace.tables = [names[1]: table] }
+            try RestoredSchema.checkNames(of: keyspace)
+            let live: KeyspaceDefinition? = metadata.schema.keyspace(keyspace.name)
+            keyspace.replication = request.replication ?? live?.replication ?? keyspace.replication
+            if live == nil || request.replication != nil {
+                keyspace.replication = try RestoredSchema.checkedReplication(of: keyspace, datacenters)
+            }
+            if let live, live.replication != keyspace.replication {
+                throw BackupError.invalid(
+                    "The keyspace \(live.name) exists with another replication. Change it with ALTER KEYSPACE, or leave "
+                        + "out the option replication.")
+            }
+            try add(keyspace, live: live, makeID: makeID)
+        }
+    }
+
+    private static func checkNames(of keyspace: KeyspaceDefinition) throws {
+        if SchemaNames.localKeyspaces.union(ClusterMetadata.ownKeyspaces).contains(keyspace.name.lowercased()) {
+            throw BackupError.invalid("Nothing can be restored into the system keyspace \(keyspace.name).")
+        }
+        let tables: [(String, Int)] = keyspace.tables.keys.sorted().map { ($0, SchemaNames.maximumTableNameLength) }
+        for (name, limit) in [(keyspace.name, SchemaNames.maximumNameLength)] + tables {
+            guard SchemaNames.isValidName(name, upTo: limit) else {
+                throw BackupError.invalid("The name '\(name)' must have 1 to \(limit) letters, digits or underscores.")
+            }
+        }
+    }
+
+    /// The replication of a new keyspace in the form that the schema stores.
+    ///
+    /// - Throws: unless this cluster can store rows with it.
+    static func checkedReplication(of keyspace: KeyspaceDefinition, _ datacenters: [String]) throws -> [String: String]
+    {
+        func refusal(_ reason: String) -> BackupError {
+            .invalid("The replication of \(keyspace.name) \(reason). Choose one with the option replication = {...}.")
+        }
+        let strategy: ReplicationStrategy
+        do {
+            strategy = try ReplicationStrategy(keyspace.replication, datacenters: datacenters)
+        } catch { throw refusal("is invalid (\(error))") }
+        if strategy == .local || strategy.totalFactor == 0 { throw refusal("has no replicas") }
+        let options: [String: String] = strategy.options
+        if case .networkTopology(let factors) = strategy {
+            for name in factors.map(\.datacenter) where !datacenters.contains(name) {
+                throw refusal(
+                    "names the datacenter \(name), but this cluster has \(datacenters.joined(separator: ", "))")
+            }
+        } else if let name = keyspace.replication.keys.sorted().first(where: { options[$0] == nil }) {
+            throw refusal("has the unknown option \(name)")
+        }
+        return options
+    }
+}

@@ -1,0 +1,97 @@
+import Cluster
+import Coordination
+import DataModel
+import Primitives
+
+/// The keyspaces, types and tables that a restore creates, under their new names and IDs. A pure value.
+struct RestoredSchema: Sendable, Equatable {
+    var schema: Schema = Schema()
+    /// The ID of each table in the backup, by its new ID.
+    var sources: [UUID: UUID] = [:]
+
+    var tables: [TableDefinition] { schema.sortedKeyspaces.flatMap(\.sortedTables) }
+
+    func source(of table: TableDefinition) -> UUID { sources[table.id] ?? table.id }
+
+    /// Adds a keyspace of a backup.
+    ///
+    /// - Parameters:
+    ///   - saved: has its new name, and its tables under theirs as keys.
+    ///   - live: the keyspace of that name in the cluster.
+    mutating func add(_ saved: KeyspaceDefinition, live: KeyspaceDefinition?, makeID: () -> UUID) throws {
+        var keyspace: KeyspaceDefinition = saved
+        let staying: [TableDefinition] = live?.sortedTables.filter { saved.tables[$0.name] == nil } ?? []
+        var taken: Set<String> = Set(staying.flatMap { $0.indexes.map(\.index.name) })
+        for (name, source) in saved.tables.sorted(by: { $0.key < $1.key }) {
+            var columns: [ColumnDefinition] = source.columns
+            for (place, column) in columns.enumerated() {
+                for (position, index) in column.indexes.enumerated() {
+                    let isKept: Bool = name == source.name && !taken.contains(index.name)
+                    let chosen: String = isKept ? index.name : SchemaNames.freeName("\(name)_\(column.name)_idx", taken)
+                    columns[place].indexes[position].name = chosen
+                    taken.insert(chosen)
+                }
+            }
+            var table: TableDefinition = source.replacingColumns(columns)
+            table.name = name
+            table.id = makeID()
+            for hidden in TableOptions.hiddenExtensionNames { table.options.extensions[hidden] = nil }
+            table.options.extensions[TableOptions.restoredName] = []
+            keyspace.tables[name] = table
+            sources[table.id] = source.id
+        }
+        var single: Schema = Schema()
+        single.keyspaces[keyspace.name] = keyspace
+        // The encoding names the keyspace once, so decoding gives its new name to every table and nested type.
+        let encoded: [UInt8] = SchemaCodec.encode(single)
+        schema.keyspaces[keyspace.name] = try SchemaCodec.decode(encoded.span.bytes).keyspace(keyspace.name)
+    }
+
+    /// The cluster's schema with these tables. A keyspace that exists keeps its options and its other tables.
+    ///
+    /// - Throws: at the first conflict.
+    func merged(into live: Schema, overwrites: Bool) throws -> Schema {
+        var merged: Schema = live
+        for saved in schema.sortedKeyspaces {
+            guard var keyspace = live.keyspace(saved.name) else {
+                merged.keyspaces[saved.name] = saved
+                continue
+            }
+            if !overwrites, let table = saved.sortedTables.first(where: { keyspace.tables[$0.name] != nil }) {
+                throw BackupError.invalid(
+                    "The table \(saved.name).\(table.name) already exists. Restore it under another name with AS, or "
+                        + "replace it with overwrite = true.")
+            }
+            let adapted: KeyspaceDefinition = try RestoredSchema.adoptingTypes(of: keyspace, saved)
+            keyspace.types.merge(adapted.types) { $1 }
+            keyspace.tables.merge(adapted.tables) { $1 }
+            var names: Set<String> = []
+            for index in keyspace.sortedTables.flatMap(\.indexes).map(\.index) where !names.insert(index.name).inserted
+            {
+                throw BackupError.invalid(
+                    "The index \(saved.name).\(index.name) was created during the restore. Run the restore again.")
+            }
+            merged.keyspaces[saved.name] = keyspace
+        }
+        return merged
+    }
+
+    /// Uses the live version of each type, which may have gained fields as ALTER TYPE allows.
+    private static func adoptingTypes(
+        of live: KeyspaceDefinition, _ saved: KeyspaceDefinition
+    ) throws -> KeyspaceDefinition {
+        var adapted: KeyspaceDefinition = saved
+        for name in saved.typesInDependencyOrder.map(\.name) {
+            guard let old = adapted.types[name], let new = live.types[name], old != new else { continue }
+            let isInKey: Bool = saved.sortedTables.flatMap(\.partitionKey).contains { $0.type.refersToUserType(name) }
+            guard new.fieldNames.starts(with: old.fieldNames), new.fieldTypes.starts(with: old.fieldTypes), !isInKey
+            else {
+                throw BackupError.invalid(
+                    "The type \(live.name).\(name) differs from the one in the backup. Drop it, or restore into another "
+                        + "keyspace with AS.")
+            }
+            adapted = adapted.replacingUserType(new)
+        }
+        return adapted
+    }
+}

@@ -1,0 +1,158 @@
+import AntiEntropy
+import CQL
+import Cluster
+import DataModel
+import Driver
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Storage
+import Testing
+
+@testable import Backup
+@testable import NodeCore
+
+@Suite struct RestoreFaultTests {
+    @Test func aStagingTableIsInvisibleAndCancellingRemovesIt() throws {
+        try RestoringCluster.run(3) { test in
+            let (job, table) = try await test.beginSlowRestore()
+            #expect(try await test.select("SELECT id FROM system_schema.tables WHERE keyspace_name = 'k'").count == 1)
+            test.nodes[2].kill()
+            try await test.nodes[0].carryOut { try await $0.parts.backups.cancel(job) }
+            try await test.nodes.restart(2)
+            for index in 0..<3 {
+                #expect(try await !test.stores(table, at: index))
+                #expect(!test.nodes[index].machine.disk.files().contains { $0.contains("/import/") })
+            }
+            #expect(!test.nodes[0].machine.disk.files().contains { $0.contains("/snapshots/") })
+        }
+    }
+
+    @Test func aTableThatIsCreatedMeanwhileIsNotReplaced() throws {
+        try RestoringCluster.run(3) { test in
+            let (job, table) = try await test.beginSlowRestore()
+            try await test.write("CREATE TABLE k.copy (id int PRIMARY KEY)")
+            #expect(try await test.outcome(job).message.contains("k.copy already exists"))
+            try await test.nodes.wait(2)
+            #expect(try await !test.stores(table))
+        }
+    }
+
+    @Test func survivesItsDriverWhichHealsWhenItReturns() throws {
+        try RestoringCluster.run(3) { test in
+            let (job, _) = try await test.beginSlowRestore()
+            test.nodes[0].crash()
+            let outcome = try await test.outcome(job, at: 1)
+            #expect(outcome.failure == nil && outcome.warnings.count == 1)
+            // Self-healing needs both other replicas.
+            try await test.nodes.kill(2)
+            try await test.nodes.restart(0)
+            #expect(test.nodes[0].running?.parts.engine.health.incompleteTables == ["k.copy"])
+            let rows = try await test.rows("k.t")
+            try await test.expectEverywhere("k.copy", rows)
+            try await test.nodes.restart(2)
+            try await test.nodes.wait(15)
+            #expect(test.nodes[0].running?.parts.metadata.current?.missedRestores(of: try test.nodes.id(0)) == [])
+            try await test.nodes.kill(1, 2)
+            #expect(try await test.rows("k.copy") == rows)
+        }
+    }
+
+    @Test func stagingTablesSurviveAPowerFailure() throws {
+        try RestoringCluster.run(3) { test in
+            let (job, table) = try await test.beginSlowRestore()
+            test.objects.faults.isUnreachable = true
+            for index in 0..<3 { test.nodes[index].crash() }
+            try await test.nodes.restart(0, 1, 2)
+            #expect(try await test.stores(table))
+            test.objects.faults.isUnreachable = false
+            try #require(try await test.outcome(job).failure == nil)
+            try await test.expectEverywhere("k.copy", test.rows("k.t"))
+        }
+    }
+
+    @Test(arguments: [true, false]) func followsARingChange(joins: Bool) throws {
+        try RestoringCluster.run(4, running: 3, factor: 2) { test in
+            let rows = try await test.rows("k.t")
+            let (job, _) = try await test.beginSlowRestore()
+            if joins {
+                try await test.nodes[3].start()
+            } else {
+                _ = try await test.nodes.ring(at: 2) { try await $0.end(of: try await $0.decommission(isForced: true)) }
+                test.nodes[2].kill()
+            }
+            #expect(try test.nodes[0].running?.parts.backups.job(job).hasEnded == false)
+            let outcome = try await test.outcome(job)
+            #expect(outcome.failure == nil && outcome.warnings.isEmpty)
+            try await test.expectEverywhere("k.copy", rows)
+        }
+    }
+
+    @Test func failsWhileARangeHasNoLiveReplica() throws {
+        try RestoringCluster.run(3, factor: 1) { test in
+            try await test.backUp()
+            try await test.nodes.kill(2)
+            let outcome = try await test.restore(RestoringCluster.table) { $0.target = RestoringCluster.copy }
+            #expect(outcome.message.contains("All replicas of a token range of k are down"))
+        }
+    }
+
+    @Test func aCopyThatHasLostItsTombstonesIsLeftOut() throws {
+        try RestoringCluster.run(3) { test in
+            try await test.write("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}")
+            let id = try #require(test.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            try await test.flush()
+            for index in 1...2 { try await test.nodes[index].carryOut { try await $0.parts.engine.compact(table: id) } }
+            try await test.backUp()
+            try #require(try test.files(of: 0).count == 2)
+            let tombstones = try test.files(of: 0)[0]
+            test.bucket.corrupt(tombstones)
+            let outcome = try await test.restore(RestoringCluster.table) { $0.target = RestoringCluster.copy }
+            #expect(outcome.warnings.count == 1 && outcome.warnings[0].contains(tombstones))
+            let rows = try await test.rows("k.t")
+            try await test.expectEverywhere("k.copy", rows)
+
+            let missing = try test.files(of: 1)[0]
+            test.bucket.remove(missing)
+            let failed = try await test.restore(RestoringCluster.table) { $0.overwrites = true }
+            #expect(failed.failure?.kind == .corrupt && failed.message.contains(missing))
+            #expect(try await test.rows("k.t") == rows)
+        }
+    }
+
+    @Test func keepsTombstonesUntilAllCopiesAreLoaded() throws {
+        try RestoringCluster.run(3) { test in
+            try await test.write("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}")
+            // The copies are loaded in the order of their nodes' IDs.
+            let order = try (0..<3).sorted { try test.nodes.id($0) < test.nodes.id($1) }
+            try await test.nodes.kill(order[2])
+            try await test.nodes.query("DELETE FROM k.t WHERE id = 5", at: order[0], .quorum)
+            try await test.nodes.restart(order[2])
+            let (job, table) = try await test.beginSlowRestore()
+            while try test.nodes[0].running?.parts.backups.job(job).hasEnded == false {
+                try await test.nodes[0].carryOut { try await $0.parts.engine.compact(table: table) }
+                try await test.nodes.wait(1)
+            }
+            try await test.expectEverywhere("k.copy", test.rows("k.t", at: order[0]))
+        }
+    }
+
+    @Test func rejectsAnSSTableThatWasCorruptBeforeItsUpload() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            try await test.backUp()
+            let key = try test.files(of: 0)[1]
+            test.bucket.corrupt(key, at: 10)
+            try await test.nodes[0].carryOut { node in
+                let path = node.parts.engine.options.dataDirectory + "/download.sst"
+                try await node.parts.host.disk.open(path, .create).write(test.bucket[key] ?? [], at: 0)
+                let id = try #require(node.parts.metadata.current?.schema.table("k", "t")).id
+                let ingest = try #require(try await TableIngest.begin(id, in: node.parts.engine))
+                let error = await #expect(throws: StorageError.self) {
+                    try await ingest.restore(path, visible: .minimum ... .maximum, wanted: .all)
+                }
+                #expect(error?.description.contains("checksum of a block") == true)
+            }
+        }
+    }
+}
