@@ -72,7 +72,7 @@ let groups: [String: [String]] = [
     "Distributed": ["Coordination", "AntiEntropy"],
     "Execution": ["Query", "TableFiles"],
     "Node": ["Administration", "Backup", "NodeCore", "NativeTransport", "AdminService", "Server", "EndToEnd"],
-    "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "SimulatedHost"],
+    "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "SimulatedHost"],
     "Libraries": ["Driver", "MartletClient", "MartletEmbedded"],
     "Tools": ["Shell", "Bench", "Nodetool", "DevelopmentCluster", "martlet"],
     "Testing": ["Simulation", "ReferenceModel", "Differential", "Oracle", "martlet-simulate"],
@@ -106,6 +106,7 @@ let cLibraries: [Target] = [
     .target(name: "CChecksums", path: "Sources/C/CChecksums"),
     .target(name: "CVectors", path: "Sources/C/CVectors"),
     .target(name: "CSystemCalls", path: "Sources/C/CSystemCalls"),
+    .target(name: "CCurl", path: "Sources/C/CCurl"),
     .target(name: "CWebAssets", path: "Sources/C/CWebAssets", exclude: ["Pages"]),
     .systemLibrary(name: "CPrefetch", path: "Sources/C/CPrefetch"),
     .systemLibrary(name: "CLZ4", path: "Sources/C/CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
@@ -191,6 +192,8 @@ let layers: [Target] = [
             + security),
     // bcrypt, apart from it because only nodes ask for passwords.
     layer("PasswordHost", imports: ["SystemHost", "Environment", "CCrypt"]),
+    // S3 through libcurl, which is loaded at its first use.
+    layer("S3Host", imports: ["SystemHost", "Environment", "Primitives", "CCurl"]),
     // The driver with the operating system below it: what other packages import.
     layer(
         "MartletClient",
@@ -233,7 +236,7 @@ let layers: [Target] = [
         "martlet",
         imports: [
             "SystemHost", "TLSHost", "PasswordHost", "Server", "NodeCore", "Driver", "Bench", "Shell", "Nodetool",
-            "DevelopmentCluster", "TableFiles",
+            "DevelopmentCluster", "TableFiles", "S3Host",
             "YAML", "Environment", "Primitives", arguments, logging,
         ]
     ),
@@ -325,6 +328,7 @@ let testTargets: [Target] = [
             "DataModel", "Primitives",
         ] + security,
         excluding: ["Resources"]),
+    tests("S3HostTests", imports: ["S3Host", "Backup", "SystemHost", "SimulatedHost", "Environment", "Primitives"]),
     tests("PasswordHostTests", imports: ["PasswordHost", "Environment"]),
     tests(
         "SimulationTests",

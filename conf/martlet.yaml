@@ -404,6 +404,36 @@ incremental_backups: false
 # The s3:// and file:/// locations at or below which BACKUP and RESTORE may work, as a list; empty for none.
 backup_destinations: ''
 
+# The URL of an S3-compatible server; empty for AWS_ENDPOINT_URL, the profile, or Amazon S3.
+backup_s3_endpoint: ''
+
+# The region of the buckets; empty for AWS_REGION, the profile, or us-east-1.
+backup_s3_region: ''
+
+# The S3 access key ID; empty for AWS_ACCESS_KEY_ID or the profile.
+backup_s3_access_key_id: ''
+
+# The secret key of backup_s3_access_key_id.
+backup_s3_secret_access_key: ''
+
+# The session token of backup_s3_access_key_id, if the key is temporary.
+backup_s3_session_token: ''
+
+# An AWS credentials file; empty for AWS_SHARED_CREDENTIALS_FILE or ~/.aws/credentials.
+backup_s3_credentials_file: ''
+
+# The profile in the AWS credentials and config files; empty for AWS_PROFILE or default.
+backup_s3_profile: ''
+
+# Whether the bucket is in the path or the host name (virtual); auto is path with an endpoint.
+backup_s3_addressing_style: auto
+
+# The PEM file with the S3 server's CA; empty for AWS_CA_BUNDLE, the profile, or the system's.
+backup_s3_ca_file: ''
+
+# The checksum with which the S3 server verifies uploads: crc32c, or md5 for older servers.
+backup_s3_checksum: crc32c
+
 # The limit on hard links created per second for snapshots, 0 to 1000000; 0 for no limit.
 snapshot_links_per_second: 0
 

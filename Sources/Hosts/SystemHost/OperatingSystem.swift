@@ -21,9 +21,10 @@ package final class OperatingSystem: Sendable {
     ///     each shard writes meanwhile, which waits for the disk.
     ///   - securing: what encrypts streams; without it none can be.
     ///   - passwords: what works out the hashes of passwords; without it nobody can be asked for one.
+    ///   - objects: makes the S3 service; without it backups go only to folders.
     package init(
         loopCount: Int, diskThreadCount: Int? = nil, securing: (any ChannelSecuring)? = nil,
-        passwords: (any PasswordHashing)? = nil
+        passwords: (any PasswordHashing)? = nil, objects: ((any TimeSource, any Entropy) -> any ObjectService)? = nil
     ) {
         let diskThreadCount: Int = diskThreadCount ?? 12 + 6 * loopCount
         require(loopCount > 0 && diskThreadCount > 0, "a host has at least one loop and one disk thread")
@@ -34,10 +35,11 @@ package final class OperatingSystem: Sendable {
         self.group = group
         self.threads = BlockingThreads(limit: diskThreadCount)
         self.disk = SystemDisk(threads: threads)
+        let (time, entropy): (SystemTime, SystemEntropy) = (SystemTime(), SystemEntropy())
         self.host = Host(
-            time: SystemTime(), entropy: SystemEntropy(), disk: disk,
+            time: time, entropy: entropy, disk: disk,
             network: SystemNetwork(group: group, loops: loops, threads: threads, securing: securing),
-            background: SystemBackground(), loops: loops, passwords: passwords)
+            background: SystemBackground(), loops: loops, passwords: passwords, objects: objects?(time, entropy))
     }
 
     /// Closes all connections, ends all threads and lets go of all folders. Nothing of the host may be used afterwards.

@@ -3,6 +3,7 @@ import Environment
 import Logging
 import NodeCore
 import PasswordHost
+import S3Host
 import Server
 import SystemHost
 import TLSHost
@@ -59,7 +60,8 @@ struct NodeCommand: AsyncParsableCommand {
         let wanted: Int = configuration.integer("shards")
         let system = OperatingSystem(
             loopCount: wanted > 0 ? wanted : ProcessResources.processorCount, securing: TLSSecuring(),
-            passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.processorCount / 4)))
+            passwords: SystemPasswordHashing(threadCount: max(1, ProcessResources.processorCount / 4)),
+            objects: { S3Service(variables: EnvironmentVariables.all, time: $0, entropy: $1) })
         let logs = NodeLog(levels: levels, time: system.host.time, write: write)
         let life = NodeLife(logs.logger("node"), system.host)
         for notice in notices { logs.logger("node").warning("\(notice)") }

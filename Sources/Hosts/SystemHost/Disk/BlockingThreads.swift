@@ -10,6 +10,8 @@ import Glibc
 package final class BlockingThreads: @unchecked Sendable {
     package enum Purpose: Sendable {
         case blockingCalls
+        /// Network transfers of backups, which may block for minutes.
+        case transfers
         /// Work that keeps a processor busy, and may wait for everything else.
         case patientWork
     }
@@ -111,6 +113,7 @@ package final class BlockingThreads: @unchecked Sendable {
                 let threads: BlockingThreads = Unmanaged<BlockingThreads>.fromOpaque(context).takeRetainedValue()
                 switch threads.purpose {
                 case .blockingCalls: martlet_name_thread("martlet-disk")
+                case .transfers: martlet_name_thread("martlet-s3")
                 case .patientWork:
                     martlet_name_thread("martlet-patient")
                     martlet_lower_priority()

@@ -52,8 +52,9 @@ package struct NodeConfiguration: Sendable {
     /// - Throws: a sentence when the setting takes one.
     package mutating func set(_ name: String, list: [String]) throws(ConfigurationError) {
         if list.count > 1, Settings.named(name) != nil, !Settings.takingSeveral.contains(name) {
-            throw ConfigurationError(
-                "The setting \(name) takes one value, and the file has \(list.count): \(list.joined(separator: ", ")).")
+            let given: String = list.joined(separator: ", ")
+            let quoted: String = Settings.isSecret(name, value: given) ? "" : ": " + given
+            throw ConfigurationError("The setting \(name) takes one value, and the file has \(list.count)\(quoted).")
         }
         try set(name, list.joined(separator: ","))
     }
@@ -75,7 +76,7 @@ package struct NodeConfiguration: Sendable {
     /// All settings with their values, as `system_views.settings` shows them: without passwords.
     package var shown: [String: String] {
         var shown: [String: String] = values
-        if !text("initial_password").isEmpty { shown["initial_password"] = "*******" }
+        for (name, value) in values where Settings.isSecret(name, value: value) { shown[name] = "*******" }
         return shown
     }
 

@@ -2,7 +2,7 @@ import Primitives
 
 /// All keys that the configuration has. `conf/martlet.yaml` documents each; a test holds the two together.
 package enum Settings {
-    package static let all: [Setting] = node + access + audit
+    package static let all: [Setting] = node + s3 + access + audit
 
     private static let node: [Setting] = [
         Setting(
@@ -324,6 +324,16 @@ package enum Settings {
     ]
 
     package static func named(_ name: String) -> Setting? { all.first { $0.name == name } }
+
+    /// Whether a value must not appear in errors, virtual tables or admin responses.
+    static func isSecret(_ name: String, value: String) -> Bool {
+        switch name {
+        case "initial_password", "backup_s3_access_key_id", "backup_s3_secret_access_key", "backup_s3_session_token":
+            !value.isEmpty
+        case "backup_s3_endpoint": value.contains("@") || value.contains("?")
+        default: false
+        }
+    }
 
     /// Settings whose text has several values, with commas between.
     static let takingSeveral: Set<String> = auditTakingSeveral.union([

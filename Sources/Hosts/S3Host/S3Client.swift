@@ -1,0 +1,98 @@
+import Environment
+import Synchronization
+import SystemHost
+
+/// Signs, sends and retries the requests for one bucket.
+struct S3Client: Sendable {
+    private static let attemptLimit: Int = 5
+    private static let firstBackoffMilliseconds: UInt64 = 200
+    private static let reasonByteLimit: Int = 600
+
+    let service: S3Service
+    let library: CurlLibrary
+    let configuration: S3Configuration
+    let endpoint: S3Endpoint
+
+    /// - Parameter decode: runs on the transfer's thread, and can reject the response.
+    func send<Value: Sendable>(
+        _ request: S3Request, decode: @escaping @Sendable (S3Response) throws(AttemptFailure) -> Value
+    ) async throws(ObjectStoreError) -> Value {
+        let cancellation: HTTPTransfer.Cancellation = HTTPTransfer.Cancellation()
+        var attemptCount: Int = 0
+        while !Task.isCancelled {
+            let result: Result<Value, AttemptFailure> = await withTaskCancellationHandler {
+                await service.threads.run {
+                    Result { () throws(AttemptFailure) in try decode(try attempt(request, cancellation)) }
+                }
+            } onCancel: {
+                cancellation.isRequested.store(true, ordering: .relaxed)
+            }
+            attemptCount += 1
+            switch result {
+            case .success(let value): return value
+            case .failure(let failure) where failure.kind == .permanent || attemptCount == Self.attemptLimit:
+                throw Task.isCancelled ? .cancelled : error(failure, of: request)
+            case .failure:
+                let backoff: UInt64 = Self.firstBackoffMilliseconds << (attemptCount - 1)
+                let jitter: UInt64 = service.entropy.next() % backoff
+                do { try await service.time.sleep(for: .milliseconds(backoff + jitter)) } catch { throw .cancelled }
+            }
+        }
+        throw .cancelled
+    }
+
+    /// Makes one attempt, even in a cancelled task, and ignores its outcome.
+    func sendOnce(_ request: S3Request) async {
+        await service.threads.run { _ = try? attempt(request, HTTPTransfer.Cancellation()) }
+    }
+
+    /// Uploads an object or a part, with a checksum that the server verifies.
+    func put(
+        _ key: String, _ bytes: [UInt8], query: [String: String] = [:]
+    ) async throws(ObjectStoreError) -> (entityTag: String, checksum: String) {
+        let checksum: String = await service.threads.run { configuration.checksum.value(of: bytes) }
+        let request: S3Request = S3Request(
+            method: "PUT", key: key, query: query, headers: [configuration.checksum.header: checksum],
+            body: .payload(bytes))
+        return try await send(request) { (response) throws(AttemptFailure) in
+            guard let tag = response.http.headers["etag"] else { throw S3Response.malformed(lacking: "ETag") }
+            return (tag, checksum)
+        }
+    }
+
+    func error(_ failure: AttemptFailure, of request: S3Request) -> ObjectStoreError {
+        let reason: [UInt8] = failure.reason.utf8.prefix(Self.reasonByteLimit).map { max($0, UInt8(ascii: " ")) }
+        let text: String =
+            "\(request.key == nil ? "Listing" : request.method) s3://\(endpoint.bucket)/"
+            + "\(request.key ?? request.query["prefix"] ?? "") at \(endpoint.origin) failed. "
+            + String(decoding: reason, as: UTF8.self)
+        return failure.kind == .transient ? .unavailable(text) : .refused(text)
+    }
+
+    /// Blocks.
+    private func attempt(
+        _ request: S3Request, _ cancellation: HTTPTransfer.Cancellation
+    ) throws(AttemptFailure) -> S3Response {
+        let path: String = try endpoint.path(of: request.key)
+        let credentials: S3Credentials
+        do { credentials = try configuration.credentials() } catch { throw AttemptFailure(.credentials, "\(error)") }
+        var request: S3Request = request
+        // libcurl would declare a body as a form.
+        if request.body != nil { request.headers["content-type"] = "application/octet-stream" }
+        let signature: SignatureV4 = SignatureV4(
+            credentials: credentials, region: endpoint.region, wallSeconds: service.time.wallSeconds)
+        var headers: [String: String] = signature.headers(for: request, host: endpoint.host, path: path)
+        headers["user-agent"] = "martlet"
+        let transfer: HTTPTransfer = HTTPTransfer(
+            method: request.method,
+            url: endpoint.origin + path + (request.query.isEmpty ? "" : "?" + request.canonicalQuery),
+            headers: headers, body: request.body?.bytes, responseByteLimit: request.responseByteLimit,
+            stallTimeout: request.stallTimeout, caFile: endpoint.caFile, bypassesProxy: endpoint.isLoopback)
+        let response: HTTPTransfer.Response = try library.perform(transfer, cancellation, time: service.time)
+        do {
+            return try S3Response(response, to: request)
+        } catch {
+            throw AttemptFailure(error.kind, credentials.redacted(error.reason))
+        }
+    }
+}
