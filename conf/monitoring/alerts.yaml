@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: 'The schedule {{ $labels.schedule }} has had no successful backup for {{ $value | humanizeDuration }}.'
           runbook: docs/operating/monitoring.md#backups-are-failing
+      - alert: MartletArchiveLagging
+        expr: martlet_backup_archive_lag_seconds > 2 * martlet_backup_archive_interval_seconds
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has archived nothing for the schedule {{ $labels.schedule }} for {{ $value | humanizeDuration }}.'
+          runbook: docs/operating/monitoring.md#backups-are-failing
       - alert: MartletBackupJobFailed
         expr: max without (instance) (increase(martlet_backup_failed_jobs_total[1h])) > 0
         labels: {severity: warning}

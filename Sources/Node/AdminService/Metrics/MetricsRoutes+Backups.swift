@@ -27,5 +27,16 @@ extension MetricsRoutes {
         for schedule in schedules {
             writer.sample(MetricsWriter.Labels(["schedule": schedule.name]), seconds(schedule.everyMicroseconds))
         }
+        let archives: [ArchiveStatus] = await service.archiveStatuses()
+        writer.family(
+            "martlet_backup_archive_lag_seconds", .gauge,
+            "The age of the newest time that this node has archived for a continuous schedule.")
+        for archive in archives {
+            writer.sample(MetricsWriter.Labels(["schedule": archive.schedule]), seconds(archive.lagMicroseconds))
+        }
+        writer.family("martlet_backup_archive_interval_seconds", .gauge, "A continuous schedule's archive_interval.")
+        for archive in archives {
+            writer.sample(MetricsWriter.Labels(["schedule": archive.schedule]), seconds(archive.intervalMicroseconds))
+        }
     }
 }

@@ -47,6 +47,15 @@ package struct BackupRows: Sendable {
                 "message": .text(backup.warnings.joined(separator: " ")),
             ])
         }
+        for span in listing.spans {
+            let cluster: String? = listing.backups.first { $0.clusterID == span.clusterID }?.clusterName
+            rows.append([
+                "kind": .text(span.gap == nil ? "restorable" : "gap"), "cluster": cluster.map(ViewValue.text),
+                "scope": .text(span.scope.description), "schedule": .text(span.schedule),
+                "started": Self.time(span.fromMicroseconds), "ended": Self.time(span.toMicroseconds),
+                "message": .text(span.gap ?? ""),
+            ])
+        }
         for (_, reason) in listing.unreadable { rows.append(["kind": .text("corrupt"), "message": .text(reason)]) }
     }
 
