@@ -69,7 +69,7 @@ enum StatementKind: CaseIterable {
         case .revokePermissions: self = .revokePermissions
         case .listPermissions: self = .listPermissions
         case .select, .insert, .insertJSON, .update, .delete, .batch, .truncate, .use, .describe, .explain,
-            .createKeyspace,
+            .backup, .createKeyspace,
             .alterKeyspace, .dropKeyspace, .createTable, .copyTable, .alterTable, .dropTable, .createType, .alterType,
             .dropType, .createIndex, .dropIndex, .createView, .alterView, .dropView, .createFunction, .dropFunction,
             .createAggregate, .dropAggregate, .createTrigger, .dropTrigger:

@@ -145,12 +145,19 @@ import Testing
     @Test func aBackupIsSentOnceEvenIfMarkedIdempotent() throws {
         let cluster: FakeCluster = try FakeCluster(3)
         let text: String = "BACKUP CLUSTER TO 'u'"
-        cluster.state.withLock { $0.answer = { _, request in request.text == text ? .hangUp : nil } }
+        let count: Mutex<Int> = Mutex(0)
+        cluster.state.withLock { state in
+            state.answer = { _, request in
+                guard request.text == text else { return nil }
+                count.withLock { $0 += 1 }
+                return .hangUp
+            }
+        }
         try cluster.run { host in
             let session = try await connect(cluster, host)
             await #expect(throws: ClientError.self) { _ = try await session.query(text, isIdempotent: true) }
         }
-        #expect(cluster.answerers(text).count == 1)
+        #expect(count.withLock { $0 } == 1)
     }
 
     @Test func aKeyspaceIsEnteredOnEveryConnection() throws {

@@ -131,6 +131,15 @@ enum StatementExample: String, CaseIterable {
         #expect(start.allSatisfy { page.contains($0) } || page.contains("LIST <permissions>"))
     }
 
+    @Test(arguments: [
+        ("SHOW ", "BACKUPS"), ("SHOW BACKUP ", "JOBS"), ("CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'u' WITH ", "every"),
+    ])
+    func backupStatementsAreCompleted(text: String, word: String) {
+        var keywords: [String] = []
+        if case .keywords(let words) = Completion(text: text).subject { keywords = words }
+        #expect(keywords.contains(word))
+    }
+
     @Test func everyCommandHasHelp() {
         #expect(ClientCommand.words.filter { HelpText.text($0) == nil } == [])
     }
