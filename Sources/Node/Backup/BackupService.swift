@@ -37,7 +37,8 @@ package final class BackupService: Sendable {
             guard let id = UUID(body.span.bytes) else { throw Refusal(code: 1, reason: "the job ID is malformed") }
             return supervisor.progress(of: id).bytes
         }
-        let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [context] in
+        let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [self] in
+            await archiver.beginUploads()
             await ArchiveGapWatch.run(context)
         }
         let work: any BackgroundWork = host.background.run("supervise backup jobs", on: host.loops[0]) { [context] in

@@ -28,6 +28,7 @@ package final class Archiver: @unchecked Sendable {
     private var finishing: [ArchiveWriter] = []
     private var followed: ClusterMetadata?
     private var stoppedAt: [UUID: Int64] = [:]
+    private var isUploading: Bool = false
     private var isStopped: Bool = false
 
     /// - Parameter directory: that of the node's metadata.
@@ -45,6 +46,14 @@ package final class Archiver: @unchecked Sendable {
     /// To be called with each value of the metadata, before the node acts by it.
     package func follow(_ metadata: ClusterMetadata) async {
         await exclusively { await self.apply(metadata) }
+    }
+
+    /// To be called once the node has compared its clock with the others: a wrong one would make a log claim the future.
+    func beginUploads() async {
+        await exclusively { [self] in
+            isUploading = true
+            for writer in writers { writer.start() }
+        }
     }
 
     package func statuses() async -> [ArchiveStatus] {
@@ -93,12 +102,12 @@ package final class Archiver: @unchecked Sendable {
         (followed, stoppedAt) = (metadata, [:])
         for writer in isUnchanged ? added : writers + finishing { writer.follow(metadata) }
         if !added.isEmpty { await installTaps() }
-        for writer in added { writer.start() }
+        for writer in added where isUploading { writer.start() }
         for writer in dropped { retire(writer) }
     }
 
     private func makeWriter(_ schedule: BackupSchedule, _ metadata: ClusterMetadata) -> ArchiveWriter {
-        var origin: ArchiveLog.Origin = followed == nil ? .restarted : .scheduled
+        var origin: ArchiveLog.Origin = isUploading ? .scheduled : .restarted
         var start: Int64 = context.now
         if let end = stoppedAt[schedule.archiveID], end <= start + ArchiveLog.clockToleranceMicroseconds / 2 {
             (origin, start) = (.continued, end)
