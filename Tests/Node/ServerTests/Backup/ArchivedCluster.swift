@@ -1,0 +1,121 @@
+import CQL
+import DataModel
+import Driver
+import Environment
+import Primitives
+import SimulatedHost
+import Simulation
+import Synchronization
+import Testing
+
+@testable import Backup
+@testable import NodeCore
+
+/// Whole nodes with a continuous schedule, whose first backup has the rows 0 to 9 of `k.t`.
+struct ArchivedCluster: Sendable {
+    let nodes: OperatedCluster
+    let url: BackupURL
+
+    static func run(
+        nodeCount: Int = 1, running: Int? = nil, factor: Int? = nil, scope: BackupScope = .keyspace("k"),
+        everySeconds: Int64 = 86_400, _ body: @escaping @Sendable (ArchivedCluster) async throws -> Void
+    ) throws {
+        try OperatedCluster.run(
+            Array(repeating: "east", count: nodeCount), running: running, replication: "\(factor ?? nodeCount)",
+            settings: ["backup_destinations": "s3://bucket"], shardCount: 2
+        ) { nodes in
+            let cluster = ArchivedCluster(nodes: nodes, url: try BackupURL("s3://bucket"))
+            try await nodes.query(
+                "CREATE KEYSPACE copies WITH replication = \(OperatedCluster.options("\(factor ?? nodeCount)"))")
+            try await cluster.insert(0..<10)
+            try await cluster.service { service in
+                var schedule = BackupSchedule(
+                    name: "s", scope: scope, destination: cluster.url, everyMicroseconds: everySeconds * 1_000_000)
+                schedule.isContinuous = true
+                schedule.retentionMicroseconds = schedule.everyMicroseconds
+                try await service.create(schedule, ifNotExists: false)
+            }
+            try await nodes.wait(6)
+            try await body(cluster)
+        }
+    }
+
+    var objects: SimulatedObjects { nodes.cluster.world.objects }
+    var bucket: SimulatedBucket { objects["bucket"] }
+
+    func service<Value: Sendable>(_ body: @escaping @Sendable (BackupService) async throws -> Value) async throws
+        -> Value
+    {
+        try await nodes[0].carryOut { try await body($0.parts.backups) }
+    }
+
+    func insert(_ ids: Range<Int>, into table: String = "k.t") async throws {
+        for id in ids { try await nodes.query("INSERT INTO \(table) (id, v) VALUES (\(id), 1)", at: 0, .quorum) }
+    }
+
+    /// A time between the statements before and after the call.
+    func mark() async throws -> Int64 {
+        try await nodes.cluster.clients.sleep(for: .milliseconds(5))
+        let now = nodes[0].machine.host.time.wallMicroseconds
+        try await nodes.cluster.clients.sleep(for: .milliseconds(5))
+        return now
+    }
+
+    @discardableResult
+    func perform(_ request: BackupRequest) async throws -> BackupJob {
+        let job = try await service { try await $0.wait(for: try await $0.submit(request)) }
+        if let failure = job.outcome.failure { throw failure }
+        return job
+    }
+
+    /// Restores a table of `k` as `copy`.
+    @discardableResult
+    func restore(_ table: String = "t", asOf time: Int64, into keyspace: String = "copies") async throws -> BackupJob {
+        var request = BackupRequest(.restore, url, scope: .table(keyspace: "k", name: table))
+        request.target = .table(keyspace: keyspace, name: "copy")
+        request.asOfMicroseconds = time
+        request.overwrites = true
+        return try await perform(request)
+    }
+
+    /// The values of an integer column at a time, ascending.
+    func values(_ column: String = "id", of table: String = "t", asOf time: Int64) async throws -> [Int] {
+        try await restore(table, asOf: time)
+        let client = try await nodes.cluster.clients.connect(to: nodes[0])
+        defer { client.close() }
+        let result = try await client.query(
+            "SELECT \(column) FROM copies.copy", options: QueryOptions(consistency: .quorum))
+        return result.rows.compactMap { $0.bytes(at: 0)?.reduce(0) { $0 << 8 | Int($1) } }.sorted()
+    }
+
+    /// Why a time cannot be restored.
+    func refusal(_ table: String = "t", asOf time: Int64) async -> String {
+        do { try await restore(table, asOf: time) } catch { return "\(error)" }
+        return "It was restored."
+    }
+
+    func spans() async throws -> [ArchiveSpan] { try await service { try await $0.list(url).spans } }
+
+    func backups() async throws -> [BackupManifest] { try await service { try await $0.list(url).backups } }
+
+    func status() async throws -> ArchiveStatus { try #require(try await service { await $0.archiveStatuses().first }) }
+
+    func plan(_ scope: BackupScope, asOf time: Int64) async throws -> ArchivePlan {
+        try await nodes[0].carryOut { node in
+            let repository = try await BackupDestinations(allowed: [url], s3Settings: [:], host: node.parts.host).open(
+                url)
+            return try await ArchivePlan.make(repository, scope: scope, asOfMicroseconds: time, backup: nil)
+        }
+    }
+
+    func limitBuffer(to byteCount: Int) async throws {
+        try await service { service in
+            for buffer in service.archiver.buffers { buffer.byteLimit.store(byteCount, ordering: .relaxed) }
+        }
+    }
+
+    func keys(of node: Int, _ suffix: String) throws -> [String] {
+        let id = "\(try nodes.id(node))"
+        return bucket.keys.filter { $0.hasPrefix("archive/") && $0.contains(id) && $0.hasSuffix(suffix) }
+    }
+}
