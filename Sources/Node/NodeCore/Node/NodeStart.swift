@@ -43,6 +43,7 @@ struct NodeStart {
 
     /// - Parameter admin: is told when the node has started.
     func run(_ admin: any NodeManagement, _ makeTransport: ClientTransport.Factory) async throws -> Node {
+        admin.stalls.watch(host, log)
         do {
             return try await start(admin, makeTransport)
         } catch {
@@ -53,7 +54,6 @@ struct NodeStart {
 
     private func start(_ admin: any NodeManagement, _ makeTransport: ClientTransport.Factory) async throws -> Node {
         let folder: String = configuration.dataDirectory
-        admin.stalls.watch(host, log)
         announce(folder)
         let access: AccessOptions = try configuration.access()
         let ports = PortSecurity(configuration, host, log, admin.certificates)
