@@ -121,6 +121,35 @@ import Testing
         }
     }
 
+    @Test func leavesOutTheStaleRowsOfAFormerOwner() throws {
+        try RestoringCluster.run(2, running: 1, factor: 1) { test in
+            try await test.write("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}")
+            try await test.nodes[1].start()
+            try await test.nodes.settle()
+            for id in 0..<24 { try await test.write("DELETE FROM k.t WHERE id = \(id)") }
+            let id = try #require(test.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            try await test.flush()
+            try await test.nodes[1].carryOut { try await $0.parts.engine.compact(table: id) }
+            try await test.backUp()
+            let outcome = try await test.restore(.keyspace("k")) {
+                ($0.target, $0.replication) = (.keyspace("other"), ["class": "EverywhereStrategy"])
+            }
+            try #require(outcome.failure == nil)
+            try await test.expectEverywhere("other.t", [])
+        }
+    }
+
+    @Test func aPublishedTableUsesTheCommitLog() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            try await test.backUp()
+            try #require(try await test.restore(.cluster) { $0.overwrites = true }.failure == nil)
+            try await test.write("INSERT INTO k.t (id, c, v) VALUES (99, 0, 9)")
+            test.nodes[0].kill()
+            try await test.nodes.restart(0)
+            #expect(try await test.select("SELECT v FROM k.t WHERE id = 99") == [["9"]])
+        }
+    }
+
     @Test func keepsTombstonesUntilAllCopiesAreLoaded() throws {
         try RestoringCluster.run(3) { test in
             try await test.write("ALTER TABLE k.t WITH tombstone_gc = {'mode': 'immediate'}")

@@ -173,9 +173,13 @@ import Testing
                 ($0.asOfMicroseconds, $0.overwrites) = (after, true)
             }
             #expect(again.failure?.kind == .invalid)
+            let outcome = try await test.restore(.keyspace("k")) {
+                ($0.asOfMicroseconds, $0.target) = (before, .keyspace("other"))
+            }
+            try #require(outcome.failure == nil)
             test.nodes[1].crash()
             try await test.nodes.restart(1)
-            try await test.expectEverywhere("k.t", rows)
+            try await test.expectEverywhere("other.t", rows)
             #expect(try await test.select("SELECT id FROM k.t WHERE v = 77").count == 10)
         }
     }
