@@ -41,13 +41,13 @@ import Testing
 
     @Test func filesArePrivateAndEmptyFoldersAreRemoved() async throws {
         try await S3Fixture.run { fixture in
-            let store = FileObjectStore(root: fixture.folder + "/root", host: fixture.host)
+            let store = FileObjectStore(root: fixture.folder + "/store", host: fixture.host)
             try await store.put("a/b/c", [1])
             try await store.beginUpload("a/d", byteCount: 1).abort()
-            #expect(!SmallFiles.isOpenToOthers(fixture.folder + "/root/a/b/c"))
+            #expect(!SmallFiles.isOpenToOthers(fixture.folder + "/store/a/b/c"))
             #expect(await refusal { try await store.list("../") } != "")
             try await store.delete("a/b/c")
-            #expect(try await fixture.host.disk.list(fixture.folder + "/root").isEmpty)
+            #expect(try await fixture.host.disk.list(fixture.folder + "/store").isEmpty)
         }
     }
 }

@@ -21,9 +21,9 @@ import Testing
             case .simulated:
                 let service = try #require(host.objects)
                 try world.run { try await body(service.open(bucket: "b", settings: [:])) }
-            case .simulatedFolder: try world.run { try await body(FileObjectStore(root: "/root", host: host)) }
+            case .simulatedFolder: try world.run { try await body(FileObjectStore(root: "/store", host: host)) }
             case .folder:
-                try await S3Fixture.run { try await body(FileObjectStore(root: $0.folder + "/root", host: $0.host)) }
+                try await S3Fixture.run { try await body(FileObjectStore(root: $0.folder + "/store", host: $0.host)) }
             case .s3: try await S3Fixture.run { try await body($0.open()) }
             case .external(let bucket):
                 try await S3Fixture.run {
@@ -102,11 +102,14 @@ import Testing
 
     @Test(arguments: kinds) func aCancelledTaskStoresNothing(kind: Kind) async throws {
         try await kind.run { store in
-            await withTaskGroup { group in
+            await withTaskGroup(of: Void.self) { group in
                 group.cancelAll()
-                group.addTask { await #expect(throws: ObjectStoreError.cancelled) { try await store.put("a", [1]) } }
+                group.addTask {
+                    _ = await #expect(throws: ObjectStoreError.cancelled) { try await store.put("a", [1]) }
+                }
             }
-            #expect(try await store.list("").isEmpty)
+            let objects = try await store.list("")
+            #expect(objects.isEmpty)
         }
     }
 
