@@ -64,6 +64,9 @@ struct SimulateCommand: ParsableCommand {
     @Flag(help: "Runs the operator's steps without random faults.")
     var noFaults = false
 
+    @Flag(help: "Takes backups and archives writes under faults, restores them, and checks the restored tables.")
+    var backups: Bool = false
+
     @Flag(help: "Compares the results of random statements with the reference model, without faults.")
     var differential: Bool = false
 
@@ -90,6 +93,9 @@ struct SimulateCommand: ParsableCommand {
             throw ValidationError("--work takes \(WorkloadKind.allCases.map(\.rawValue).joined(separator: ", ")).")
         }
         if seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
+        if backups, differential || hasOperator || work != nil {
+            throw ValidationError("--backups cannot be combined with --differential, --operator or --work.")
+        }
         if differential, hasOperator || nodes != nil || spares != nil || work != nil || layout != nil || damage {
             throw ValidationError(
                 "--differential takes only --seed, --seeds, --plant and --no-shrink: the seed chooses the rest.")
@@ -170,6 +176,7 @@ struct SimulateCommand: ParsableCommand {
         options.layout = layout.flatMap { ClusterShape.Layout(rawValue: $0) }
         options.isDamaging = damage ? true : nil
         options.keepsLines = verbose
+        if backups { return try BackupRun(seed: seed, options: options).report() }
         let run = try SimulationRun(seed: seed, options: options)
         if verbose { for event in run.plan.events { OwnProcess.print("fault at \(event)") } }
         return try run.report()

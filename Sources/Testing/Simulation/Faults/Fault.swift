@@ -41,6 +41,8 @@ package enum Fault: Sendable, Equatable {
     case flush(node: Int)
     /// All that is on disk of a table is merged.
     case compact(node: Int)
+    /// The destination of backups fails.
+    case objectStore(ObjectStoreFault)
 
     /// Whether nodes end: what they only remember in memory is then lost.
     package var endsNodes: Bool {
@@ -55,7 +57,7 @@ extension Fault {
     /// Whether nodes may not hear each other, or may not do at once what they hear.
     var disturbsNodes: Bool {
         switch self {
-        case .clockJump, .clockDrift, .flush, .compact: false
+        case .clockJump, .clockDrift, .flush, .compact, .objectStore: false
         default: true
         }
     }
@@ -85,6 +87,7 @@ extension Fault: CustomStringConvertible {
             return "failing disk of \(names([node])), \(probability) of operations"
         case .fullDisk(let node): return "full disk of \(names([node]))"
         case .damage(let node, let seed): return "damaged files of \(names([node])), as \(seed) says"
+        case .objectStore(let fault): return "object store: \(fault)"
         case .flush(let node): return "flush of \(names([node]))"
         case .compact(let node): return "compaction of \(names([node]))"
         }

@@ -88,6 +88,7 @@ package final class FaultDriver: @unchecked Sendable {
         case .damage(let node, let seed):
             keeper.hold(node) { $0.kill() }
             for words in machines[node].disk.damage(seed) { clock.note("\(machines[node].name): \(words)") }
+        case .objectStore(let fault): fault.set(isActive: true, in: &cluster.world.objects.faults)
         case .flush(let node): cluster.nodes[node].tidy(merging: [])
         case .compact(let node): cluster.nodes[node].tidy(merging: tables)
         }
@@ -113,6 +114,7 @@ package final class FaultDriver: @unchecked Sendable {
         case .fullDisk(let node):
             machines[node].disk.faults.capacityByteCount = nil
             restart(node)
+        case .objectStore(let fault): fault.set(isActive: false, in: &cluster.world.objects.faults)
         case .flush, .compact: break
         }
     }

@@ -24,6 +24,9 @@ package final class HistoryClock: @unchecked Sendable {
     /// Virtual time since the world began.
     var nanoseconds: UInt64 { world.nowNanoseconds }
 
+    /// What a correct clock shows.
+    var wallMicroseconds: Int64 { SimulatedTime.startMicroseconds + Int64(clamping: nanoseconds / 1_000) }
+
     func nextOperation() -> Int {
         operationCount += 1
         return operationCount

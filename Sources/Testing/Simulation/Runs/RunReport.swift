@@ -18,6 +18,8 @@ package struct RunReport: Sendable {
     package var actions: [OperatorAction] = []
     /// What the operator did and which faults happened meanwhile.
     package var journal: [String] = []
+    /// How many restores of backups and to points in time succeeded; nil unless it is a backup run.
+    package var restoreCounts: (backups: Int, times: Int)?
 
     package var isGood: Bool { violations.isEmpty }
 
@@ -27,8 +29,9 @@ package struct RunReport: Sendable {
         let padded: String = String(repeating: "0", count: 16 - digits.count) + digits
         let kinds: String = work.map(\.rawValue).joined(separator: ",")
         let steps: String = actions.isEmpty ? "" : "actions \(actions.map(\.rawValue).joined(separator: ",")) "
+        let restores: String = restoreCounts.map { "restores \($0.backups) as-of \($0.times) " } ?? ""
         return "seed \(seed) \(isGood ? "ok" : "FAILED") nodes \(shape.nodeCount) copies \(shape.copies) "
-            + "work \(kinds) \(steps)operations \(operationCount) faults \(plan.events.count) trace \(padded)"
+            + "work \(kinds) \(steps)\(restores)operations \(operationCount) faults \(plan.events.count) trace \(padded)"
     }
 
     /// The line, and after it what was violated, and how.

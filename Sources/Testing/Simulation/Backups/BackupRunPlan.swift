@@ -1,0 +1,66 @@
+import Primitives
+
+/// What the seed chooses for a backup run.
+struct BackupRunPlan {
+    let shape: ClusterShape
+    let spareCount: Int
+    let shardCount: Int
+    /// The second cluster.
+    let otherShape: ClusterShape
+    let otherShardCount: Int
+    let faults: FaultPlan
+    /// The longest that a request to the object store takes. A slow store makes jobs overlap faults.
+    let storeDelay: Duration
+    /// The statement that creates the schedule.
+    let schedule: String
+    /// When the rows are truncated, if they are.
+    let truncationMilliseconds: Int?
+
+    /// How often the bucket is copied. No backup is removed sooner after its end, so each is in some copy.
+    static let copySeconds: Int = 8
+
+    init(_ generator: inout SeededGenerator, _ options: RunOptions) {
+        let length: Int = options.lengthMilliseconds
+        let nodeCount: Int = options.nodeCount ?? generator.pick([3, 3, 4, 5])
+        let spareCount: Int = options.spareCount ?? generator.pick([0, 0, 1, 2])
+        let shape: ClusterShape = ClusterShape.drawn(
+            &generator, nodeCount: nodeCount, spareCount: spareCount, isFixed: true, layout: options.layout)
+        self.shape = shape
+        self.spareCount = spareCount
+        self.shardCount = 1 + generator.below(2)
+        self.otherShape = ClusterShape(
+            nodeCount: generator.pick((1...5).filter { $0 != nodeCount }), copyCount: 1 + generator.below(3))
+        self.otherShardCount = 1 + generator.below(3)
+        var faults: FaultPlan = options.plan ?? BackupRunPlan.faults(&generator, shape.nodeCount, length)
+        if options.isDamaging ?? (options.plan == nil && generator.oneIn(4)), shape.survivesLoss, spareCount == 0 {
+            faults = faults.damaging(&generator, nodeCount: shape.nodeCount, lengthMilliseconds: length)
+        }
+        self.faults = faults
+        self.storeDelay = .milliseconds(generator.pick([5, 40, 100]))
+        // With the long period, AS OF replays the archive across many faults.
+        let timing: String = generator.oneIn(3) ? "'1h'" : "'5s' AND retention = '\(BackupRunPlan.copySeconds + 1)s'"
+        self.schedule =
+            "CREATE BACKUP SCHEDULE regular FOR \(generator.pick(["CLUSTER", "KEYSPACE sim"])) TO \(BackupSession.url) "
+            + "WITH every = \(timing) AND continuous = true AND archive_interval = '\(generator.pick([1, 2, 4]))s'"
+        self.truncationMilliseconds = generator.oneIn(4) ? generator.below(length) : nil
+    }
+
+    /// Whether an intact object may seem corrupt, because several reads of it in a row were truncated.
+    var truncatesReads: Bool {
+        faults.events.contains { if case .objectStore(.truncatedReads) = $0.fault { true } else { false } }
+    }
+
+    /// Clocks stay right, because the times of backups and of AS OF are only as exact as they are.
+    private static func faults(_ generator: inout SeededGenerator, _ nodeCount: Int, _ length: Int) -> FaultPlan {
+        var events: [FaultEvent] = FaultPlan.drawn(&generator, nodeCount: nodeCount, lengthMilliseconds: length).events
+        events.removeAll { FaultPlan([$0]).isAboutClocks }
+        for _ in 0..<generator.below(5) {
+            let duration: Int = 200 + generator.below(5_000)
+            events.append(
+                FaultEvent(
+                    startMilliseconds: generator.below(max(1, length - duration)), durationMilliseconds: duration,
+                    fault: .objectStore(.drawn(&generator, nodeCount: nodeCount))))
+        }
+        return FaultPlan(events)
+    }
+}
