@@ -67,6 +67,19 @@ struct BlockChain {
         return .damage(BlockLocation(offset: start, storedByteCount: offset - start))
     }
 
+    /// As `next`, for a block whose size the index knows, which saves the search for its end.
+    mutating func next(ofSize count: Int) async throws(StorageError) -> Part {
+        let location: BlockLocation = BlockLocation(offset: offset, storedByteCount: count)
+        if offset < window.offset || offset + count > window.offset + window.bytes.count {
+            let wanted: Int = min(max(count, BlockChain.leastByteCount), end - offset)
+            window = BlockSearch(try await read(wanted, at: offset), at: offset)
+        }
+        let stored: ArraySlice<UInt8> = window.bytes.dropFirst(offset - window.offset).prefix(count)
+        offset += count
+        return stored.withUnsafeBytes { BlockEnvelope.isIntact($0, at: location.offset) }
+            ? .block(location) : .damage(location)
+    }
+
     /// Goes on behind the block at `start` when the window has all of it.
     private mutating func block(at start: Int) -> BlockLocation? {
         guard start >= window.offset, let last = window.end(from: start - window.offset) else { return nil }

@@ -49,12 +49,19 @@ package struct CheckedFileReader {
     private let file: BackupCapture.File
     private var chain: BlockChain
     private var offset: Int = 0
+    private var fetcher: BlockFetcher
+    private var walk: TreeWalk
+    /// The row block that the walk of the index has reached.
+    private var upcoming: BlockLocation?
+    private var isWalking: Bool = true
 
     private static let bytesPerTurn: Int = 128 << 10
 
     package init(_ file: BackupCapture.File) {
         self.file = file
         self.chain = BlockChain(file.captured.table.file, form: file.captured.table.form)
+        self.fetcher = BlockFetcher(file.captured.table, cache: nil, isScan: false)
+        self.walk = TreeWalk(file.captured.table.rows)
     }
 
     /// The next `count` bytes, or the rest; nil at the end.
@@ -65,7 +72,7 @@ package struct CheckedFileReader {
         let end: Int = min(offset + count, table.byteCount)
         guard offset < end else { return nil }
         var yielded: Int = chain.offset
-        while chain.offset < end, let part = try await chain.next() {
+        while chain.offset < end, let part = try await nextPart() {
             if case .damage(let block) = part { throw report(at: block.offset, "a block has a wrong checksum") }
             guard chain.offset - yielded >= CheckedFileReader.bytesPerTurn else { continue }
             yielded = chain.offset
@@ -81,6 +88,25 @@ package struct CheckedFileReader {
         guard bytes.count == end - offset else { throw report(at: offset, "the file is truncated") }
         offset = end
         return bytes
+    }
+
+    /// Row blocks, which are most of the file, are found through the index; the others by search.
+    private mutating func nextPart() async throws(StorageError) -> BlockChain.Part? {
+        let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        while isWalking, (upcoming?.offset ?? -1) < chain.offset {
+            do throws(StorageError) {
+                switch upcoming == nil ? try walk.seek(0, start, start, &fetcher) : try walk.next(&fetcher) {
+                case .end: isWalking = false
+                case .blocked: try await fetcher.load()
+                case .moved(let location): upcoming = location
+                }
+            } catch {
+                // The search reaches the index blocks too, and reports what is wrong with them.
+                isWalking = false
+            }
+        }
+        guard let upcoming, upcoming.offset == chain.offset else { return try await chain.next() }
+        return try await chain.next(ofSize: upcoming.storedByteCount)
     }
 
     private func report(at offset: Int, _ reason: String) -> StorageError {
