@@ -22,7 +22,7 @@ extension StorageEngine {
     /// Flushes a table and holds all its intact SSTables; nil if there is no such table.
     package func captureForBackup(table id: UUID) async throws(StorageError) -> BackupCapture? {
         try await flush(tables: [id])
-        let parts: [BackupCapture?] = try await fromEachShard("capture a table") { (shard: ShardStore) in
+        let parts: [BackupCapture?] = try await fromEachShard("capture a table") { (shard) -> BackupCapture? in
             guard let table = shard.table(id), !table.isDropped else { return nil }
             var capture: BackupCapture = BackupCapture()
             // Cleanup goes file by file, so tokens that are not owned may have rows whose tombstones are gone.
@@ -33,7 +33,8 @@ extension StorageEngine {
                     capture.lacking = capture.lacking.union(TokenRanges([tokens]))
                     continue
                 }
-                let captured: CapturedFile = CapturedFile(table: file.table, tokens: tokens)
+                let captured: CapturedFile = CapturedFile(
+                    table: file.table, tokens: tokens, deletions: file.entry.deletions)
                 capture.files.append(.init(captured: captured, shard: shard, table: id, generation: file.generation))
             }
             return capture
