@@ -39,6 +39,8 @@ ANSWERS = [
 WITH_ROLES = [path for path in FOLDERS if path.name.startswith("1.") and path.name != "1.1.tar.gz"]
 # The first one that had indexes is 1.3.
 WITH_INDEXES = [path for path in WITH_ROLES if path.name != "1.2.tar.gz"]
+# The first one that had BACKUP is 1.10.
+WITH_BACKUPS = [path for path in WITH_INDEXES if path.name not in ("1.3.tar.gz", "1.4.tar.gz")]
 
 
 @pytest.fixture(params=FOLDERS, ids=lambda path: path.name.removesuffix(".tar.gz"))
@@ -90,3 +92,15 @@ def test_indexes_of_a_release_find_what_they_found(folder, make_node):
         assert session.execute("SELECT id FROM cities ORDER BY place ANN OF [2.8, 1] LIMIT 2").all() == [(3,), (2,)]
         with pytest.raises(cassandra.InvalidRequest, match="size"):
             session.execute("INSERT INTO cities (id, size) VALUES (4, 0)")
+
+
+@pytest.mark.parametrize("folder", WITH_BACKUPS, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def test_a_backup_of_a_release_can_be_restored(folder, make_node, tmp_path):
+    node = make_node(**SETTINGS, backup_destinations=f"file://{tmp_path}")
+    with tarfile.open(folder) as archive:
+        archive.extractall(node.folder, filter="data")
+    node.start()
+    with connections.connected(node, request_timeout=120) as session:
+        assert [job.state for job in session.execute("SHOW BACKUP JOBS")] == ["succeeded"]
+        session.execute(f"RESTORE KEYSPACE kept FROM 'file://{node.folder}/backup' AS earlier")
+        assert session.execute("SELECT v FROM earlier.tagged_keys").all() == [(1,)]

@@ -105,11 +105,13 @@ def write_unsorted(session, number):
 
 def make(target):
     with tempfile.TemporaryDirectory() as folder:
-        node = MartletNode(folder, **SETTINGS, **LOGINS).start()
+        node = MartletNode(folder, **SETTINGS, **LOGINS, backup_destinations=f"file://{folder}").start()
         with connections.connected(node, auth_provider=OWNER) as session:
             for statement in EARLIER:
                 session.execute(statement)
             write_unsorted(session, 1)
+            session.execute("GRANT BACKUP ON KEYSPACE kept TO reader")
+            session.execute(f"BACKUP CLUSTER TO 'file://{folder}/backup'")
         # A stop in order writes all memtables to files.
         node.stop()
         node.start()
@@ -120,6 +122,7 @@ def make(target):
         node.kill()
         with tarfile.open(target, "w:gz") as archive:
             archive.add(pathlib.Path(folder) / "data", "data")
+            archive.add(pathlib.Path(folder) / "backup", "backup")
 
 
 if __name__ == "__main__":

@@ -60,7 +60,8 @@ extension RestoringCluster {
     @Test func aBackupWithoutASoleReplicaFails() throws {
         try RestoringCluster.run(3, factor: 1) { test in
             test.nodes[2].kill()
-            #expect(try await test.done(.backup).failure?.description.contains("Too few complete replicas of k.t") == true)
+            #expect(
+                try await test.done(.backup).failure?.description.contains("Too few complete replicas of k.t") == true)
             #expect(try await test.listed().isEmpty)
         }
     }
@@ -108,7 +109,8 @@ extension RestoringCluster {
             let manual = try await test.done(.backup).backup
             try await test.service { service in
                 var schedule = BackupSchedule(
-                    name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), everyMicroseconds: 20_000_000)
+                    name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), everyMicroseconds: 20_000_000
+                )
                 schedule.retentionMicroseconds = 30_000_000
                 try await service.create(schedule, ifNotExists: false)
             }
