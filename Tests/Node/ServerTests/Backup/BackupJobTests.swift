@@ -60,8 +60,8 @@ extension RestoringCluster {
     @Test func aBackupWithoutASoleReplicaFails() throws {
         try RestoringCluster.run(3, factor: 1) { test in
             test.nodes[2].kill()
-            #expect(
-                try await test.done(.backup).failure?.description.contains("Too few complete replicas of k.t") == true)
+            let outcome = try await test.done(.backup)
+            #expect(outcome.failure?.description.contains("Too few complete replicas of k.t") == true)
             #expect(try await test.listed().isEmpty)
         }
     }
