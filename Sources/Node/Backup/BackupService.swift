@@ -32,9 +32,10 @@ package final class BackupService: Sendable {
         context.messenger.handle(.backupTask) {
             try await supervisor.tasks.answer(try TaskRequest(bytes: $0.body), from: $0.sender).bytes
         }
-        context.messenger.handle(.backupProgress) { message in
-            let body: [UInt8] = message.body
+        context.messenger.handle(.backupProgress) { [context] message in
+            let body: [UInt8] = Array(message.body.prefix(16))
             guard let id = UUID(body.span.bytes) else { throw Refusal(code: 1, reason: "the job ID is malformed") }
+            try await RestoreVisibility(context: context).answer(Array(message.body.dropFirst(16)), message.sender)
             return supervisor.progress(of: id).bytes
         }
         let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [self] in
@@ -97,13 +98,17 @@ package final class BackupService: Sendable {
         return try metadata.endedJobs() + metadata.openJobs()
     }
 
-    /// Returns once a job has ended, in any state, and this node acts by its result.
+    /// Returns once a job has ended, in any state, and this node acts by its result; after a restore, all live nodes do.
     ///
     /// - Parameter check: called several times a second. What it throws ends the wait, and not the job.
     package func wait(for id: UUID, check: () async throws -> Void = {}) async throws -> BackupJob {
         while true {
-            let job: BackupJob = try job(id)
-            if job.hasEnded, context.coordination.parts.applied.epoch > job.epoch { return job }
+            var job: BackupJob = try self.job(id)
+            if job.hasEnded, context.coordination.parts.applied.epoch > job.epoch {
+                let warnings: [String] = try await RestoreVisibility(context: context).wait(for: job)
+                job.outcome.warnings += warnings
+                return job
+            }
             guard rounds.withLock({ $0 != nil }) else {
                 throw BackupError.unavailable("The node is stopping. Job \(id) goes on; see SHOW BACKUP JOBS.")
             }

@@ -14,6 +14,18 @@ import Testing
 @testable import NodeCore
 
 @Suite struct RestoreFaultTests {
+    @Test func returnsOnlyWhenASlowNodeServesTheRestoredTable() throws {
+        try RestoringCluster.run(3) { test in
+            let rows = try await test.rows("k.t")
+            try await test.backUp()
+            try await test.write("DELETE FROM k.t WHERE id = 5")
+            test.nodes[2].machine.disk.faults.latency = SimulatedLatency(
+                minimum: .milliseconds(100), maximum: .milliseconds(100))
+            #expect(try await test.restore(RestoringCluster.table) { $0.overwrites = true }.failure == nil)
+            #expect(try await test.rows("k.t", at: 2) == rows)
+        }
+    }
+
     @Test func aStagingTableIsInvisibleAndCancellingRemovesIt() throws {
         try RestoringCluster.run(3) { test in
             let (job, table) = try await test.beginSlowRestore()
