@@ -57,3 +57,11 @@ def test_a_truncated_table_is_restored_as_of_a_listed_time(node):
         metrics = dict(re.findall(r'martlet_backup_archive_(\w+)\{schedule="s"\} (\d+)', response.read().decode()))
     assert metrics["interval_seconds"] == "1"
     assert int(metrics["lag_seconds"]) < 3600
+
+
+def test_a_schedule_that_begins_without_tables_has_no_gap(node):
+    url = f"file://{node.folder}/backups"
+    with connections.connected(node) as session:
+        session.execute(f"CREATE BACKUP SCHEDULE s FOR CLUSTER TO '{url}' WITH every = '24h' AND continuous = true")
+        wait_for_span(session, url, "restorable")
+        assert not [row for row in session.execute(f"SHOW BACKUPS IN '{url}'") if row.kind == "gap" and row.ended]

@@ -62,9 +62,10 @@ struct ArchiveCoverage {
 
     private static func start(of log: ArchiveLog, _ base: BackupManifest?) -> Int64 {
         if log.origin == .joined { return log.keys.start }
-        // The node began to archive before it captured its part of the backup, which has everything earlier.
+        // The node began to archive before it captured its part of the backup, which has everything earlier. A backup
+        // without parts had no tables, so there is nothing earlier.
         if log.origin == .scheduled, let base, log.versions.first?.epoch ?? .max <= base.epoch,
-            base.parts.contains(where: { $0.node == log.keys.node })
+            base.parts.isEmpty || base.parts.contains(where: { $0.node == log.keys.node })
         {
             return .min
         }

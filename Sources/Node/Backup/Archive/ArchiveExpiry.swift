@@ -24,7 +24,8 @@ struct ArchiveExpiry {
         for keys in unknown { (horizons[keys.archive], ends[keys]) = (.min, .max) }
         for history in index.histories {
             horizons[history.id] = history.horizon(among: backups).map { $0 - ArchiveLog.leadMicroseconds }
-            for log in history.logs { ends[log.keys] = log.end }
+            // A node may extend its log with the next upload, and does not store its definitions again.
+            for log in history.logs { ends[log.keys] = log.end + history.patienceMicroseconds }
         }
         return objects.filter { object in
             guard let keys = ArchiveKeys(object.key) else { return false }

@@ -18,7 +18,8 @@ struct ArchivedCluster: Sendable {
 
     static func run(
         nodeCount: Int = 1, running: Int? = nil, factor: Int? = nil, scope: BackupScope = .keyspace("k"),
-        everySeconds: Int64 = 86_400, _ body: @escaping @Sendable (ArchivedCluster) async throws -> Void
+        everySeconds: Int64 = 86_400, intervalSeconds: Int64 = 10,
+        _ body: @escaping @Sendable (ArchivedCluster) async throws -> Void
     ) throws {
         try OperatedCluster.run(
             Array(repeating: "east", count: nodeCount), running: running, replication: "\(factor ?? nodeCount)",
@@ -32,6 +33,7 @@ struct ArchivedCluster: Sendable {
                 var schedule = BackupSchedule(
                     name: "s", scope: scope, destination: cluster.url, everyMicroseconds: everySeconds * 1_000_000)
                 schedule.isContinuous = true
+                schedule.archiveIntervalMicroseconds = intervalSeconds * 1_000_000
                 schedule.retentionMicroseconds = schedule.everyMicroseconds
                 try await service.create(schedule, ifNotExists: false)
             }

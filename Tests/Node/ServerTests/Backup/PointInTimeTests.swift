@@ -159,6 +159,16 @@ import Testing
         }
     }
 
+    @Test func aLogDoesNotExpireBetweenTwoUploads() throws {
+        try ArchivedCluster.run(everySeconds: 30, intervalSeconds: 500) { cluster in
+            try await cluster.nodes.wait(238)
+            try await cluster.insert(10..<12)
+            let time = try await cluster.mark()
+
+            #expect(try await cluster.values(asOf: time) == Array(0..<12))
+        }
+    }
+
     @Test func theArchiveExpiresWithTheBackupsOfItsSchedule() throws {
         try ArchivedCluster.run(everySeconds: 150) { cluster in
             try await cluster.insert(10..<12)
