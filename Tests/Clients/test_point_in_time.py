@@ -2,6 +2,7 @@
 
 import datetime
 import re
+import subprocess
 import time
 import urllib.request
 
@@ -9,7 +10,7 @@ import pytest
 from cassandra import InvalidRequest
 
 import connections
-from martlet_node import MartletNode, free_port
+from martlet_node import MartletNode, binary, free_port
 
 
 @pytest.fixture
@@ -65,3 +66,26 @@ def test_a_schedule_that_begins_without_tables_has_no_gap(node):
         session.execute(f"CREATE BACKUP SCHEDULE s FOR CLUSTER TO '{url}' WITH every = '24h' AND continuous = true")
         wait_for_span(session, url, "restorable")
         assert not [row for row in session.execute(f"SHOW BACKUPS IN '{url}'") if row.kind == "gap" and row.ended]
+
+
+@pytest.mark.parametrize("end", [MartletNode.kill, MartletNode.stop])
+def test_a_drained_node_has_archived_all_writes(node, end):
+    url = f"file://{node.folder}/backups"
+    with connections.connected(node) as session:
+        session.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+        session.execute("CREATE TABLE k.t (p int PRIMARY KEY)")
+        session.execute(
+            f"CREATE BACKUP SCHEDULE s FOR KEYSPACE k TO '{url}' "
+            "WITH every = '24h' AND continuous = true AND archive_interval = '1h'"
+        )
+        wait_for_span(session, url, "backup")
+        session.execute("INSERT INTO k.t (p) VALUES (1)")
+    nodetool = [binary(), "nodetool", "-p", str(node.admin_port)]
+    subprocess.run([*nodetool, "drain"], check=True)
+    refused = subprocess.run([*nodetool, "import", "k", "t", node.folder / "backups"], capture_output=True, check=False)
+    end(node)
+    now = datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds")
+    with connections.connected(node.start()) as session:
+        session.execute(f"RESTORE TABLE k.t FROM '{url}' AS k.earlier AS OF '{now}'")
+        assert [row.p for row in session.execute("SELECT p FROM k.earlier")] == [1]
+    assert b"is drained" in refused.stderr

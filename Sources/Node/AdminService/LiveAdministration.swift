@@ -66,7 +66,7 @@ final class LiveAdministration: NodeAdministration {
             audit.routes,
             OperationRoutes(operations: operations).routes,
             FileRoutes(lifecycle, time: time, operations: operations).routes,
-            ImportRoutes(lifecycle, operations: operations).routes,
+            ImportRoutes(lifecycle, operations: operations, draining: draining).routes,
             BackupRoutes(lifecycle, time: time, operations: operations).routes,
             settingRoutes.routes,
             SwitchRoutes(

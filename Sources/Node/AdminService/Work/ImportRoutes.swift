@@ -1,5 +1,6 @@
 import Administration
 import AntiEntropy
+import Backup
 import CQL
 import CassandraFiles
 import Cluster
@@ -18,10 +19,12 @@ import TableFiles
 struct ImportRoutes: Sendable {
     private let source: PartsSource<any ImportParts>
     private let operations: Operations
+    private let draining: DrainState
 
-    init(_ lifecycle: NodeLifecycle, operations: Operations) {
+    init(_ lifecycle: NodeLifecycle, operations: Operations, draining: DrainState) {
         self.source = PartsSource(lifecycle) { $0 }
         self.operations = operations
+        self.draining = draining
     }
 
     var routes: [AdminRoute] {
@@ -38,6 +41,7 @@ struct ImportRoutes: Sendable {
         if paths.isEmpty { throw .invalid("The parameter directory is required.") }
         let verifies: Bool = !request.flag("no_verify")
         return operations.begin("import") { operation in
+            try await requireOpenArchive(parts)
             let folders: [FileFolder] = try await FolderSearch.folders(
                 paths, on: parts.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.own.count }) SSTables")
@@ -46,6 +50,7 @@ struct ImportRoutes: Sendable {
                 for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
                 let files: [FileFolder.OwnFile] = folders.flatMap(\.own)
                 try await ImportRoutes.link(files, into: wanted, verifies: verifies, parts)
+                try await requireOpenArchive(parts)
                 guard parts.settledReplicas(of: wanted) == replicas else {
                     throw AdminFailure.unavailable(
                         "The ring changed during the import, so new replicas may lack rows. Import again.")
@@ -63,8 +68,15 @@ struct ImportRoutes: Sendable {
                 to: LiveImportTarget(parts), from: parts.host.disk, nowSeconds: parts.host.time.wallSeconds,
                 into: wanted, verifies: verifies, progress: progress
             )
-            return try ImportRoutes.report(try await work.run(folders))
+            let report: JSONValue = try ImportRoutes.report(try await work.run(folders))
+            try await requireOpenArchive(parts)
+            return report
         }
+    }
+
+    /// A drain ends continuous archiving, so AS OF would not know of a later import.
+    private func requireOpenArchive(_ parts: any ImportParts) async throws(AdminFailure) {
+        if await !parts.backups.archiveStatuses().isEmpty { try draining.refuseOnceBegun() }
     }
 
     /// Says that rows may not be served, where the node does not own all tokens of a table.
@@ -317,6 +329,7 @@ private final class LiveImportTarget: ImportTarget {
 
 /// The parts of a node that `ImportRoutes` uses.
 protocol ImportParts: Sendable {
+    var backups: BackupService { get }
     var host: Host { get }
     var local: LocalNode { get }
     var messages: NodeMessages { get }

@@ -1,4 +1,5 @@
 import Administration
+import Backup
 import Cluster
 import Coordination
 import DataModel
@@ -151,6 +152,7 @@ struct SwitchRoutes: Sendable {
             await parts.delivery.stop()
             await parts.metadata.stop()
             await parts.messages.service.stop()
+            await parts.backups.archiver.stop()
             operation.note("hints and memtables")
             await parts.hints.close()
             try await parts.engine.flush()
@@ -163,6 +165,7 @@ struct SwitchRoutes: Sendable {
 
 /// The parts of a node that `SwitchRoutes` uses.
 protocol SwitchParts: Sendable {
+    var backups: BackupService { get }
     var local: LocalNode { get }
     var repair: NodeRepair { get }
     var messages: NodeMessages { get }
