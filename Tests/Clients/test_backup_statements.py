@@ -219,3 +219,15 @@ def test_nodetool_manages_backups_and_schedules(node, root, url):
     nodetool(node, "dropbackupschedule", "daily")
     nodetool(node, "dropbackupschedule", "daily", status=1)
     nodetool(node, "dropbackupschedule", "daily", "--if-exists")
+
+
+def test_a_schedule_keeps_the_backups_of_a_dropped_one_with_its_name(root, url):
+    create = f"CREATE BACKUP SCHEDULE again FOR TABLE k.t TO '{url}' WITH every = '1h'"
+    root.execute(create)
+    first = eventually(lambda: jobs(root, url, "succeeded"))[0].id
+    root.execute("DROP BACKUP SCHEDULE again")
+    time.sleep(1)
+    root.execute(create + " AND retention = '1s'")
+    eventually(lambda: [job for job in jobs(root, url, "succeeded") if job.kind == "expire"])
+    root.execute("DROP BACKUP SCHEDULE again")
+    assert first in [backup.id for backup in root.execute(f"SHOW BACKUPS IN '{url}'")]

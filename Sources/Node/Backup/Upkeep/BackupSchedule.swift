@@ -64,11 +64,11 @@ package struct BackupSchedule {
     }
 
     /// Those of a cluster's backups that are its own and past their retention. The newest always stays. With continuous
-    /// archiving, so does the base for the oldest time within the retention.
+    /// archiving, so does the base for the oldest time within the retention. Those of a dropped namesake stay too.
     func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
         guard let retentionMicroseconds else { return [] }
         let own: [BackupManifest] = backups.filter { $0.schedule == name && $0.scope == scope }
-            .sorted { $0.epoch < $1.epoch }
+            .filter { $0.endedMicroseconds >= createdMicroseconds }.sorted { $0.epoch < $1.epoch }
         let old: [BackupManifest] = own.filter { $0.endedMicroseconds < now - retentionMicroseconds }
         return old.dropLast(isContinuous ? 1 : 0).filter { $0.id != own.last?.id }
     }
