@@ -12,7 +12,7 @@ func richRules() -> AccessRules {
     ann.networks = ["10.0.0.0/8", "office"]
     for role in [ann, Role(name: "staff"), Role(name: "\u{301}/odd", isSuperuser: true)] { rules.set(role) }
     rules.set([.select, .selectMasked], of: "ann", on: .table(keyspace: "one", name: "t"))
-    rules.set(.all, of: "staff", on: .allKeyspaces)
+    rules.set(.all.subtracting([.backup, .restore]), of: "staff", on: .allKeyspaces)
     rules.set(.alter, of: "ann", on: .role("\u{301}/odd"))
     rules.set(.alter, of: "staff", on: .role("\u{301}/odd"))
     rules.bind("spiffe://x/y", to: "ann")
@@ -88,7 +88,8 @@ func richRules() -> AccessRules {
             ("role/x", [UInt8](repeating: 0, count: 13)),
             ("role/x", [0, 1, 1, 0xFF, 0, 0]), ("grant/nothing", [1] + granted), ("grant/data/", [1] + granted),
             ("grant/data", []), ("grant/data", [0]), ("grant/data", [1] + name + [0, 0]),
-            ("grant/data", [1] + name + [4, 0]), ("grant/data", [2] + granted), ("grant/data", [2] + granted + granted),
+            ("grant/data", [1] + name + [16, 0]), ("grant/data", [2] + granted),
+            ("grant/data", [2] + granted + granted),
             ("grant/data", [127]), ("grant/data", [1] + granted + [0]), ("identity/x", []), ("identity/x", [0xFF]),
             ("network/x", []), ("network/x", [1] + name), ("network/x", [0, 0]), ("roles/x", [0]), ("grant", [0]),
         ]
