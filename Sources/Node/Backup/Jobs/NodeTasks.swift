@@ -13,6 +13,13 @@ struct NodeTask: Sendable {
     let input: JSONValue
     let repository: BackupRepository
     let meter: TransferMeter
+
+    /// The error for an object that the driver sees and this node does not.
+    var unsharedDestination: BackupError {
+        .invalid(
+            "It does not see the same objects in \(repository.url) as node \(context.name(of: job.driver)). All nodes "
+                + "must share the destination: mount the same file system, or use the same S3 endpoint.")
+    }
 }
 
 /// Starts a task, or asks how far it is.

@@ -19,7 +19,7 @@ struct BackupExpiry {
         let expired: [String] =
             job.checkpoint == .null
             ? try await expiredManifests(metadata, layout) : job.checkpoint.elements.map(\.plainText)
-        try await run.change { job, _ in job.checkpoint = .texts(expired) }
+        try await run.change { job, _ in (job.checkpoint, job.isCommitting) = (.texts(expired), true) }
         run.note("removing")
         for key in expired { try await repository.delete(key) }
         let unused: [StoredObject]

@@ -1,6 +1,7 @@
 import Administration
 import Cluster
 import DataModel
+import Environment
 import Primitives
 import Storage
 
@@ -20,7 +21,7 @@ struct BackupVerifier {
         }
         run.note("verifying")
         let findings: [JSONValue.Member] = try await run.perform(on: shares.keys.sorted()) {
-            .reports(shares[$0] ?? [])
+            .record(["manifest": .string(manifest.key), "objects": .reports(shares[$0] ?? [])])
         }
         .flatMap { try $0.get().members }
         let corrupt: Set<String> = Set(findings.map(\.name))
@@ -59,7 +60,10 @@ struct BackupVerifier {
 
     /// Returns what is wrong with each missing or corrupt object, by its key.
     static func perform(_ task: NodeTask) async throws -> JSONValue {
-        let objects: [BackupObject] = try task.input.elements.map { try BackupObject(json: $0) }
+        do {
+            _ = try await task.repository.get(task.input["manifest"].plainText, 1)
+        } catch ObjectStoreError.notFound { throw task.unsharedDestination }
+        let objects: [BackupObject] = try task.input["objects"].elements.map { try BackupObject(json: $0) }
         for object in objects { task.meter.expect(object.byteCount) }
         let findings: [[JSONValue.Member]] = try await task.context.map(objects, width: 2) { object in
             do {

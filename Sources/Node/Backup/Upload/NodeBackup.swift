@@ -69,9 +69,7 @@ struct NodeBackup {
         do {
             return try BackupCatalog(decoding: try await task.repository.read(object))
         } catch ObjectStoreError.notFound {
-            throw BackupError.invalid(
-                "It does not see what node \(context.name(of: task.job.driver)) wrote to \(task.repository.url). All nodes "
-                    + "must share the destination: mount the same file system, or use the same S3 endpoint.")
+            throw task.unsharedDestination
         }
     }
 

@@ -92,6 +92,27 @@ extension RestoringCluster {
         }
     }
 
+    @Test func aNodeThatDoesNotShareTheDirectoryIsNamed() throws {
+        let cluster = try SimulatedCluster(
+            seed: 1, nodeCount: 2, shardCount: 1, settings: ["backup_destinations": "file:///backups"])
+        let url = try BackupURL("file:///backups")
+        try cluster.run { cluster in
+            let test = RestoringCluster(nodes: OperatedCluster(cluster: cluster))
+            try await cluster.nodes[0].start()
+            try await test.write("CREATE KEYSPACE k WITH replication = \(OperatedCluster.options("1"))")
+            for table in ["a", "b"] {
+                try await test.write("CREATE TABLE k.\(table) (id int PRIMARY KEY)")
+                try await test.write("INSERT INTO k.\(table) (id) VALUES (1)")
+            }
+            _ = try await test.outcome(test.submit(.backup, .cluster) { $0.destination = url })
+            try await cluster.nodes[1].start()
+            for kind in [BackupRequest.Kind.verify, .backup] {
+                let outcome = try await test.outcome(test.submit(kind, .cluster) { $0.destination = url })
+                #expect(outcome.failure?.description.contains("must share the destination") == true)
+            }
+        }
+    }
+
     @Test func nothingExpiresWhileAManifestIsUnreadable() throws {
         try RestoringCluster.run(1, factor: 1) { test in
             let (first, second) = (try await test.done(.backup), try await test.done(.backup))
