@@ -58,8 +58,13 @@ def compare(name: str, statement: str, rclone_seconds: float, pid: int) -> None:
     threading.Thread(target=sample, daemon=True).start()
     taken: float = seconds(lambda: martlet("cql", "-e", statement))
     done.set()
-    report(name, seconds=taken, rclone_seconds=rclone_seconds, speed_ratio=rclone_seconds / taken,
-           added_mib=(max(samples) - samples[0]) / MIB)
+    report(
+        name,
+        seconds=taken,
+        rclone_seconds=rclone_seconds,
+        speed_ratio=rclone_seconds / taken,
+        added_mib=(max(samples) - samples[0]) / MIB,
+    )
 
 
 def stored_bytes() -> int:
@@ -67,7 +72,9 @@ def stored_bytes() -> int:
 
 
 def read_p99(shape: list[object]) -> float:
-    result: str = martlet("bench", "read", *shape, "--skip-preload", "--rate", 5000, "--duration", "15s", "--format", "json")
+    result: str = martlet(
+        "bench", "read", *shape, "--skip-preload", "--rate", 5000, "--duration", "15s", "--format", "json"
+    )
     return float(re.findall(r'"p99": *([\d.]+)', result)[0])
 
 
@@ -83,7 +90,9 @@ def measure(folder: Path, gib: float) -> None:
     martlet("nodetool", "stop", "COMPACTION")
     martlet("nodetool", "snapshot", "-t", "files", "bench")
     pid: int = int((folder / "cluster/node1/martlet.pid").read_text())
-    upload: float = seconds(lambda: run("rclone", "copy", folder / "cluster/node1/data/snapshots/files", "s3:bench/copy"))
+    upload: float = seconds(
+        lambda: run("rclone", "copy", folder / "cluster/node1/data/snapshots/files", "s3:bench/copy")
+    )
     download: float = seconds(lambda: run("rclone", "copy", "s3:bench/copy", folder / "copy"))
     run("rclone", "purge", "s3:bench/copy")
     run("rclone", "purge", folder / "copy")
@@ -108,16 +117,37 @@ def main() -> None:
         sys.exit(__doc__)
     secret: str = secrets.token_hex()
     os.environ.update(
-        MINIO_ROOT_USER="bench", MINIO_ROOT_PASSWORD=secret, MINIO_UPDATE="off", MINIO_BROWSER="off",
-        AWS_ACCESS_KEY_ID="bench", AWS_SECRET_ACCESS_KEY=secret, RCLONE_CONFIG="", RCLONE_CONFIG_S3_TYPE="s3",
-        RCLONE_S3_PROVIDER="Minio", RCLONE_S3_ENDPOINT=f"http://{ENDPOINT}", RCLONE_S3_ACCESS_KEY_ID="bench",
-        RCLONE_S3_SECRET_ACCESS_KEY=secret)
+        MINIO_ROOT_USER="bench",
+        MINIO_ROOT_PASSWORD=secret,
+        MINIO_UPDATE="off",
+        MINIO_BROWSER="off",
+        AWS_ACCESS_KEY_ID="bench",
+        AWS_SECRET_ACCESS_KEY=secret,
+        RCLONE_CONFIG="",
+        RCLONE_CONFIG_S3_TYPE="s3",
+        RCLONE_S3_PROVIDER="Minio",
+        RCLONE_S3_ENDPOINT=f"http://{ENDPOINT}",
+        RCLONE_S3_ACCESS_KEY_ID="bench",
+        RCLONE_S3_SECRET_ACCESS_KEY=secret,
+    )
     with tempfile.TemporaryDirectory() as name:
         folder: Path = Path(name)
         with subprocess.Popen(["minio", "server", "--quiet", "--address", ENDPOINT, folder / "s3"]) as minio:
             try:
-                martlet("cluster", "up", "--dir", folder / "cluster", "--nodes", 1, "--set", "auto_snapshot=false",
-                        "--set", "backup_destinations=s3://bench", "--set", f"backup_s3_endpoint=http://{ENDPOINT}")
+                martlet(
+                    "cluster",
+                    "up",
+                    "--dir",
+                    folder / "cluster",
+                    "--nodes",
+                    1,
+                    "--set",
+                    "auto_snapshot=false",
+                    "--set",
+                    "backup_destinations=s3://bench",
+                    "--set",
+                    f"backup_s3_endpoint=http://{ENDPOINT}",
+                )
                 measure(folder, float(sys.argv[2]) if len(sys.argv) == 3 else 5)
             finally:
                 minio.terminate()

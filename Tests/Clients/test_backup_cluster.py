@@ -43,12 +43,18 @@ def assert_same_rows(restored, original):
 def source(tmp_path_factory):
     """The S3 settings, the rows, how many of them preceded the backup, and a time before they were dropped."""
     with s3_server.running("backups") as settings:
-        with started(tmp_path_factory.mktemp("source"), 3, settings) as cluster, cluster.session(1, **PROFILE) as session:
-            session.execute("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+        with (
+            started(tmp_path_factory.mktemp("source"), 3, settings) as cluster,
+            cluster.session(1, **PROFILE) as session,
+        ):
+            session.execute(
+                "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
+            )
             session.execute("CREATE TABLE shop.orders (k int PRIMARY KEY, v text)")
             session.execute(
                 "CREATE BACKUP SCHEDULE s FOR KEYSPACE shop TO 's3://backups/archive' "
-                "WITH every = '24h' AND continuous = true AND archive_interval = '1s'")
+                "WITH every = '24h' AND continuous = true AND archive_interval = '1s'"
+            )
             deadline = time.monotonic() + 120
             while not session.execute("SHOW BACKUP SCHEDULES").one().last_success:
                 assert time.monotonic() < deadline
@@ -59,7 +65,9 @@ def source(tmp_path_factory):
                 while not until():
                     key = len(keys)
                     with contextlib.suppress(WriteTimeout):
-                        session.execute(f"INSERT INTO shop.orders (k, v) VALUES ({key}, 'v{key}') USING TTL {TTL + key}")
+                        session.execute(
+                            f"INSERT INTO shop.orders (k, v) VALUES ({key}, 'v{key}') USING TTL {TTL + key}"
+                        )
                         keys.append(key)
 
             write(lambda: len(keys) == 300)

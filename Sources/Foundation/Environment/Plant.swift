@@ -38,8 +38,8 @@ package enum Plant: String, CaseIterable, Sendable {
     case indexCountsDuplicates = "index-counts-duplicates"
     case cancelReturnsPartialResult = "cancel-returns-partial-result"
     case historyLostOnRestart = "history-lost-on-restart"
-        case backupOmitsRange = "backup-omits-range"
-        case archiveHidesGap = "archive-hides-gap"
+    case backupOmitsRange = "backup-omits-range"
+    case archiveHidesGap = "archive-hides-gap"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
     package nonisolated(unsafe) static var active: Plant?
@@ -84,8 +84,8 @@ package enum Plant: String, CaseIterable, Sendable {
         case .indexCountsDuplicates: "an index search counts a row once for each time that it was written"
         case .cancelReturnsPartialResult: "a cancelled read returns the rows that it has so far as its result"
         case .historyLostOnRestart: "a node starts without the metric history that it has stored"
-            case .backupOmitsRange: "a backup leaves out a token range"
-            case .archiveHidesGap: "the archive claims to be continuous after it has dropped writes"
+        case .backupOmitsRange: "a backup leaves out a token range"
+        case .archiveHidesGap: "the archive claims to be continuous after it has dropped writes"
         }
     }
 }
