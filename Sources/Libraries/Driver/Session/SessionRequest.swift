@@ -17,13 +17,29 @@ package struct SessionRequest: Sendable {
             }
         }
 
-        /// Whether it is a backup statement. Those may take hours, and a second execution would start a second job.
+        /// Whether it is a backup statement. A second execution would start a second job.
         var isBackup: Bool {
             switch self {
             case .text(let text, let values): values.isEmpty && BackupStatement.begins(text)
             case .prepared(let statement, let values): values.isEmpty && BackupStatement.begins(statement.text)
             case .batch: false
             }
+        }
+
+        /// Whether it waits for a backup job or reads all the backups of a destination, which no timeout suits.
+        var isLongRunning: Bool {
+            switch self {
+            case .text(let text, _): isBackup && Content.isLongRunning(text)
+            case .prepared(let statement, _): isBackup && Content.isLongRunning(statement.text)
+            case .batch: false
+            }
+        }
+
+        private static func isLongRunning(_ text: String) -> Bool {
+            guard case .backup(let backup)? = (try? CQLParser.parse(text))?.statement else { return false }
+            if case .list = backup.action { return true }
+            let detached: Property? = backup.options.first { $0.name == BackupStatement.Option.detached.rawValue }
+            return backup.startsJob && detached?.text?.lowercased() != "true"
         }
 
         private static func isSelect(_ text: String) -> Bool {

@@ -210,6 +210,14 @@ import Testing
         }
     }
 
+    @Test(arguments: ["SHOW BACKUP JOBS", "CANCEL BACKUP JOB 'j'", "BACKUP CLUSTER TO 'u' WITH detached = true"])
+    func aBackupStatementThatAwaitsNoJobTimesOut(text: String) throws {
+        let fake: FakeWorld = try FakeWorld(FakeBehaviour { _ in .silence })
+        #expect(throws: ClientError.timedOut(.seconds(10))) {
+            try fake.run { host in _ = try await connect(fake, host).query(text) }
+        }
+    }
+
     @Test func requestsFailWhenTheServerHangsUp() throws {
         let fake = try FakeWorld(FakeBehaviour { _ in .hangUp })
         let outcome = try fake.run { host in
