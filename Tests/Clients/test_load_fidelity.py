@@ -327,6 +327,14 @@ queries: {{one: {{cql: 'SELECT * FROM {table} WHERE k = ? AND c = ?', fields: sa
     assert "row layout" not in stress(node, f"{command} ops(insert=1) truncate=once -pop seq={numbers}")
 
 
+def test_colliding_keys_do_not_change_the_row_layout(node, new_table, tmp_path):
+    table = new_table("k tinyint, c int, v text, PRIMARY KEY (k, c)")
+    rest = "columnspec: [{name: c, cluster: fixed(5), population: seq(1..50)}]"
+    command = f"user profile={profile(tmp_path, table, rest)} ops(insert=1)"
+    stress(node, f"{command} n=400 -pop seq=1..400")
+    assert "row layout" not in stress(node, f"{command} n=100 -pop seq=401..500")
+
+
 def test_every_thread_follows_a_rising_ramp(node):
     done = bench(node, "write", "--rate", "0.001..200", "--threads", 4, "--warmup", "0s", "--duration", "1s")
     assert done["requests"] + done["backlog"] >= 95

@@ -50,6 +50,7 @@ struct RowLayoutProbe {
         let currentValues: [MarkerValue] = current.values(of: statement.resultColumns)
         let legacyValues: [MarkerValue] = legacy.values(of: statement.resultColumns)
         var (legacyCount, currentCount, isProven): (Int, Int, Bool) = (0, 0, false)
+        var (hasLegacyKey, isComplete): (Bool, Bool) = (false, true)
         var seen: Set<Row> = []
         for (index, number) in numbers.enumerated() {
             let bits: UInt64 = scattered(~UInt64(index))
@@ -60,14 +61,19 @@ struct RowLayoutProbe {
             else { continue }
             if oldMatches.count > newMatches.count { legacyCount += 1 }
             if oldMatches.count < newMatches.count { currentCount += 1 }
+            if oldMatches.isEmpty { isComplete = false }
+            let isKeyOnly: Bool = oldMatches.count <= statement.markers.columns.count
             let rowCount: UInt64 = current.shape.rowCount(of: number)
-            guard !isProven, rowCount <= Self.searchLimit else { continue }
+            guard !isProven, !(isKeyOnly && hasLegacyKey), rowCount <= Self.searchLimit else { continue }
             // With small populations, the current layout can have the same row elsewhere in the partition.
-            isProven = !(0..<rowCount).contains { place in
+            let isDistinct: Bool = !(0..<rowCount).contains { place in
                 let other: Row = Self.row(currentValues, number, place: place)
                 return oldMatches.allSatisfy { other[$0] == old[$0] }
             }
+            if isKeyOnly { hasLegacyKey = isDistinct } else { isProven = isDistinct }
         }
+        // Other partition numbers can write the same primary key by chance, so keys count only if none is missing.
+        if hasLegacyKey, isComplete { isProven = true }
         return isProven ? legacyCount >= currentCount : currentCount == 0 && legacyCount >= Self.unanimousCount
     }
 
