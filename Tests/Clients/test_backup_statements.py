@@ -92,6 +92,13 @@ def audit_log(node):
     return "".join(path.read_text() for path in (node.folder / "audit").iterdir())
 
 
+def test_dropping_a_backup_leaves_a_nested_destination_alone(root, url):
+    root.execute(f"BACKUP TABLE k.t TO '{url}/corrupt'")
+    outer = root.execute(f"BACKUP TABLE k.t TO '{url}'").one()
+    root.execute(f"DROP BACKUP {outer.id} IN '{url}'")
+    assert root.execute(f"VERIFY BACKUP IN '{url}/corrupt'").one().state == "succeeded"
+
+
 def test_a_backup_is_listed_verified_and_dropped(node, root, url):
     made = root.execute(root.prepare(f"BACKUP KEYSPACE k TO '{url}'")).one()
     assert (made.state, made.scope, made.backup) == ("succeeded", "keyspace k", made.id)

@@ -7,7 +7,8 @@ struct BackupLayout: Sendable {
 
     static let allManifests: String = "manifests/"
     /// Followed by the key of an object that VERIFY found corrupt, which later backups must not share.
-    static let corruptMarks: String = "corrupt/"
+    /// It is not a folder, or the SSTables of a destination in that folder would be taken for marks.
+    static let corruptMarks: String = "corrupt-"
 
     var manifests: String { "\(BackupLayout.allManifests)\(cluster)/" }
     var parts: String { "parts/\(cluster)/" }
