@@ -17,6 +17,8 @@ package struct CapturedFile: Sendable {
     package var fingerprint: UUID {
         var writer = ByteWriter(capacity: 8_192)
         table.statistics.write(to: &writer)
+        // Files that came from different replicas can agree in all else, but not in the generation that they got here.
+        writer.writeUTF8(String(table.path.split(separator: "/").last ?? ""))
         writer.write(UInt64(table.byteCount))
         writer.write(tokens.lowerBound.value)
         writer.write(tokens.upperBound.value)
