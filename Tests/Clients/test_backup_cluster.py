@@ -1,4 +1,4 @@
-"""A backup of three nodes under load, with one killed, restores into clusters of other sizes."""
+"""Backups of clusters whose nodes fail or change, and restores into clusters of other sizes."""
 
 import concurrent.futures
 import contextlib
@@ -10,7 +10,7 @@ import pytest
 from cassandra import ConsistencyLevel, WriteTimeout
 
 import s3_server
-from martlet_cluster import MartletCluster
+from martlet_cluster import MartletCluster, nodetool
 
 TTL = 1_000_000
 PROFILE = {"timeout": 180, "consistency_level": ConsistencyLevel.QUORUM}
@@ -100,3 +100,36 @@ def test_a_backup_and_a_point_in_time_restore_into_another_cluster(source, count
         restored = rows(session, "shop.orders_before")
         assert restored.keys() == original.keys()
         assert_same_rows(restored, original)
+
+
+@pytest.fixture
+def single(tmp_path):
+    """One node with a row in tests.t, and a session."""
+    settings = {"backup_destinations": f"file://{tmp_path}", "auto_bootstrap": "false"}
+    with started(tmp_path / "cluster", 1, settings) as cluster, cluster.session(1, **PROFILE) as session:
+        session.execute("CREATE KEYSPACE tests WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+        session.execute("CREATE TABLE tests.t (k int PRIMARY KEY)")
+        session.execute("INSERT INTO tests.t (k) VALUES (1)")
+        yield cluster, session
+
+
+def test_files_with_equal_statistics_are_different_objects(single, tmp_path):
+    cluster, session = single
+    nodetool(cluster, "disableautocompaction")
+    nodetool(cluster, "snapshot", "-t", "s", "tests")
+    nodetool(cluster, "import", "tests", "t", *cluster.folder.glob("node1/data/snapshots/s/*"))
+    session.execute(f"BACKUP KEYSPACE tests TO 'file://{tmp_path}/backup'")
+    assert len(list(tmp_path.glob("backup/**/*.sst"))) == 2
+
+
+def test_nothing_expires_while_ranges_are_unstreamed(single, tmp_path):
+    cluster, session = single
+    cluster.run("add")
+    session.execute(
+        f"CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'file://{tmp_path}/backup' WITH every = '1h' AND retention = '1s'"
+    )
+    deadline = time.monotonic() + 120
+    while not (ended := [job for job in session.execute("SHOW BACKUP JOBS") if job.kind == "expire" and job.ended]):
+        assert time.monotonic() < deadline
+        time.sleep(0.2)
+    assert ended[0].state == "failed" and "nodetool rebuild" in ended[0].message

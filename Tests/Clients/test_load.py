@@ -268,11 +268,12 @@ def test_nothing_is_lost_while_nodes_die(tmp_path):
             [binary(), "bench", "ycsb-a", f"127.0.0.1:{cluster.port}", "--token-aware", "--verify", "--consistency", "QUORUM",
              "--replication-factor", "3", "--rows", "2000", "--duration", "12s", "--in-flight", "4", "--format", "json"],
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        changes = {"2": ("kill", 2), "5": ("start", 2), "7": ("kill", 3), "9": ("start", 3)}
+        changes = {2: ("kill", 2), 5: ("start", 2), 7: ("kill", 3), 9: ("start", 3)}
         for line in load.stderr:
             second, unit = [*line.split(), "", ""][:2]
-            if unit == "s" and second in changes:
-                cluster.run(*changes.pop(second))
+            # On a busy machine the progress lines can skip a second.
+            while unit == "s" and changes and int(second) >= min(changes):
+                cluster.run(*changes.pop(min(changes)))
         done = json.loads(load.communicate()[0])
         assert done["requests"] > 1_000 and done["errors"] > 0, "the deaths were noticed"
         assert {name: done["verified"][name] for name in ("wrong", "old", "lost")} == {"wrong": 0, "old": 0, "lost": 0}
