@@ -73,6 +73,8 @@ actor MetadataFollower {
                 "The cluster upgraded its formats: nodes can no longer be downgraded to a release that does not support them",
                 metadata: ["formats": "\(metadata.formats)"])
         }
+        // Before messages change their members: coordinators must follow that change without delay.
+        await parts?.backups.archiver.follow(metadata)
         latest = metadata
         messages.identify(local, at: address, clusterID: metadata.clusterID, written: metadata.formats)
         messages.service.setMembers(metadata.members)
@@ -85,6 +87,7 @@ actor MetadataFollower {
         await enter()
         defer { leave() }
         self.parts = parts
+        if let latest { await parts.backups.archiver.follow(latest) }
         if let latest { await apply(latest) }
     }
 
@@ -95,7 +98,6 @@ actor MetadataFollower {
             await parts.access.follow(metadata.access)
             access = metadata.access
         }
-        await parts.backups.archiver.follow(metadata)
         do {
             if formats != metadata.formats {
                 try await parts.storage.setFileForm(SSTableForm(metadata.formats))
