@@ -21,6 +21,10 @@ struct FileUploader: Sendable {
     /// Those of them that an existing backup uses, by fingerprint.
     private var shared: [UUID: BackupObject] = [:]
 
+    /// Much less than a part: the throttle then spreads the work evenly, and the allocator keeps no large buffer for
+    /// each disk thread.
+    private static let readByteCount: Int = 128 << 10
+
     init(_ task: NodeTask, earlier: [BackupObject]) async throws {
         let metadata: ClusterMetadata = try task.context.current()
         let isIncremental: Bool = task.job.request.isIncremental
@@ -91,11 +95,18 @@ struct FileUploader: Sendable {
     private func read(_ file: BackupCapture.File, into upload: (any ObjectUpload)?) async throws -> UInt32 {
         var reader: CheckedFileReader = CheckedFileReader(file)
         var checksum: UInt32 = 0
-        while let part = try await reader.next(upload?.partByteCount ?? 1 << 20) {
-            checksum = await BackupRepository.checksum(part, seed: checksum)
-            try await task.meter.pay(part.count)
+        let partByteCount: Int = upload?.partByteCount ?? FileUploader.readByteCount
+        var part: [UInt8] = []
+        part.reserveCapacity(min(partByteCount, file.captured.byteCount))
+        while let bytes = try await reader.next(min(FileUploader.readByteCount, partByteCount - part.count)) {
+            checksum = Checksum.crc32c(bytes.span.bytes, seed: checksum)
+            part += bytes
+            try await task.meter.pay(bytes.count)
+            guard part.count == partByteCount else { continue }
             try await upload?.append(part)
+            part.removeAll(keepingCapacity: true)
         }
+        if !part.isEmpty { try await upload?.append(part) }
         return checksum
     }
 }
