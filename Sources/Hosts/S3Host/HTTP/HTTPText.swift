@@ -27,17 +27,6 @@ enum HTTPText {
         }
         return String(validating: bytes, as: UTF8.self)
     }
-
-    static func base64(_ bytes: [UInt8]) -> String {
-        let digits: [Character] = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")
-        var text: String = ""
-        for start in stride(from: 0, to: bytes.count, by: 3) {
-            let group: ArraySlice<UInt8> = bytes[start...].prefix(3)
-            let bits: Int = group.reduce(0) { $0 << 8 | Int($1) } << (24 - 8 * group.count)
-            for index in 0..<4 { text.append(index > group.count ? "=" : digits[bits >> (18 - 6 * index) & 63]) }
-        }
-        return text
-    }
 }
 
 extension StringProtocol {

@@ -9,8 +9,8 @@ enum PayloadChecksum: String, Sendable {
     var header: String { self == .crc32c ? "x-amz-checksum-crc32c" : "content-md5" }
 
     func value(of bytes: [UInt8]) -> String {
-        if self == .md5 { return HTTPText.base64(MD5.digest(bytes)) }
+        if self == .md5 { return Base64.encode(MD5.digest(bytes)) }
         let checksum: UInt32 = Checksum.crc32c(bytes.span.bytes)
-        return HTTPText.base64(withUnsafeBytes(of: checksum.bigEndian) { Array($0) })
+        return Base64.encode(withUnsafeBytes(of: checksum.bigEndian) { Array($0) })
     }
 }

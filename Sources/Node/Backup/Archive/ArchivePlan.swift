@@ -138,7 +138,7 @@ struct ArchivePlan: Sendable {
 extension ArchivePlan: Report {
     var json: JSONValue {
         .record([
-            "base": .id(base), "catalog": .string(BasicCredentials.base64(catalog.encoded())),
+            "base": .id(base), "catalog": .string(Base64.encode(catalog.encoded())),
             "scope": scope.json, "from": .time(times.lowerBound), "until": .time(times.upperBound),
             "sources": .reports(sources), "tables": .reports(tables),
         ])
@@ -146,7 +146,7 @@ extension ArchivePlan: Report {
 
     init(json: JSONValue) throws(MalformedReport) {
         let record: JSONRecord = try JSONRecord(json)
-        guard let bytes = BasicCredentials.bytes(ofBase64: try record.text("catalog")[...]) else {
+        guard let bytes = Base64.decode(try record.text("catalog")[...]) else {
             throw MalformedReport("The catalog is not in Base64.")
         }
         let until: Int64 = try record.time("until")

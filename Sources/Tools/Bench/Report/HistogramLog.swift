@@ -41,7 +41,8 @@ package enum HistogramLog {
         let longest: Double = histogram.totalCount == 0 ? 0 : Double(histogram.max) / 1e6
         let numbers: [String] = [length, longest].map { DecimalText.of($0, places: 3) }
         return Line(
-            tag: tag, startSeconds: start, rest: (numbers + [base64(compressed(histogram))]).joined(separator: ","))
+            tag: tag, startSeconds: start,
+            rest: (numbers + [Base64.encode(compressed(histogram))]).joined(separator: ","))
     }
 
     /// The compressed form of its second version.
@@ -95,19 +96,5 @@ package enum HistogramLog {
             rest >>= 7
         }
         bytes.append(UInt8(truncatingIfNeeded: rest))
-    }
-
-    private static let digits: [UInt8] = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-
-    private static func base64(_ bytes: [UInt8]) -> String {
-        var text: [UInt8] = []
-        for start in stride(from: 0, to: bytes.count, by: 3) {
-            let part: ArraySlice<UInt8> = bytes[start..<min(start + 3, bytes.count)]
-            let bits: Int = part.reduce(0) { $0 << 8 | Int($1) } << (8 * (3 - part.count))
-            for index in 0..<4 {
-                text.append(index <= part.count ? digits[bits >> (18 - 6 * index) & 63] : UInt8(ascii: "="))
-            }
-        }
-        return String(decoding: text, as: UTF8.self)
     }
 }

@@ -1,0 +1,42 @@
+/// Base64 with the standard alphabet (RFC 4648). Padding is optional when decoding.
+package enum Base64 {
+    private static let alphabet: [UInt8] = Array(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
+
+    package static func encode(_ bytes: [UInt8]) -> String {
+        var text: [UInt8] = []
+        var start: Int = 0
+        while start < bytes.count {
+            let group: ArraySlice<UInt8> = bytes[start..<min(start + 3, bytes.count)]
+            var bits: UInt32 = 0
+            for place in 0..<3 { bits = bits << 8 | UInt32(place < group.count ? group[start + place] : 0) }
+            for place in 0..<4 {
+                text.append(
+                    place <= group.count ? alphabet[Int(bits >> UInt32(18 - 6 * place) & 63)] : UInt8(ascii: "="))
+            }
+            start += 3
+        }
+        return String(decoding: text, as: UTF8.self)
+    }
+
+    package static func decode(_ text: Substring) -> [UInt8]? {
+        var bytes: [UInt8] = []
+        var bits: UInt32 = 0
+        var count: Int = 0
+        var isPadded: Bool = false
+        for byte in text.utf8 {
+            if byte == UInt8(ascii: "=") {
+                isPadded = true
+                continue
+            }
+            guard !isPadded, let value = alphabet.firstIndex(of: byte) else { return nil }
+            bits = bits << 6 | UInt32(value)
+            count += 6
+            if count >= 8 {
+                count -= 8
+                bytes.append(UInt8(truncatingIfNeeded: bits >> UInt32(count)))
+            }
+        }
+        return bytes
+    }
+}
