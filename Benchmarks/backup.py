@@ -1,6 +1,7 @@
-"""Compares BACKUP and RESTORE with rclone, on one node and MinIO over loopback: backup.py MARTLET [GIB]
+"""Compares BACKUP and RESTORE with rclone, on MinIO over loopback: backup.py MARTLET [GIB [NODES]]
 
-Needs `minio` and `rclone` on the PATH, the default ports and 9000 free, and four times the data size in TMPDIR.
+Every node has a replica of every row, and GIB is the size of all replicas together.
+Needs `minio` and `rclone` on the PATH, the default ports and 9000 free, and NODES + 3 times GIB in TMPDIR.
 Prints one line of JSON for each figure.
 """
 
@@ -30,6 +31,11 @@ def martlet(*words: object) -> str:
     return run(sys.argv[1], *words)
 
 
+def nodetool(nodes: int, *words: object) -> None:
+    for number in range(1, nodes + 1):
+        martlet("nodetool", "-h", f"127.0.0.{number}", *words)
+
+
 def report(name: str, **figures: float) -> None:
     print(json.dumps({"name": name} | {key: round(value, 3) for key, value in figures.items()}), flush=True)
 
@@ -47,13 +53,14 @@ def memory(pid: int) -> int:
     return int(re.findall(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024
 
 
-def compare(name: str, statement: str, rclone_seconds: float, pid: int) -> None:
-    samples: list[int] = [memory(pid)]
+def compare(name: str, statement: str, rclone_seconds: float, pids: list[int]) -> None:
+    samples: dict[int, list[int]] = {pid: [memory(pid)] for pid in pids}
     done: threading.Event = threading.Event()
 
     def sample() -> None:
         while not done.wait(0.05):
-            samples.append(memory(pid))
+            for pid in pids:
+                samples[pid].append(memory(pid))
 
     threading.Thread(target=sample, daemon=True).start()
     taken: float = seconds(lambda: martlet("cql", "-e", statement))
@@ -63,7 +70,7 @@ def compare(name: str, statement: str, rclone_seconds: float, pid: int) -> None:
         seconds=taken,
         rclone_seconds=rclone_seconds,
         speed_ratio=rclone_seconds / taken,
-        added_mib=(max(samples) - samples[0]) / MIB,
+        added_mib=max(max(series) - series[0] for series in samples.values()) / MIB,
     )
 
 
@@ -78,43 +85,51 @@ def read_p99(shape: list[object]) -> float:
     return float(re.findall(r'"p99": *([\d.]+)', result)[0])
 
 
-def measure(folder: Path, gib: float) -> None:
-    rows: int = int(gib * 1024 * MIB / ROW_BYTES)
+def compare_latency(shape: list[object], rate: int, minio_pid: int) -> None:
+    os.sync()
+    read_p99(shape)
+    alone: float = read_p99(shape)
+    martlet("cql", "-e", f"{BACKUP} WITH incremental = false AND detached = true AND throttle = '{rate}MiB/s'")
+    for name in ("read p99", "read p99, MinIO at idle priority"):
+        during: float = read_p99(shape)
+        report(name, throttle_mib=rate, alone_microseconds=alone, during_microseconds=during, ratio=during / alone)
+        # A real object store does not compete with the node and its clients for CPU time.
+        run("chrt", "--all-tasks", "--idle", "--pid", 0, minio_pid)
+
+
+def measure(folder: Path, gib: float, nodes: int, minio_pid: int) -> None:
+    rows: int = int(gib * 1024 * MIB / ROW_BYTES / nodes)
     shape: list[object] = ["--keyspace", "bench", "--rows", rows, "--columns", 5, "--value-size", ROW_BYTES // 5]
-    martlet("bench", "read", *shape, "--duration", "1s")
-    martlet("nodetool", "flush")
+    martlet("bench", "read", *shape, "--duration", "1s", "--replication-factor", nodes, "--consistency", "ALL")
+    nodetool(nodes, "flush")
     # A restart frees the memory of the load, which the backup could otherwise reuse unnoticed.
     martlet("cluster", "down", "--dir", folder / "cluster")
     martlet("cluster", "up", "--dir", folder / "cluster")
-    martlet("nodetool", "disableautocompaction")
-    martlet("nodetool", "stop", "COMPACTION")
-    martlet("nodetool", "snapshot", "-t", "files", "bench")
-    pid: int = int((folder / "cluster/node1/martlet.pid").read_text())
+    nodetool(nodes, "disableautocompaction")
+    nodetool(nodes, "stop", "COMPACTION")
+    nodetool(nodes, "snapshot", "-t", "files", "bench")
+    pids: list[int] = [int(path.read_text()) for path in folder.glob("cluster/node*/martlet.pid")]
     upload: float = seconds(
-        lambda: run("rclone", "copy", folder / "cluster/node1/data/snapshots/files", "s3:bench/copy")
+        lambda: run("rclone", "copy", folder / "cluster", "s3:bench/copy", "--include", "/*/data/snapshots/files/**")
     )
     download: float = seconds(lambda: run("rclone", "copy", "s3:bench/copy", folder / "copy"))
     run("rclone", "purge", "s3:bench/copy")
     run("rclone", "purge", folder / "copy")
 
-    compare("backup", BACKUP, upload, pid)
+    compare("backup", BACKUP, upload, pids)
     first: int = stored_bytes()
     martlet("cql", "-e", BACKUP)
     report("second backup", first_mib=first / MIB, percent=100 * (stored_bytes() - first) / first)
-    compare("restore", "RESTORE KEYSPACE bench FROM 's3://bench/backups' AS restored", download, pid)
+    compare("restore", "RESTORE KEYSPACE bench FROM 's3://bench/backups' AS restored", download, pids)
     martlet("cql", "-e", "DROP KEYSPACE restored")
-
-    read_p99(shape)
-    alone: float = read_p99(shape)
-    rate: int = max(1, min(50, first // MIB // 20))
-    martlet("cql", "-e", f"{BACKUP} WITH incremental = false AND detached = true AND throttle = '{rate}MiB/s'")
-    during: float = read_p99(shape)
-    report("read p99", throttle_mib=rate, alone_microseconds=alone, during_microseconds=during, ratio=during / alone)
+    compare_latency(shape, max(1, min(50, first // MIB // 40) // nodes), minio_pid)
 
 
 def main() -> None:
-    if len(sys.argv) not in (2, 3):
+    if len(sys.argv) not in (2, 3, 4):
         sys.exit(__doc__)
+    gib: float = float(sys.argv[2]) if len(sys.argv) > 2 else 5
+    nodes: int = int(sys.argv[3]) if len(sys.argv) > 3 else 1
     secret: str = secrets.token_hex()
     os.environ.update(
         MINIO_ROOT_USER="bench",
@@ -140,7 +155,7 @@ def main() -> None:
                     "--dir",
                     folder / "cluster",
                     "--nodes",
-                    1,
+                    nodes,
                     "--set",
                     "auto_snapshot=false",
                     "--set",
@@ -148,7 +163,7 @@ def main() -> None:
                     "--set",
                     f"backup_s3_endpoint=http://{ENDPOINT}",
                 )
-                measure(folder, float(sys.argv[2]) if len(sys.argv) == 3 else 5)
+                measure(folder, gib, nodes, minio.pid)
             finally:
                 minio.terminate()
                 martlet("cluster", "destroy", "--dir", folder / "cluster")
