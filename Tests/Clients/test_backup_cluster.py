@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import datetime
+import os
 import threading
 import time
 
@@ -42,7 +43,8 @@ def assert_same_rows(restored, original):
 @pytest.fixture(scope="module")
 def source(tmp_path_factory):
     """The S3 settings, the rows, how many of them preceded the backup, and a time before they were dropped."""
-    with s3_server.running("backups") as settings:
+    running = s3_server.running_minio if "MARTLET_MINIO" in os.environ else s3_server.running
+    with running("backups") as settings:
         with (
             started(tmp_path_factory.mktemp("source"), 3, settings) as cluster,
             cluster.session(1, **PROFILE) as session,

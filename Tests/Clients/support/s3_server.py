@@ -1,9 +1,16 @@
-"""An S3 server on loopback (moto)."""
+"""An S3 server on loopback (moto or MinIO)."""
 
 import contextlib
 import http.client
+import os
+import subprocess
+import tempfile
 
+import boto3
+from botocore.config import Config
 from moto.server import ThreadedMotoServer
+
+from martlet_node import free_port
 
 
 @contextlib.contextmanager
@@ -26,3 +33,28 @@ def running(bucket):
         }
     finally:
         server.stop()
+
+
+@contextlib.contextmanager
+def running_minio(bucket):
+    """The same with the executable that MARTLET_MINIO names."""
+    address, user, secret = f"127.0.0.1:{free_port()}", "confidential-id", "confidential-key"
+    variables = {"MINIO_ROOT_USER": user, "MINIO_ROOT_PASSWORD": secret, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
+    command = [os.environ["MARTLET_MINIO"], "server", "--quiet", "--address", address]
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        subprocess.Popen([*command, folder], env=os.environ | variables) as server,
+    ):
+        try:
+            # The retries last until the server has started.
+            config = Config(region_name="us-east-1", retries={"mode": "standard", "max_attempts": 12}, proxies={})
+            client = boto3.Session(user, secret).client("s3", endpoint_url=f"http://{address}", config=config)
+            client.create_bucket(Bucket=bucket)
+            yield {
+                "backup_destinations": f"s3://{bucket}",
+                "backup_s3_endpoint": f"http://{address}",
+                "backup_s3_access_key_id": user,
+                "backup_s3_secret_access_key": secret,
+            }
+        finally:
+            server.terminate()
