@@ -20,7 +20,7 @@ package struct RepairOptions: Hashable, Sendable {
     package var tables: [String] = []
     package var kind = Kind.incremental
     package var parallelism = RepairManner.Parallelism.parallel
-    /// Only ranges of which this node is the primary replica (`-pr`).
+    /// Only ranges of which this node is the primary replica (`-pr`); with `datacenters`, the first one there.
     package var isPrimaryOnly = false
     /// All ranges, whichever nodes replicate them (`--cluster`).
     package var isClusterWide: Bool = false
@@ -52,6 +52,8 @@ package struct RepairOptions: Hashable, Sendable {
         }
         return manner
     }
+
+    fileprivate func includes(datacenter: String) -> Bool { datacenters.isEmpty || datacenters.contains(datacenter) }
 }
 
 /// Why a repair was not begun.
@@ -73,7 +75,7 @@ package enum RepairRefusal: Error, Hashable, Sendable, CustomStringConvertible {
         case .unknownHost(let node): "There is no node \(node)."
         case .localHostMissing: "This node must be part of the repair."
         case .primaryOfSome:
-            "Primary ranges are repaired on all replicas: they cannot be combined with datacenters or hosts."
+            "Primary ranges cannot be combined with hosts or other datacenters: use -pr alone or with -local."
         case .primaryOfCluster: "A cluster repair covers each range once already: omit -pr."
         case .tooManyJobs(let limit): "\(limit) repairs are running already."
         case .replication(let failure): failure
@@ -155,7 +157,8 @@ package struct RepairPlan: Hashable, Sendable {
     private static func check(
         _ options: RepairOptions, _ topology: Topology, _ local: NodeID
     ) throws(RepairRefusal) {
-        let isSelective: Bool = !options.datacenters.isEmpty || !options.hosts.isEmpty
+        let isSelective: Bool =
+            options.datacenters.contains { $0 != topology.localDatacenter } || !options.hosts.isEmpty
         if options.isPrimaryOnly, options.isClusterWide { throw .primaryOfCluster }
         if options.isPrimaryOnly, isSelective { throw .primaryOfSome }
         for name in options.datacenters where !topology.datacenters.contains(name) { throw .unknownDatacenter(name) }
@@ -170,7 +173,11 @@ package struct RepairPlan: Hashable, Sendable {
     /// Whether a range is one of those that a command to this node is about: those it holds; with tokens named, whoever
     /// holds them.
     private static func isWanted(_ placed: PlacedRange, _ options: RepairOptions, _ local: NodeID) -> Bool {
-        if options.isPrimaryOnly { return placed.replicas.natural.first == local }
+        if options.isPrimaryOnly {
+            let set: ReplicaSet = placed.replicas
+            let primary: Int? = set.natural.indices.first { options.includes(datacenter: set.datacenter(at: $0)) }
+            return primary.map { set.natural[$0] } == local
+        }
         return options.isClusterWide || options.range != nil || placed.replicas.containsNatural(local)
     }
 
@@ -181,9 +188,7 @@ package struct RepairPlan: Hashable, Sendable {
     ) -> RepairTarget? {
         let positions: [Int] = set.natural.indices.filter { position in
             let node: NodeID = set.natural[position]
-            if !options.datacenters.isEmpty, !options.datacenters.contains(set.datacenter(at: position)) {
-                return false
-            }
+            if !options.includes(datacenter: set.datacenter(at: position)) { return false }
             if !options.hosts.isEmpty, !options.hosts.contains(node) { return false }
             return !options.isForced || isAlive(node)
         }

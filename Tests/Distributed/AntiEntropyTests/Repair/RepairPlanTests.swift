@@ -47,6 +47,17 @@ import Testing
         #expect(plans.flatMap(\.targets).allSatisfy { $0.isComplete && $0.replicas.count == 3 && !$0.range.wraps })
     }
 
+    @Test func localPrimaryRangesOfADatacenterAreTheRingOnce() throws {
+        var options = RepairOptions(keyspace: "ks")
+        (options.isPrimaryOnly, options.datacenters) = (true, ["dc1"])
+        let plans: [RepairPlan] = try (0..<3).map { try RepairPlanTests.plan($0, options) }
+        let targets: [RepairTarget] = plans.flatMap(\.targets)
+        #expect(abs(RepairPlanTests.share(plans) - 1) < 0.000_001 && Set(targets).count == targets.count)
+        #expect(targets.allSatisfy { !$0.isComplete && $0.datacenters == ["dc1", "dc1"] })
+        options.datacenters = ["dc1", "dc2"]
+        #expect(throws: RepairRefusal.primaryOfSome) { try RepairPlanTests.plan(0, options) }
+    }
+
     @Test func withoutOptionsANodeRepairsWhatItHolds() throws {
         let plans: [RepairPlan] = try (0..<4).map { try RepairPlanTests.plan($0, RepairOptions(keyspace: "ks")) }
         #expect(abs(RepairPlanTests.share(plans) - 3) < 0.000_001)
