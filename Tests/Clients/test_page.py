@@ -249,6 +249,20 @@ def metrics(node):
     return set(re.findall(r"^# TYPE (\w+)", text, re.MULTILINE))
 
 
+def test_shed_requests_are_in_the_failure_counter(make_node):
+    node = make_node(native_transport_timeout="0s")
+    node.start()
+
+    def shed():
+        text = urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/metrics", timeout=20).read().decode()
+        return int(re.search(r'martlet_client_request_failures_total{request="Shed"} (\d+)', text)[1])
+
+    before = shed()
+    command = [binary(), "cql", "127.0.0.1", str(node.port), "-e", "SELECT * FROM system.local"]
+    assert "timed out in the queue" in subprocess.run(command, capture_output=True, text=True, timeout=60, check=False).stderr
+    assert shed() > before
+
+
 def test_rules_and_dashboard_are_about_what_there_is(node):
     known = metrics(node)
     folder = ROOT / "conf/monitoring"

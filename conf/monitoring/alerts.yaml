@@ -26,8 +26,8 @@ groups:
       # The requests counter has no series until a request has succeeded.
       - alert: MartletRequestsFail
         expr: >-
-          sum by (instance) (rate(martlet_client_request_timeouts_total[5m]) + rate(martlet_client_request_unavailables_total[5m])
-          + rate(martlet_client_request_failures_total[5m]))
+          sum by (instance) (rate(martlet_client_request_timeouts_total[5m]) + rate(martlet_client_request_unavailables_total[5m]))
+          + sum by (instance) (rate(martlet_client_request_failures_total[5m]))
           > 0.001 * sum by (instance) (rate(martlet_client_requests_total[5m]) or rate(martlet_client_request_unavailables_total[5m]))
         for: 5m
         labels: {severity: critical}

@@ -150,6 +150,8 @@ final class MetricsRoutes: Sendable {
         }
         writer.family("martlet_client_request_failures_total", .counter, "Requests that failed for other reasons.")
         for kind in RequestKind.allCases { writer.sample(MetricsRoutes.labels(kind), requests[kind].failures) }
+        // A request is shed before it is parsed, so its kind is not known.
+        writer.sample(MetricsWriter.Labels(["request": "Shed"]), requests.shedCount)
         let repairs: (attempted: Int, repaired: Int) = try await parts.readRepairs()
         writer.family("martlet_read_repairs_total", .counter, "Reads that found a mismatch between replicas.")
         writer.sample(MetricsWriter.Labels(["result": "repaired"]), repairs.repaired)
