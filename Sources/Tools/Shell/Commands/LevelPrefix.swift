@@ -14,7 +14,7 @@ struct LevelPrefix {
     /// A misspelled level such as `LOCAL QUORUM` is still a prefix. Otherwise the parts of its batch would run one by one.
     init?(_ text: String) {
         var rest: Substring = Substring(text)
-        var words: ArraySlice<String> = []
+        var words: [String] = []
         while true {
             let word: Substring = rest.prefix { Completion.isWordCharacter($0) }
             let name: String = word.uppercased()
@@ -24,12 +24,19 @@ struct LevelPrefix {
             rest = LevelPrefix.skippingSeparators(rest[word.endIndex...])
         }
         statement = String(rest)
-        while let first = words.first {
-            let count: Int = first == "SERIAL" ? 3 : 2
-            let isLevel: Bool = words.count >= count && words.dropFirst(count - 2).first == "CONSISTENCY"
-            let command: ClientCommand? = isLevel ? .parse(words.prefix(count).joined(separator: " ")) : nil
-            commands.append(command ?? .improper(command: "CONSISTENCY"))
-            words = words.dropFirst(count)
+        let clauses: [ArraySlice<String>] = LevelPrefix.clauses(atStartOf: words)
+        commands = clauses.compactMap { ClientCommand.parse($0.joined(separator: " ")) }
+        if clauses.joined().count < words.count { commands.append(.improper(command: "CONSISTENCY")) }
+    }
+
+    /// Returns the leading clauses of the form `[SERIAL] CONSISTENCY level`. `ClientCommand` checks their levels.
+    static func clauses(atStartOf words: [String]) -> [ArraySlice<String>] {
+        var clauses: [ArraySlice<String>] = []
+        while true {
+            let start: Int = clauses.last?.endIndex ?? 0
+            let keyword: Int = words[start...].first?.uppercased() == "SERIAL" ? start + 1 : start
+            guard keyword + 1 < words.count, words[keyword].uppercased() == "CONSISTENCY" else { return clauses }
+            clauses.append(words[start...keyword + 1])
         }
     }
 

@@ -25,14 +25,4 @@ extension Completion {
         case let word: return ClientCommand.words.contains(word) ? .keywords([]) : nil
         }
     }
-
-    /// How many words at the start are a `LevelPrefix`.
-    static func levelWordCount(_ words: [String]) -> Int {
-        var count: Int = 0
-        while true {
-            let command: Int = words.dropFirst(count).first == "serial" ? count + 1 : count
-            guard command + 1 < words.count, words[command] == "consistency" else { return count }
-            count = command + 2
-        }
-    }
 }

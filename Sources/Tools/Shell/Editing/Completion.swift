@@ -36,7 +36,7 @@ package struct Completion: Equatable, Sendable {
         self.isInString = open == .string
         let isInsideWord: Bool = open != nil || text.last.map { Completion.isWordCharacter($0) || $0 == "." } ?? false
         let last: String = isInsideWord ? raw.popLast() ?? "" : ""
-        let levelWordCount: Int = Completion.levelWordCount(raw.map { $0.lowercased() })
+        let levelWordCount: Int = LevelPrefix.clauses(atStartOf: raw).joined().count
         raw.removeFirst(levelWordCount)
         var words: [String] = raw.map { $0.lowercased() }
         if words.first == "desc" { words[0] = "describe" }
