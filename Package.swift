@@ -289,7 +289,7 @@ let testTargets: [Target] = [
     tests(
         "ShellTests",
         imports: ["DriverTests", "Shell", "Driver", "CQL", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
-    tests("BenchTests", imports: ["Bench", "Primitives", histogram]),
+    tests("BenchTests", imports: ["Bench", "CQL", "DataModel", "Primitives", histogram]),
     tests(
         "AdministrationTests",
         imports: ["Administration", "SimulatedHost", "Environment", "DataModel", "Primitives"]),

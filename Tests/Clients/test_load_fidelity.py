@@ -307,8 +307,8 @@ def test_the_rows_of_distinct_keys_follow_the_partition_number(node, session, ne
     [
         ("cluster: fixed(1)", "v int,", "5..9"),
         ("cluster: fixed(3)", "v int,", "5..9"),
-        ("cluster: fixed(10), population: seq(1..400)", "v int,", "1..1"),
-        ("cluster: fixed(200), population: seq(1..200)", "", "1..1"),
+        ("cluster: fixed(10), population: seq(1..400)", "v int,", "1..9"),
+        ("cluster: fixed(3)", "v list<int>,", "5..9"),
     ],
 )
 def test_a_table_keeps_its_row_layout(node, session, new_table, tmp_path, generator, clustering, values, numbers):
@@ -327,8 +327,25 @@ queries: {{one: {{cql: 'SELECT * FROM {table} WHERE k = ? AND c = ?', fields: sa
     assert "row layout" not in stress(node, f"{command} ops(insert=1) truncate=once -pop seq={numbers}")
 
 
+@pytest.mark.parametrize(
+    "clustering, values",
+    [("cluster: fixed(10), population: seq(1..400)", "v int,"), ("cluster: fixed(200), population: seq(1..200)", "")],
+)
+def test_the_row_layout_can_be_chosen(node, session, new_table, tmp_path, clustering, values):
+    table = new_table(f"k bigint, c bigint, {values} PRIMARY KEY (k, c)")
+    rest = f"columnspec: [{{name: k, population: fixed(1)}}, {{name: c, {clustering}}}]"
+    command = f"user profile={profile(tmp_path, table, rest)} n=2 ops(insert=1) -pop seq=1..1"
+    stress(node, f"{command} generator=martlet")
+    written = row_count(session, table)
+    assert "as requested" in stress(node, f"{command} layout=legacy")
+    assert row_count(session, table) == written
+    assert "row layout" not in stress(node, f"{command} layout=current")
+    assert row_count(session, table) > written
+    assert ("is uncertain" in stress(node, command)) == bool(values)
+
+
 def test_colliding_keys_do_not_change_the_row_layout(node, new_table, tmp_path):
-    table = new_table("k tinyint, c int, v text, PRIMARY KEY (k, c)")
+    table = new_table("k tinyint, c int, v boolean, PRIMARY KEY (k, c)")
     rest = "columnspec: [{name: c, cluster: fixed(5), population: seq(1..50)}]"
     command = f"user profile={profile(tmp_path, table, rest)} ops(insert=1)"
     stress(node, f"{command} n=400 -pop seq=1..400")

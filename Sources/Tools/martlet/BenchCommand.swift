@@ -67,6 +67,8 @@ struct BenchCommand: AsyncParsableCommand {
     var profile: String?
     @Option(help: "With --profile: the tool whose partition keys are generated.")
     var generator: RowGenerator = .martlet
+    @Option(help: "With --generator cassandra or scylla: the row layout; legacy is that of release 1.8.")
+    var rowLayout: RowLayout = .auto
     @Option(help: "For the user and query workloads: the operation ratios, such as insert=1,simple1=9.")
     var ops: String?
     @Option(
@@ -182,7 +184,7 @@ struct BenchCommand: AsyncParsableCommand {
         plan.batchSize = batchSize
         plan.partitionRows = partitionRows
         if let profile { plan.profiles = [try LoadProfile(try file(profile, "--profile"))] }
-        plan.generator = generator
+        (plan.generator, plan.rowLayout) = (generator, rowLayout)
         if let ops { plan.operations = try OperationShare.list(ops) }
         plan.statements = query
         plan.isVerified = verify
@@ -266,4 +268,5 @@ struct BenchCommand: AsyncParsableCommand {
 
 extension BenchPlan.Workload: ExpressibleByArgument {}
 extension BenchPlan.Distribution: ExpressibleByArgument {}
+extension RowLayout: ExpressibleByArgument {}
 extension RowGenerator: ExpressibleByArgument {}

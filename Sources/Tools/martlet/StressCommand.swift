@@ -17,7 +17,8 @@ struct StressCommand: AsyncParsableCommand {
               martlet stress user profile=orders.yaml 'ops(insert=1,latest=9)' duration=5m cl=QUORUM -graph file=run.html
 
             The keys are those of cassandra-stress, and reads of its predefined tables are validated. For a table from an \
-            earlier martlet stress or from ScyllaDB's cassandra-stress, add -pop generator=martlet or generator=scylla.
+            earlier martlet stress or from ScyllaDB's cassandra-stress, add -pop generator=martlet or generator=scylla. \
+            To override the detected row layout of a profile's table, add -pop layout=current or layout=legacy (release 1.8).
 
             Without threads=, concurrency increases until throughput stops improving. Options that have no effect print a \
             warning, and unknown options are rejected. `martlet bench` has more features and a shorter syntax.

@@ -107,6 +107,7 @@ import Testing
         ("mixed -pop dist=fixed(1) read-lookback=fixed(1)", "seq="),
         ("mixed -pop read-lookback=fixed(1B)", "from 0 to"),
         ("mixed ratio(scan=1)", "not scan"),
+        ("read -pop layout=x", "auto, current or legacy"),
         ("read -pop generator=x", "cassandra, scylla or martlet"), ("write -col timestamp=now", "microseconds"),
         ("write keysize=65536", "65535"), ("write -col size=1B", "MiB"),
         ("user profile=orders.yaml,orders.yaml ops(insert=1)", "specname"),

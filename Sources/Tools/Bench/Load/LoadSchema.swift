@@ -111,15 +111,31 @@ struct LoadSchema: Sendable {
     private func part(for profile: LoadProfile) async throws -> ProfileWorkload {
         let columns: [TableColumn] = try await columns(profile.keyspace, profile.table)
         var current: ProfileWorkload = ProfileWorkload(profile, plan, columns: columns)
-        if plan.truncates { return current }
+        guard plan.rowLayout != .current, current.dependsOnLayout else { return current }
         var legacy: ProfileWorkload = ProfileWorkload(profile, plan, columns: columns, hasLegacyLayout: true)
+        if plan.rowLayout == .legacy {
+            legacy.layoutWarnings = [
+                "This run uses the row layout of release 1.8 for \(profile.table), as requested. Partitions may not "
+                    + "have the size that cluster specifies."
+            ]
+            return legacy
+        }
+        if plan.truncates { return current }
         legacy.layoutWarnings = [
             "\(profile.table) has the row layout of release 1.8, so this run uses it too. Partitions may not have the "
-                + "size that cluster specifies until you truncate the table."
+                + "size that cluster specifies until you truncate the table. To override this, add "
+                + "\(RowLayout.current.optionText)."
         ]
         do {
-            let probe: RowLayoutProbe = RowLayoutProbe(current: current, legacy: legacy, plan, control: control)
-            if try await probe.findsLegacyRows() { return legacy }
+            switch try await RowLayoutProbe(current: current, legacy: legacy, plan, over: control).verdict() {
+            case .legacy: return legacy
+            case .current: break
+            case .inconclusive:
+                current.layoutWarnings = [
+                    "The row layout of \(profile.table) is uncertain, so this run uses the current one. If release 1.8 "
+                        + "wrote the table, add \(RowLayout.legacy.optionText)."
+                ]
+            }
         } catch let error where error is CQLError || error is ClientError {
             // The run itself may still work, for example for a role that can only write.
             current.layoutWarnings = [

@@ -134,6 +134,7 @@ package struct BenchPlan: Sendable {
     /// Of the workload `user`.
     package var profiles: [LoadProfile] = []
     package var generator: RowGenerator = .martlet
+    package var rowLayout: RowLayout = .auto
     var revisitCount: Int64 = RowGenerator.defaultRevisitCount
     /// Whether a read of a predefined cassandra-stress table fails unless it returns the generated row.
     package var validatesReads: Bool = true

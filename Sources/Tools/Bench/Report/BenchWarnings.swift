@@ -52,6 +52,7 @@ package enum BenchWarnings {
             ("--read-percent", plan.readPercent != nil && !plan.usesReadPercent),
             ("--batch-size", plan.batchSize != defaults.batchSize && plan.workload != .batch),
             ("--partition-rows", plan.partitionRows != defaults.partitionRows && plan.workload != .wide),
+            ("--row-layout", plan.rowLayout != defaults.rowLayout && plan.workload != .user),
             ("--generator", plan.generator != defaults.generator && plan.workload != .user),
             ("--ops", !plan.operations.isEmpty && !plan.isCustom),
             ("--query", !plan.statements.isEmpty && plan.workload != .query),
@@ -84,6 +85,8 @@ package enum BenchWarnings {
                 plan.showsStressLines
                 ? "Use the -pop range of the write. If an earlier martlet stress or ScyllaDB's cassandra-stress wrote "
                     + "the table, add -pop generator=martlet or generator=scylla."
+                    + (plan.profiles.contains { $0.standardTable == nil }
+                        ? " For release 1.8, add -pop layout=legacy." : "")
                 : "Such reads are cheaper than real ones. Check that the table holds the rows."
             found.append("\(report.missingCount) reads found no row. \(advice)")
         }

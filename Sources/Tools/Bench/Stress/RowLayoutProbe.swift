@@ -1,39 +1,47 @@
-import CQL
-import DataModel
-import Driver
-import Primitives
-
 /// Detects whether a profile's table has the legacy row layout, by reading a sample of rows.
 ///
-/// Release 1.8 derived all rows from the partition number, without `SharedKeys` or consecutive `seq` values.
-/// Nothing but its rows says which layout a table has.
+/// The only evidence is a stored legacy row that its partition number cannot write in the current layout. If keys
+/// collide, any other number may have written that row, and the numbers of earlier runs are unknown. So the probe also
+/// reads *controls*: rows of the same partitions, derived from numbers that no run can use. Collisions produce
+/// controls as often as legacy rows, whatever the types, the populations and the size of the table.
 struct RowLayoutProbe {
-    /// The primary key, then the regular columns.
-    private typealias Row = [[UInt8]]
+    typealias Row = ProfileRows.Row
+    /// Returns the row with a primary key: empty if there is none, and nil if no replica is up.
+    typealias Read = (_ key: Row) async throws -> Row?
 
-    private struct EncodedValue: CQLEncodable {
-        let bytes: [UInt8]
+    enum Verdict {
+        case current, legacy
+        /// There are legacy rows, but too few to rule out collisions.
+        case inconclusive
+    }
 
-        func boundValue(as type: CQLType?) -> BoundValue { .bytes(bytes) }
+    private struct Sample {
+        let number: UInt64
+        let row: Row
+        let isStored: Bool
     }
 
     /// Samples from the start of the population, which even a short run has written.
     private static let leadingSampleCount: Int = 32
     private static let randomSampleCount: Int = 96
-    /// How many partition numbers or rows are generated for one sample.
+    private static let controlCount: Int = 1_024
+    /// How many partition numbers are tried for one sample, or for its controls.
     private static let searchLimit: Int = 10_000
-    /// How many samples must agree if none proves the layout. By chance, that happens once in 65,536 runs.
-    private static let unanimousCount: Int = 16
+    /// How many primary keys are generated for all samples together.
+    private static let keyLimit: UInt64 = 1_000_000
+    /// The probabilities of a coincidence below which the verdict is `legacy` and `inconclusive`.
+    private static let legacyThreshold: Double = 1e-9
+    private static let inconclusiveThreshold: Double = 0.002
 
-    private let current: ProfileWorkload
-    private let legacy: ProfileWorkload
-    private let control: CQLConnection
+    private let current: ProfileRows
+    private let legacy: ProfileRows
+    private let read: Read
     private let population: ValueDistribution
 
-    init(current: ProfileWorkload, legacy: ProfileWorkload, _ plan: BenchPlan, control: CQLConnection) {
+    init(current: ProfileRows, legacy: ProfileRows, _ plan: BenchPlan, read: @escaping Read) {
         self.current = current
         self.legacy = legacy
-        self.control = control
+        self.read = read
         self.population =
             switch plan.population {
             case .drawn(let numbers): numbers
@@ -42,76 +50,73 @@ struct RowLayoutProbe {
             }
     }
 
-    /// Whether the table has legacy rows, and the legacy layout finds at least as many as the current one.
-    func findsLegacyRows() async throws -> Bool {
-        let numbers: [UInt64] = sampleNumbers()
-        if numbers.isEmpty { return false }
-        let statement: PreparedStatement = try await control.prepare(current.rowSelection)
-        let currentValues: [MarkerValue] = current.values(of: statement.resultColumns)
-        let legacyValues: [MarkerValue] = legacy.values(of: statement.resultColumns)
-        var (legacyCount, currentCount, isProven): (Int, Int, Bool) = (0, 0, false)
-        var (hasLegacyKey, isComplete): (Bool, Bool) = (false, true)
-        var seen: Set<Row> = []
-        for (index, number) in numbers.enumerated() {
-            let bits: UInt64 = scattered(~UInt64(index))
-            let old: Row = Self.row(legacyValues, number, place: legacy.shape.place(of: number, bits))
-            let new: Row = Self.row(currentValues, number, place: current.shape.place(of: number, bits))
-            guard seen.insert(old).inserted, let oldMatches = try await storedColumns(of: old, statement),
-                let newMatches = try await storedColumns(of: new, statement)
+    func verdict() async throws -> Verdict {
+        var samples: [Sample] = []
+        var legacyLead: Int = 0
+        // One row for each number, because the rows of one number are not independent evidence.
+        for number in sampleNumbers() {
+            let (old, new): (Row, Row) = (legacy.sample(number), current.sample(number))
+            guard old != new, let atOld = try await stored(at: old), let atNew = try await stored(at: new)
             else { continue }
-            if oldMatches.count > newMatches.count { legacyCount += 1 }
-            if oldMatches.count < newMatches.count { currentCount += 1 }
-            if oldMatches.isEmpty { isComplete = false }
-            let isKeyOnly: Bool = oldMatches.count <= statement.markers.columns.count
-            let rowCount: UInt64 = current.shape.rowCount(of: number)
-            guard !isProven, !(isKeyOnly && hasLegacyKey), rowCount <= Self.searchLimit else { continue }
-            // With small populations, the current layout can have the same row elsewhere in the partition.
-            let isDistinct: Bool = !(0..<rowCount).contains { place in
-                let other: Row = Self.row(currentValues, number, place: place)
-                return oldMatches.allSatisfy { other[$0] == old[$0] }
-            }
-            if isKeyOnly { hasLegacyKey = isDistinct } else { isProven = isDistinct }
+            legacyLead += (atOld.isEmpty ? 0 : 1) - (atNew.isEmpty ? 0 : 1)
+            samples.append(Sample(number: number, row: old, isStored: atOld == old))
         }
-        // Other partition numbers can write the same primary key by chance, so keys count only if none is missing.
-        if hasLegacyKey, isComplete { isProven = true }
-        return isProven ? legacyCount >= currentCount : currentCount == 0 && legacyCount >= Self.unanimousCount
+        // A table with both layouts gets the one that finds more rows.
+        guard legacyLead >= 0, samples.contains(where: \.isStored) else { return .current }
+        let probability: Double = try await probabilityOfCoincidence(samples)
+        if probability < Self.legacyThreshold { return .legacy }
+        return probability < Self.inconclusiveThreshold ? .inconclusive : .current
     }
 
-    /// Returns partition numbers of the run whose rows depend on the layout.
+    /// Returns distinct partition numbers of the run whose rows depend on the layout.
     private func sampleNumbers() -> [UInt64] {
-        let isAnyAffected: Bool = current.hasConsecutiveValues
-        guard isAnyAffected || current.shape.hasSharedKeys else { return [] }
+        let isAnyAffected: Bool = current.workload.hasConsecutiveValues
         func affected(from start: Int64, count: Int) -> [UInt64] {
             var found: [UInt64] = []
             for signed in start...start + min(population.most - start, Int64(count * Self.searchLimit)) {
                 let number: UInt64 = UInt64(bitPattern: signed)
-                if isAnyAffected || current.shape.origin(of: number) != number { found.append(number) }
+                if isAnyAffected || current.workload.shape.origin(of: number) != number { found.append(number) }
                 if found.count == count { break }
             }
             return found
         }
-        return affected(from: population.least, count: Self.leadingSampleCount)
+        let numbers: [UInt64] =
+            affected(from: population.least, count: Self.leadingSampleCount)
             + (0..<Self.randomSampleCount).flatMap { affected(from: population.value(scattered(UInt64($0))), count: 1) }
+        return Set(numbers).sorted()
     }
 
-    private static func row(_ values: [MarkerValue], _ number: UInt64, place: UInt64) -> Row {
-        values.map { value in
-            var writer: ByteWriter = ByteWriter()
-            value.write(RequestSeed(row: number, place: place), now: { 0 }, to: &writer)
-            return Array(writer.array().dropFirst(4))
+    private func probabilityOfCoincidence(_ samples: [Sample]) async throws -> Double {
+        var (evidence, controls): (SuccessRate, SuccessRate) = (SuccessRate(), SuccessRate())
+        var remainingKeyCount: UInt64 = Self.keyLimit
+        for sample in samples {
+            let rowCount: UInt64 = current.workload.shape.rowCount(of: sample.number)
+            guard rowCount <= remainingKeyCount else { continue }
+            remainingKeyCount -= rowCount
+            let isCurrent: (Row) -> Bool = current.membership(of: sample.number)
+            if isCurrent(sample.row) { continue }
+            evidence.record(sample.isStored)
+            var rows: any IteratorProtocol<Row> = (0..<Self.searchLimit).lazy.map { control($0, for: sample) }
+                .filter { !isCurrent($0) }.makeIterator()
+            for _ in 0..<(Self.controlCount / samples.count) {
+                if let row = rows.next(), let found = try await stored(at: row) {
+                    controls.record(found == row)
+                } else {
+                    controls.record(true)  // an unknown result must not favour the legacy layout
+                }
+            }
         }
+        return evidence.probability(ifNoHigherThan: controls)
     }
 
-    /// Returns the indexes of the columns that the table has with these values; nil if no replica is up.
-    private func storedColumns(of row: Row, _ statement: PreparedStatement) async throws -> [Int]? {
-        let key: [EncodedValue] = row.prefix(statement.markers.columns.count).map { EncodedValue(bytes: $0) }
-        do {
-            let result: QueryResult = try await control.execute(
-                statement, values: key, options: QueryOptions(consistency: .one))
-            guard let stored = Array(result.rows).first else { return [] }
-            return row.indices.filter { $0 < key.count || stored.bytes(at: $0) == row[$0] }
-        } catch CQLError.unavailable {
-            return nil
-        }
+    private func control(_ index: Int, for sample: Sample) -> Row {
+        // Partition numbers are at most 10^18, which is less than 2^62.
+        let unused: UInt64 = 1 << 62 | scattered(scattered(sample.number) &+ UInt64(index)) >> 2
+        let count: Int = legacy.partitionKeyColumnCount
+        return Array(sample.row.prefix(count) + legacy.sample(unused).dropFirst(count))
+    }
+
+    private func stored(at row: Row) async throws -> Row? {
+        try await read(Array(row.prefix(current.keyColumnCount)))
     }
 }

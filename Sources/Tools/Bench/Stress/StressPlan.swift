@@ -221,6 +221,12 @@ package struct StressPlan: Sendable {
             throw BenchError("-pop generator= must be cassandra, scylla or martlet, not \"\(name)\".")
         }
         plan.generator = generator
+        if let text = words.take("layout", of: "pop") {
+            guard let layout = RowLayout(rawValue: text.lowercased()) else {
+                throw BenchError("-pop layout= must be auto, current or legacy, not \"\(text)\".")
+            }
+            plan.rowLayout = layout
+        }
         if words.take("contents", of: "pop") != nil { notes.append("contents has no effect: rows come in any order.") }
         try takeLookback(&words)
         let isOnce: Bool = words.takeWord("no-wrap", of: "pop")

@@ -9,7 +9,7 @@ struct ProfileWorkload {
     let shape: PartitionShape
     var layoutWarnings: [String] = []
 
-    /// - Parameter hasLegacyLayout: see `RowLayoutProbe`.
+    /// - Parameter hasLegacyLayout: see `RowLayout`.
     init(_ profile: LoadProfile, _ plan: BenchPlan, columns: [TableColumn], hasLegacyLayout: Bool = false) {
         self.profile = profile
         self.plan = plan
@@ -70,10 +70,21 @@ struct ProfileWorkload {
         }
     }
 
-    /// Reads one row: its primary key, then the regular columns other than counters.
+    /// Whether the legacy layout can have other rows.
+    var dependsOnLayout: Bool { hasConsecutiveValues || shape.hasSharedKeys }
+
+    /// Whether a query writes rows that combine the values of several rows of a partition.
+    var writesMixedRows: Bool {
+        profile.queries.contains { $0.isOfAnyRow && !OperationPlan.Answer(of: $0.text).isRows }
+    }
+
+    /// Reads one row: its primary key, then the regular columns that are stored exactly as they are written.
     var rowSelection: String {
         let keys: [String] = names("partition_key") + names("clustering")
-        let others: [String] = columns.contains { $0.type == "counter" } ? [] : names("regular")
+        let others: [String] = columns.filter { column in
+            column.kind == "regular" && column.type != "counter"
+                && !["set<", "list<", "map<"].contains { column.type.contains($0) }
+        }.map { CQLIdentifier.quoted($0.name) }
         return "SELECT \((keys + others).joined(separator: ", ")) FROM \(CQLIdentifier.quoted(profile.table)) WHERE "
             + keys.map { "\($0) = ?" }.joined(separator: " AND ")
     }
@@ -154,7 +165,7 @@ struct ProfileWorkload {
         "partition key token": .number(.token),
     ]
 
-    private func names(_ kind: String) -> [String] {
+    func names(_ kind: String) -> [String] {
         columns.filter { $0.kind == kind }.map { CQLIdentifier.quoted($0.name) }
     }
 

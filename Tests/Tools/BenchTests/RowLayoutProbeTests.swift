@@ -1,0 +1,126 @@
+import CQL
+import DataModel
+import Primitives
+import Testing
+
+@testable import Bench
+
+@Suite struct RowLayoutProbeTests {
+    /// A profile's table in memory. The partition key is k, and clustering columns start with c.
+    private struct Table {
+        let types: [(name: String, type: CQLType)]
+        let specification: String
+        var stored: [ProfileRows.Row: ProfileRows.Row] = [:]
+        var queries: String = ""
+
+        func plan(_ numbers: ClosedRange<UInt64>) throws -> BenchPlan {
+            let range: String = "seq=\(numbers.lowerBound)..\(numbers.upperBound)"
+            return try StressPlan(["user", "profile=p", "ops(insert=1)", "n=1", "-pop", range]) { _ in
+                Array("keyspace: k\ntable: t\ncolumnspec: [\(specification)]\n\(queries)".utf8)
+            }.plan
+        }
+
+        func rows(_ plan: BenchPlan, _ layout: RowLayout) -> ProfileRows {
+            let columns: [TableColumn] = types.map { name, type in
+                let kind: String = name == "k" ? "partition_key" : name.hasPrefix("c") ? "clustering" : "regular"
+                return TableColumn(name: name, kind: kind, position: 0, type: type == .counter ? "counter" : "")
+            }
+            let workload = ProfileWorkload(plan.profiles[0], plan, columns: columns, hasLegacyLayout: layout == .legacy)
+            let selected: [Substring] = workload.rowSelection.split { !$0.isLetter }
+            return ProfileRows(
+                workload,
+                columns: types.filter { selected.contains($0.name[...]) }.map {
+                    ColumnSpecification(keyspace: "k", table: "t", name: $0.name, type: $0.type)
+                })
+        }
+
+        mutating func write(_ numbers: ClosedRange<UInt64>, _ layout: RowLayout, oneRowIn step: UInt64 = 1) throws {
+            let rows: ProfileRows = rows(try plan(numbers), layout)
+            for number in numbers {
+                for place in 0..<rows.workload.shape.rowCount(of: number)
+                where scattered(number << 8 + place) % step == 0 {
+                    let row: ProfileRows.Row = rows.row(number, place: place)
+                    stored[Array(row.prefix(rows.keyColumnCount))] = row
+                }
+            }
+        }
+
+        func verdict(_ numbers: ClosedRange<UInt64>, missing: ProfileRows.Row? = []) async throws
+            -> RowLayoutProbe.Verdict
+        {
+            let plan: BenchPlan = try plan(numbers)
+            return try await RowLayoutProbe(current: rows(plan, .current), legacy: rows(plan, .legacy), plan) {
+                stored[$0] ?? missing
+            }.verdict()
+        }
+    }
+
+    private static let sequence: String = "{name: c, cluster: fixed(5), population: seq(1..50)}"
+    private static let sharedKeys: String = "{name: k, population: uniform(1..10)}, {name: c, cluster: uniform(1..5)}"
+
+    @Test(arguments: UInt64(0)..<300) func aCurrentTableIsNeverTakenForLegacy(seed: UInt64) async throws {
+        var random: SplitMix64 = SplitMix64(state: seed)
+        func any<Value>(_ values: Value...) -> Value { values[Int(random.next() % UInt64(values.count))] }
+        var types: [(name: String, type: CQLType)] = [
+            ("k", any(.boolean, .tinyint, .tinyint, .smallint, .text, .bigint))
+        ]
+        let keys: String = any("fixed(1)", "uniform(1..10)", "exp(1..300)", "uniform(1..1M)", "uniform(1..100B)")
+        var specification: String = "{name: k, size: fixed(\(any(1, 1, 8))), population: \(keys)}"
+        for name in any(["c"], ["c"], ["c", "cc"]) {
+            types.append((name, any(.int, .int, .text, .boolean)))
+            let population: String = any("seq(1..4)", "seq(1..10)", "seq(1..50)", "uniform(1..9)", "uniform(1..1B)")
+            specification +=
+                ", {name: \(name), cluster: \(any("fixed(1)", "fixed(4)", "uniform(1..5)")), population: \(population)}"
+        }
+        if let type: CQLType = any(nil, .counter, .boolean, .int, .text) { types.append(("v", type)) }
+        specification += ", {name: v, population: uniform(1..\(any("3", "100", "1B")))}"
+        var table: Table = Table(types: types, specification: specification)
+        let first: UInt64 = any(0, 1, 1, 500)
+        let last: UInt64 = first + any(0, 5, 60, 400)
+        try table.write(first...last, .current, oneRowIn: any(1, 1, 2, 10))
+
+        for numbers in [first...last, (last + 1)...(last + any(1, 4, 100)), 1...1_000] {
+            #expect(try await table.verdict(numbers) != .legacy, "\(types) \(specification) \(numbers)")
+        }
+    }
+
+    @Test func collisionsWithDistantNumbersAreNoEvidence() async throws {
+        var table: Table = Table(types: [("k", .boolean), ("c", .int)], specification: Self.sequence)
+        try table.write(5_000_000_000...5_000_000_400, .current)
+        #expect(try await table.verdict(1...100) == .current)
+    }
+
+    @Test(arguments: [sequence, sharedKeys], [nil, CQLType.counter, .boolean, .text])
+    func aLegacyTableIsDetected(specification: String, value: CQLType?) async throws {
+        var table: Table = Table(
+            types: [("k", .bigint), ("c", .int)] + (value.map { [("v", $0)] } ?? []), specification: specification)
+        try table.write(1...60, .legacy)
+        #expect(try await table.verdict(1...60) == .legacy)
+        #expect(try await table.verdict(1...60, missing: nil) != .legacy)
+        if specification == Self.sequence { #expect(try await table.verdict(1...120) == .legacy) }
+    }
+
+    @Test func rowsThatAQueryCanCombineAreNoEvidence() async throws {
+        var table: Table = Table(
+            types: [("k", .bigint), ("c", .int), ("v", .text)],
+            specification: "{name: c, cluster: fixed(5), population: seq(1..5)}")
+        try table.write(1...60, .legacy)
+        #expect(try await table.verdict(1...60) == .legacy)
+        table.queries = "queries: {put: {cql: 'UPDATE t SET v = ? WHERE k = ? AND c = ?', fields: multirow}}"
+        #expect(try await table.verdict(1...60) == .current)
+    }
+
+    @Test func aTableWithBothLayoutsGetsTheOneThatFindsMoreRows() async throws {
+        var table: Table = Table(types: [("k", .bigint), ("c", .int), ("v", .text)], specification: Self.sequence)
+        try table.write(1...20, .legacy)
+        try table.write(21...100, .current)
+        #expect(try await table.verdict(1...25) == .legacy)
+        #expect(try await table.verdict(1...100) == .current)
+    }
+
+    @Test func fishersTeaTastingHasItsKnownProbability() {
+        let probability: Double = SuccessRate(successCount: 3, trialCount: 4)
+            .probability(ifNoHigherThan: SuccessRate(successCount: 1, trialCount: 4))
+        #expect(abs(probability - 17.0 / 70) < 1e-12)
+    }
+}
