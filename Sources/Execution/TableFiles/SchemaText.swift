@@ -163,14 +163,17 @@ package struct SchemaText {
     /// The table that files in a folder are of.
     package func table(of folder: CassandraFolderName?) -> TableDefinition? {
         if let folder {
-            let digits: String = folder.id.lowercased()
-            if let same = tables.first(where: { $0.id.description.filter { $0 != "-" }.lowercased() == digits }) {
-                return same
-            }
+            if let same = tables.first(where: folder.hasID) { return same }
             // Several keyspaces may have a table of this name.
             let named: [TableDefinition] = tables.filter { $0.name == folder.table }
             if !named.isEmpty { return named.count == 1 ? named[0] : named.first { $0.keyspace == folder.keyspace } }
         }
         return tables.count == 1 ? tables[0] : nil
+    }
+}
+
+extension CassandraFolderName {
+    func hasID(of table: TableDefinition) -> Bool {
+        table.id.description.filter { $0 != "-" }.lowercased() == id.lowercased()
     }
 }

@@ -128,6 +128,7 @@ package struct TableImport: Sendable {
                 "\(name) is a system keyspace or table and cannot be imported. Recreate roles and permissions with CQL."
             )
         }
+        if wanted == nil { try requireMatch(of: found.definition, with: folder) }
         // A table that was dropped after an earlier folder must not be created again by this one.
         if let earlier = begun[name] { try await target.begin(earlier) }
         var table: TableDefinition = try wanted ?? own(found) ?? found.definition
@@ -150,6 +151,8 @@ package struct TableImport: Sendable {
                 throw FileProblem("The table \(name) was dropped during the import.")
             }
             table = made
+            // The new table uses the user-defined types that the keyspace already had.
+            try await SnapshotColumns.require(of: folder, in: table, on: disk)
             try await target.begin(table.id)
         }
         begun[name] = table.id
@@ -158,6 +161,22 @@ package struct TableImport: Sendable {
             try await write(file, table, found, &outcome)
             outcome.fileCount += 1
         }
+    }
+
+    /// Refuses a table from a `schema.cql` above the table's directory if the directory is named after another table.
+    /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it.
+    private func requireMatch(of table: TableDefinition, with folder: FileFolder) throws {
+        guard !folder.cassandra.isEmpty, let place = CassandraFolderName(folder.path), let path = folder.schemaPath,
+            CassandraFolderName(path) != place, !place.hasID(of: table)
+        else { return }
+        // The parent directory may be named after a node instead.
+        let keyspace: String = place.keyspace ?? table.keyspace
+        guard try place.table != table.name || keyspace != table.keyspace && target.hasKeyspace(keyspace) else {
+            return
+        }
+        throw FileProblem(
+            "\(path) does not create the table \(keyspace).\(place.table). Move its directory away if it is a materialized "
+                + "view. Otherwise add the table to that file, or name it: nodetool import KEYSPACE TABLE DIRECTORY.")
     }
 
     /// The table of the cluster that a folder's files are of.

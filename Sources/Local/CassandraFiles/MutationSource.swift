@@ -18,9 +18,11 @@ package final class MutationSource: PieceSource {
     private let translation: TableTranslation
     /// The timestamps that the statistics allow, where no checksum protects the header's base timestamp.
     private let timestamps: (minimum: Int64, maximum: Int64)?
+    /// Otherwise range tombstones keep the bounds that the file has, as a dump must show them.
+    private let isImport: Bool
     private var writer: PieceWriter
     /// The range that has begun and not ended.
-    private var open: (start: [UInt8], deletion: Deletion)?
+    private var open: (start: CassandraMarker.Bound, deletion: Deletion)?
     /// The values of the last range tombstone bound.
     private var lastBound: [[UInt8]?] = []
 
@@ -33,6 +35,7 @@ package final class MutationSource: PieceSource {
         self.timestamps =
             table.header.form.hasStatisticsChecksums
             ? nil : (table.statistics.minimumTimestamp, table.statistics.maximumTimestamp)
+        self.isImport = importedSeconds != nil
         self.writer = PieceWriter(table: translation.table.id, importedSeconds: importedSeconds)
     }
 
@@ -104,11 +107,16 @@ package final class MutationSource: PieceSource {
     /// Ranges are half open here, so one that ends where another one begins shares its bound.
     private func add(_ marker: CassandraMarker) throws {
         try checkOrder(marker)
-        let bound: [UInt8] = try translation.bound(marker.bound)
         guard marker.ending?.timestamp == open?.deletion.timestamp else {
             throw InvalidValue("a range tombstone bound that does not match the previous one")
         }
-        if let open { writer.range(RangeDeletion(start: open.start, end: bound, deletion: open.deletion)) }
-        open = marker.beginning.map { (bound, $0) }
+        if let open {
+            let ranges: [(start: [UInt8], end: [UInt8])] =
+                isImport
+                ? try translation.ranges(from: open.start, to: marker.bound)
+                : [(try translation.bound(open.start), try translation.bound(marker.bound))]
+            for (start, end) in ranges { writer.range(RangeDeletion(start: start, end: end, deletion: open.deletion)) }
+        }
+        open = marker.beginning.map { (marker.bound, $0) }
     }
 }

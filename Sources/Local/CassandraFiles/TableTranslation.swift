@@ -13,7 +13,6 @@ package struct TableTranslation: Sendable {
     /// Compact tables without clustering columns keep their one row as static columns.
     private let isStaticRowTheRow: Bool
     private let unsignedTimePositions: [Int]
-    private let isCassandra3: Bool
 
     private static let dynamicColumns: UnsupportedContents = UnsupportedContents(
         "rows with a clustering key, such as Thrift's dynamic columns, and the table has no clustering column",
@@ -25,7 +24,6 @@ package struct TableTranslation: Sendable {
         _ table: TableDefinition, from header: SerializationHeader, droppedAt: [String: Int64] = [:]
     ) throws(InvalidValue) {
         self.table = table
-        self.isCassandra3 = header.form.isCassandra3
         self.keyForms = table.partitionKey.map { ComparableForm($0.type) }
         self.clusteringForms = table.clustering.map { (ComparableForm($0.type), $0.isDescending) }
         self.unsignedTimePositions = header.form.isCassandra3 ? header.unsignedTimePositions : []
@@ -133,11 +131,9 @@ package struct TableTranslation: Sendable {
         var writer = ByteWriter(capacity: 32)
         for (value, column) in zip(values, clusteringForms) {
             guard let value else {
-                // Cassandra sorts null first in either direction (`ClusteringComparator.compareComponent`).
-                if isCassandra3, column.isDescending {
-                    throw UnsupportedContents(
-                        "a null in a descending clustering column, whose order differs from Cassandra's",
-                        advice: "Export this table with COPY TO, and give those rows a complete primary key.")
+                // Cassandra requires the first clustering column, and `ranges` relies on that.
+                if column.isDescending, writer.count == 0 {
+                    throw InvalidValue("a null in the first clustering column")
                 }
                 ComparableEncoder.appendNull(descending: column.isDescending, to: &writer)
                 continue
@@ -152,6 +148,45 @@ package struct TableTranslation: Sendable {
     package func bound(_ bound: CassandraMarker.Bound) throws -> [UInt8] {
         let prefix: [UInt8] = try clustering(bound.clustering)
         return bound.isAfter ? ClusteringBound.after(prefix) : prefix
+    }
+
+    /// The half-open ranges that hold the rows which Cassandra has between two bounds.
+    ///
+    /// In a descending column, Cassandra sorts null first (`ClusteringComparator.compareComponent`) and Martlet last. Rows with
+    /// a null may be in any other file of the table, so every range is translated.
+    func ranges(
+        from start: CassandraMarker.Bound, to end: CassandraMarker.Bound
+    ) throws -> [(start: [UInt8], end: [UInt8])] {
+        let (first, last): ([UInt8], [UInt8]) = (try bound(start), try bound(end))
+        let moved: [[UInt8]] = try movedRows(at: start) + movedRows(at: end)
+        if moved.isEmpty { return [(first, last)] }
+        guard ByteOrder.precedes(try cassandraOrder(start), try cassandraOrder(end)) else { return [] }
+        // Each edge switches between deleted and live rows, so equal edges cancel out.
+        var edges: [[UInt8]] = []
+        for edge in (moved + [first, last]).sorted(by: { ByteOrder.precedes($0, $1) }) {
+            if edges.last == edge { edges.removeLast() } else { edges.append(edge) }
+        }
+        return stride(from: 0, to: edges.count, by: 2).map { (edges[$0], edges[$0 + 1]) }
+    }
+
+    /// The start and end of each range of rows that Cassandra and Martlet sort on different sides of a bound.
+    private func movedRows(at bound: CassandraMarker.Bound) throws -> [[UInt8]] {
+        var edges: [[UInt8]] = []
+        for position in bound.clustering.indices.dropFirst() where clusteringForms[position].isDescending {
+            let values: [[UInt8]?] = Array(bound.clustering[..<position])
+            let (prefix, null): ([UInt8], [UInt8]) = (try clustering(values), try clustering(values + [nil]))
+            edges += bound.clustering[position] == nil ? [prefix, null] : [null, ClusteringBound.after(prefix)]
+        }
+        return edges
+    }
+
+    /// Bytes that compare as the bound does in Cassandra.
+    private func cassandraOrder(_ bound: CassandraMarker.Bound) throws -> [UInt8] {
+        var bytes: [UInt8] = try self.bound(bound)
+        for position in bound.clustering.indices where bound.clustering[position] == nil {
+            bytes[try clustering(Array(bound.clustering[..<position])).count] = 0
+        }
+        return bytes
     }
 
     /// Whether the static row of the file is the table's only row in each partition.

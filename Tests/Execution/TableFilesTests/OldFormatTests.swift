@@ -45,13 +45,15 @@ import Testing
         }
     }
 
-    @Test func aNullClusteringValueIsRefusedOnlyInDescendingOrder() async throws {
-        // The row (7, null).
-        let row: [UInt8] = File.row(File.cell([65]), front: [0x20, 8, 0, 0, 0, 7])
-        var file = File(clustering: ["Int32Type", "ReversedType(Int32Type)"], regulars: ["v": "UTF8Type"], rows: row)
-        try await expectRefusal(file.files(), "a null in a descending clustering column")
-        file.clustering.reverse()
-        #expect(try await values(file.files()) == [[65]])
+    @Test(arguments: ["moved.base", "other.t"])
+    func aSchemaAboveTheDirectoryDoesNotSendRowsToAnotherTable(name: String) async throws {
+        let file = File(regulars: ["v": "UTF8Type"], rows: File.row(File.cell([65])))
+        let schema: String = "CREATE TABLE \(name) (k int PRIMARY KEY, v text);"
+        try await expectRefusal(
+            file.files().merging(["/in/schema.cql": Array(schema.utf8)]) { $1 }, "does not create the table moved.t")
+        let renamed = MemoryCluster(keyspaces: ["moved", "other"])
+        #expect(try await renamed.failures(importing: file.files(schema: schema)) == "")
+        #expect(renamed.tableNames == [name])
     }
 
     @Test func rowsGoToTheirOwnKeyspaceIfAnotherHasATableOfTheSameName() async throws {
