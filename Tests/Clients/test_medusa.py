@@ -1,8 +1,11 @@
 """Snapshots in Cassandra's directory layout, handled as cassandra-medusa 0.31 handles them."""
 
+import os
+import pathlib
 import re
 import shutil
 import subprocess
+import textwrap
 
 import pytest
 
@@ -60,6 +63,25 @@ def test_keyspaces_may_have_the_names_of_the_nodes_own_files(cluster, data, tmp_
     (tmp_path / "tokenmap.json").write_text("{}")
     shown = nodetool(cluster, "import", tmp_path)
     assert sorted(re.findall(r"(\w+)\.t: 1 rows", shown)) == sorted(names)
+
+
+def test_the_manuals_script_stops_medusa_without_a_snapshot(cluster, data, tmp_path):
+    def call(directory, *words):
+        (tmp_path / "cassandra.yaml").write_text(f"data_file_directories: [{directory}]\n")
+        command = ["sh", tmp_path / "script", "-p", str(cluster.admin_port()), *words]
+        environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+        subprocess.check_output(command, encoding="utf-8", env=environment, timeout=170)
+
+    page = (pathlib.Path(__file__).parents[2] / "docs/operating/medusa.md").read_text()
+    (tmp_path / "script").write_text(textwrap.dedent(re.search(r"    #!/bin/sh\n(    .*\n)+", page)[0]))
+    (tmp_path / "nodetool").write_text(f'#!/bin/sh\nexec "{binary()}" nodetool "$@"\n')
+    (tmp_path / "nodetool").chmod(0o755)
+    create(cluster, "loud")
+    call(data, "snapshot", "-t", "taken")
+    for directory, tag in ((data, "taken"), (tmp_path, "elsewhere")):
+        with pytest.raises(UnicodeDecodeError):
+            call(directory, "snapshot", "-t", tag)
+        call(data, "clearsnapshot", "-t", tag)
 
 
 def test_a_restore_stops_the_node_until_its_commands_are_followed(cluster, data, tmp_path):
@@ -122,6 +144,15 @@ def test_mixed_and_partial_backups_are_refused(cluster, data, tmp_path):
         back_up(cluster, data, tmp_path / kind, "part")
         next(tmp_path.glob(f"{kind}/*/*/*.{kind}")).unlink()
         assert f".{kind}, which is missing" in import_messages(cluster, tmp_path / kind, 2)
+
+
+def test_a_recreated_type_must_have_the_fields_of_the_backup(cluster, data, tmp_path):
+    create(cluster, "typed")
+    cluster.cql(1, "CREATE TYPE typed.u (a int, b int); ALTER TABLE typed.t ADD w list<frozen<u>>")
+    back_up(cluster, data, tmp_path, "typed")
+    for fields, status in (("a float, b int", 2), ("b int, a int", 2), ("a int", 2), ("old int, b int, a text", 0)):
+        cluster.cql(1, f"DROP TABLE typed.t; DROP TYPE typed.u; CREATE TYPE typed.u ({fields})")
+        assert ("another type or other fields" in import_messages(cluster, tmp_path, status)) == bool(status)
 
 
 def test_links_do_not_outlive_a_snapshot_that_was_deleted_by_hand(cluster, data):
