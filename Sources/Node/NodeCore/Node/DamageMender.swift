@@ -311,6 +311,7 @@ package final class DamageMender: Sendable {
                 failure = failure ?? error
             }
         }
+        let destroyed: TokenRanges = await destroyedTokens(of: file.table, fetched)
         // A source that has given tokens up meanwhile may have cleaned them up before it was asked.
         guard let later = try? self.plan(file.table, lost), later.hasSameSources(as: plan) else {
             attempt.obstacle = Interruption(description: "the ring changed while the data was being fetched")
@@ -320,7 +321,7 @@ package final class DamageMender: Sendable {
         if sources == .allReplicas {
             attempt.answers = fetched
             attempt.tokensToRepair = plan.tokensToRepair(streamed: Set(fetched.keys))
-            attempt.obstacle = obstacle(plan, fetched.mapValues(\.lacking), file.table).map { failure ?? $0 }
+            attempt.obstacle = obstacle(plan, fetched.mapValues(\.lacking), file.table, destroyed).map { failure ?? $0 }
         } else if let failure {
             attempt.obstacle = failure
         } else if plan.sources.contains(where: { node, all in
@@ -366,9 +367,21 @@ package final class DamageMender: Sendable {
             in: topology, isAlive: { parts.gossip.liveness.isAlive($0) })
     }
 
+    /// The tokens that this node or a source lacks, unless it is known only to have gained them without streaming.
+    private func destroyedTokens(of table: UUID, _ fetched: [NodeID: SalvagedRanges]) async -> TokenRanges {
+        if fetched.values.allSatisfy(\.lacking.isEmpty) { return .none }
+        let filling: [NodeID] = await parts.gossip.endpoints()
+            .filter { NodeCondition($0[.condition] ?? "").isFilling }.map(\.id)
+        let own: [SetAsideFile] = parts.engine.health.setAside.filter { $0.table == table && $0.gainedSeconds == nil }
+        let remote: [ClosedRange<Token>] = fetched.filter { !filling.contains($0.key) }.flatMap(\.value.lacking.runs)
+        return TokenRanges(own.flatMap(\.incompleteRanges.runs) + remote)
+    }
+
     /// Paxos state, traces and the repair history wait for replicas that are down, but never for an operator.
-    private func obstacle(_ plan: HealingPlan, _ lacking: [NodeID: TokenRanges], _ id: UUID) -> HealingPlan.Obstacle? {
-        guard let found = plan.obstacle(lacking: lacking) else { return nil }
+    private func obstacle(
+        _ plan: HealingPlan, _ lacking: [NodeID: TokenRanges], _ id: UUID, _ destroyed: TokenRanges = .none
+    ) -> HealingPlan.Obstacle? {
+        guard let found = plan.obstacle(lacking: lacking, destroyed: destroyed) else { return nil }
         if case .unavailable = found { return found }
         let isSystem: Bool =
             table(id).map { SystemKeyspaceNames.isSystem($0.keyspace) } ?? (id == SystemTables.paxos.id)

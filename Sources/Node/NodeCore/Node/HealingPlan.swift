@@ -11,7 +11,7 @@ import Storage
 ///
 /// Former replicas that never streamed the tokens away are asked too. For tokens that this node has only just gained, they
 /// stand in for a complete replica: several changes without streaming may have left none. A node that was only a pending
-/// replica does not stand in.
+/// replica does not stand in. Nor does any if data of the tokens was lost, since former replicas have missed later writes.
 struct HealingPlan: Sendable {
     /// Why lost tokens cannot be declared complete.
     enum Obstacle: Error, Equatable {
@@ -128,8 +128,10 @@ struct HealingPlan: Sendable {
     /// What keeps the tokens from being complete; nil if nothing does. An obstacle that waiting can remove comes first.
     /// Unstreamed tokens do not hold up the others.
     ///
-    /// - Parameter lacking: for each replica that has streamed, or is expected to, the tokens that it has lost itself.
-    func obstacle(lacking: [NodeID: TokenRanges]) -> Obstacle? {
+    /// - Parameters:
+    ///   - lacking: for each replica that has streamed, or is expected to, the tokens that it has lost itself.
+    ///   - destroyed: the tokens in which this node or a source may have lost writes that it had stored.
+    func obstacle(lacking: [NodeID: TokenRanges], destroyed: TokenRanges = .none) -> Obstacle? {
         var missing: Set<NodeID> = []
         var lasting: Obstacle? = pieces.isEmpty && !unstreamed.isEmpty ? .onlyReplica : nil
         for piece in pieces {
@@ -155,7 +157,8 @@ struct HealingPlan: Sendable {
             if isGained, !incomplete.isEmpty {
                 for (node, tokens, partial) in piece.keepers {
                     if lacking[node] == nil { missing.insert(node) }
-                    whole = whole.union(TokenRanges(HealingPlan.complete(tokens, lacking[node]?.union(partial))))
+                    let unproven: TokenRanges? = lacking[node]?.union(partial).union(destroyed)
+                    whole = whole.union(TokenRanges(HealingPlan.complete(tokens, unproven)))
                 }
             }
             if others.isEmpty {

@@ -124,6 +124,37 @@ import Testing
         }
     }
 
+    /// Node 1 retains its ranges and misses a deletion. Node 2 takes them over, and passes them on to node 3.
+    @Test(arguments: [false, true]) func aFormerReplicaDoesNotHideTheLossOfLaterWrites(isLost: Bool) throws {
+        try OperatedCluster.run(
+            ["a", "b", "b", "b"], replication: "'a': 1, 'b': 1", settings: ["num_tokens": "1"], shardCount: 2
+        ) { nodes in
+            for index in 1...3 { _ = try await nodes[index].carryOut { try await $0.move(to: [Token(Int64(index))]) } }
+            try await nodes.fill(.all)
+            try await nodes[1].carryOut { node in
+                let id = NodeID(node.hostID)
+                var change = RingChange(
+                    id: UUID(high: 1, low: 1), kind: .move, node: id, tokens: [Token(4)], driver: id)
+                change.isWithoutData = true
+                _ = try await node.parts.metadata.change(timeout: .seconds(10)) { [change] in
+                    try $0.beginning(change, try #require($0.member(change.node)))
+                }
+            }
+            try await nodes.settle()
+            try await nodes.wait(30)
+            // Its token is negative, and node 1 retains that whole shard.
+            try await nodes.query("DELETE FROM k.t WHERE id = 1", at: 0, .all)
+            let dead = try nodes.id(2)
+            try await nodes.kill(2)
+            if isLost { try await nodes.loseFiles(of: 0) }
+            try await nodes.ring { try await $0.assassinate(dead) }
+            try await nodes.wait(60)
+            #expect(try nodes.isIncomplete(3) == isLost)
+            let count = try? await nodes.count("k.t WHERE id = 1", .all)
+            #expect(count == (isLost ? nil : 0))
+        }
+    }
+
     @Test func rangesThatARemovalHasHandedOverAreNotGainedWhenItsNodeIsAssassinated() throws {
         try OperatedCluster.run(["a", "a", "a"], replication: "2") { nodes in
             let (dead, driver) = (try nodes.id(2), try nodes.id(0))
