@@ -23,6 +23,7 @@ extension ReadCoordinator {
         let rule: AnswerRule = plan.readRule(level)
         let alive: UInt64 = plan.alive(view.liveness) & rule.members
         if let shortage = rule.shortage(alive: alive) {
+            if plan.placement < view.placementEpoch { throw PlacementMoved() }
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
         let order: [Int] = scores.order(plan, alive) { view.isBetterAskedLast($0) }

@@ -153,7 +153,10 @@ package final class ReadCoordinator: @unchecked Sendable {
         let rule: AnswerRule = plan.readRule(level)
         let alive: UInt64 = plan.alive(view.liveness) & rule.members & ~refusing
         if let shortage = rule.shortage(alive: alive) {
-            throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
+            let failure: CoordinationFailure = .unavailable(level, required: shortage.required, alive: shortage.alive)
+            // A replica of an earlier placement may have left the ring.
+            if plan.placement < view.placementEpoch { throw StalePlan(failure: failure) }
+            throw failure
         }
         let order: [Int] = scores.order(plan, alive) { view.isBetterAskedLast($0) }
         let chosen: [Int] = ReadCoordinator.choose(rule, order)

@@ -40,6 +40,7 @@ actor MetadataFollower {
     private let log: Logger
     /// By which value the node acts.
     nonisolated let applied = AppliedEpoch()
+    nonisolated let departed: DepartedPeers
     private var parts: Parts?
     private var latest: ClusterMetadata?
     private var members: [Member]?
@@ -61,6 +62,7 @@ actor MetadataFollower {
         self.messages = messages
         self.host = host
         self.log = log
+        self.departed = DepartedPeers(messages.service, host)
         messages.service.postponeRequests(until: applied)
     }
 
@@ -73,11 +75,10 @@ actor MetadataFollower {
                 "The cluster upgraded its formats: nodes can no longer be downgraded to a release that does not support them",
                 metadata: ["formats": "\(metadata.formats)"])
         }
-        // Before messages change their members: coordinators must follow that change without delay.
         await parts?.backups.archiver.follow(metadata)
         latest = metadata
         messages.identify(local, at: address, clusterID: metadata.clusterID, written: metadata.formats)
-        messages.service.setMembers(metadata.members)
+        await departed.setMembers(metadata.members, liveness: parts?.gossip.liveness)
         messages.service.setEpoch(metadata.epoch)
         await apply(metadata)
     }

@@ -368,9 +368,9 @@ struct NodeStart {
                     "A node is degraded", metadata: ["host.id": "\(node)", "reason": "\(condition)"])
             }
         }
-        gossip.liveness.listen { node, isAlive in
+        gossip.liveness.listen { [departed = place.follower.departed] node, isAlive in
             clusterLog.notice("A node is \(isAlive ? "up" : "down")", metadata: ["host.id": "\(node)"])
-            if !isAlive { service.disconnect(from: node) }
+            if !isAlive, !departed.contains(node) { service.disconnect(from: node) }
             watch.livenessChanged(node, isAlive: isAlive)
         }
         await data.delivery.start()
