@@ -258,13 +258,14 @@ final class HintFolder: @unchecked Sendable {
 
     var backlog: HintStore.Backlog? {
         let byteCount: Int = target.pendingByteCount.load(ordering: .relaxed)
-        guard byteCount > 0 || !files.isEmpty else { return nil }
-        var hintCount: Int? = 0
+        let unopenedCount: Int = store.unopened.count { $0.target == target.id }
+        guard byteCount > 0 || !files.isEmpty || unopenedCount > 0 else { return nil }
+        var hintCount: Int? = unopenedCount > 0 ? nil : 0
         for file in files {
             if let known = file.hintCount, let sum = hintCount { hintCount = sum + known } else { hintCount = nil }
         }
         return HintStore.Backlog(
-            target: target.id, fileCount: files.count, byteCount: byteCount, hintCount: hintCount,
+            target: target.id, fileCount: files.count + unopenedCount, byteCount: byteCount, hintCount: hintCount,
             oldestMicroseconds: files.map(\.head.createdMicroseconds).min(),
             newestMicroseconds: files.map(\.newestMicroseconds).max())
     }

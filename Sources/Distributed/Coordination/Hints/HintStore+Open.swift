@@ -83,9 +83,11 @@ extension HintStore {
 
     /// Tries again to open the files that failed. Inside the gate.
     func findUnopened() async {
-        let names: [HintFileName] = unopened
-        unopened = []
-        for name in names { await find(name) }
+        // A file stays in the backlog during its attempt. `find` appends it again if that fails.
+        for name in unopened {
+            await find(name)
+            unopened.removeFirst()
+        }
     }
 
     private func find(_ name: HintFileName) async {
@@ -107,6 +109,7 @@ extension HintStore {
         } catch {
             if case .notFound = error { return }
             unopened.append(name)
+            _ = folder(of: name.target)  // for the backlog
             report(.failed(path: path, reason: "\(error)"))
         }
     }

@@ -30,6 +30,7 @@ package final class HintStore: @unchecked Sendable {
     /// What waits for one replica.
     package struct Backlog: Hashable, Sendable {
         package let target: NodeID
+        /// Includes files that cannot be opened, whose size is unknown.
         package let fileCount: Int
         /// Those that wait for the disk included.
         package let byteCount: Int

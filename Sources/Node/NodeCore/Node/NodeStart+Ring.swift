@@ -18,7 +18,7 @@ extension NodeStart {
         let hints: HintStore = data.hints
         let leave = Departure(
             local: NodeID(local.hostID), metadata: place.metadata, hints: hints, delivery: data.delivery,
-            batches: data.coordination.batchLog, liveness: data.gossip.liveness, host: host)
+            batches: data.coordination.batchLog, liveness: data.gossip.liveness, host: host, log: self.log)
         var parts = RingOperations.Parts(
             host: host, local: NodeID(local.hostID), log: place.metadata, messenger: place.messages.service,
             liveness: data.gossip.liveness, keeper: data.coordination, receiver: streams, ranges: streams,
@@ -144,6 +144,7 @@ actor Departure {
     private let batches: BatchLog
     private let liveness: Liveness
     private let host: Host
+    private let log: Logger
     private var isLeaving = false
     private var isRefusing: Bool = false
     /// The fewest bytes of hints that have waited, and until when progress is waited for.
@@ -159,7 +160,7 @@ actor Departure {
 
     init(
         local: NodeID, metadata: MetadataLog, hints: HintStore, delivery: HintDelivery, batches: BatchLog,
-        liveness: Liveness, host: Host
+        liveness: Liveness, host: Host, log: Logger
     ) {
         self.local = local
         self.metadata = metadata
@@ -168,6 +169,7 @@ actor Departure {
         self.batches = batches
         self.liveness = liveness
         self.host = host
+        self.log = log
     }
 
     /// Goes on with it, and says what is still waited for; nil when that is nothing, or nobody takes it.
@@ -191,7 +193,7 @@ actor Departure {
         let backlog: [HintStore.Backlog] = await hints.backlog()
         let byteCount: Int = backlog.reduce(0) { $0 + $1.byteCount }
         let batchCount: Int = batches.batchCount
-        if byteCount == 0, batchCount == 0 { return nil }
+        if backlog.isEmpty, batchCount == 0 { return nil }
         let now: UInt64 = host.time.monotonicNanoseconds
         // The bytes fall only when a whole file is done, which can take much longer. New hints come for as long as clients do.
         let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
@@ -200,8 +202,16 @@ actor Departure {
         if byteCount < wait.least || hasOldFiles && delivered > deliveredCount {
             (wait, deliveredCount) = ((min(byteCount, wait.least), now &+ Departure.patience), delivered)
         }
-        guard now < wait.endNanoseconds else { return nil }
-        return "\(byteCount) bytes of hints and \(batchCount) batches remain to be delivered"
+        let amount: String =
+            byteCount == 0 && !backlog.isEmpty ? "hint files that cannot be opened" : "\(byteCount) bytes of hints"
+        let rest: String = "\(amount) and \(batchCount) batches remain to be delivered"
+        if now < wait.endNanoseconds { return rest }
+        if isRefusing {
+            log.warning(
+                "Leaving with undelivered writes: run nodetool repair on the other nodes",
+                metadata: ["reason": "\(rest)"])
+        }
+        return nil
     }
 
     /// It keeps what it has for those it is for.

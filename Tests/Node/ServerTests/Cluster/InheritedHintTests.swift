@@ -111,6 +111,25 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false])
+    func aLeavingNodeWaitsAWhileForAHintFileThatItCannotOpen(recovers: Bool) throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1", settings: hints) { nodes in
+            try await nodes.kill(1)
+            try await nodes.fill(.any)
+            await nodes[0].stop()
+            let disk = nodes[0].machine.disk
+            (disk.faults.failingPathPart, disk.faults.failureProbability) = (".hints", 1)
+            try await nodes.restart(0, 1)
+            #expect(try await nodes[0].carryOut { await $0.parts.hints.backlog() }.map(\.fileCount) == [1])
+            async let hasLeft = nodes[0].carryOut { try await $0.decommission(isForced: true) }
+            try await nodes.wait(15)
+            if recovers { disk.faults = DiskFaults() }
+            #expect(try await hasLeft)
+            try await nodes.wait(15)
+            #expect(try await nodes.count(at: 1, .all) == (recovers ? all : 0))
+        }
+    }
+
     private func delay(from source: Int, to target: Int, _ latency: Duration, _ nodes: OperatedCluster) {
         nodes.cluster.world.network.changeLink(from: nodes[source].machine, to: nodes[target].machine) { link in
             (link.latency.minimum, link.latency.maximum) = (latency, latency)
