@@ -46,7 +46,7 @@ package struct HintSuccession: Sendable {
     private func take(_ hint: Hint, for target: NodeID) async throws {
         // Hints for a node that has left go on to the present replicas (`HintDelivery.redirect`).
         guard isMember(target) else { return }
-        try await node.shards[0].waitForSchema(hint.sent?.schemaEpoch ?? 0)
+        if try await node.shards[0].isForFormerTable(hint) { return }
         let stored: [UInt8] = CutoffExemption.stored(
             hint.mutation.span.bytes, madeAt: hint.createdMicroseconds, known: hint.sent?.truncation, node.truncations)
         do throws(HintRefusal) {

@@ -61,8 +61,7 @@ package final class NodeReplica: Sendable {
         guard let token = Token(ofMutation: hint.mutation.span.bytes) else { return }
         let index: Int = slices.shard(of: token)
         try await run(on: index) { [self] shard in
-            // A hint that is forwarded must not meet the creation of its table afterwards.
-            try await shard.waitForSchema(hint.sent?.schemaEpoch ?? 0)
+            if try await shard.isForFormerTable(hint) { return }
             guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
             if !handover.isEmpty, handover[index].hasOutlivedItsChange(hint) {
                 shard.missed?.note(hint.mutation.span.bytes)

@@ -248,6 +248,17 @@ public final class ReplicaShard: @unchecked Sendable {
         guard await schema.wait(for: epoch, within: limit, on: store.loop) else { throw .schemaBehind(epoch) }
     }
 
+    /// Waits for the schema of a hint's sender, and returns whether the hint is for a dropped table whose ID is in use again.
+    ///
+    /// A hint that is passed on gets this node's schema epoch, so its replica could not tell.
+    func isForFormerTable(_ hint: Hint) async throws(ReplicaError) -> Bool {
+        guard let epoch = hint.sent?.schemaEpoch else { return false }
+        // A hint that is passed on must not meet the creation of its table afterwards.
+        try await waitForSchema(epoch)
+        guard let id = hint.table, let table = store.table(id) else { return false }
+        return epoch < table.incarnation
+    }
+
     /// Checks a mutation and applies it, without waiting. Every mutation reaches storage through this method.
     ///
     /// Hot: once per write.

@@ -185,7 +185,16 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     func hintIsStored() {
         guard isActive, level == .any else { return }
-        settle(quorum.hintStored())
+        let outcome: WriteQuorum.Outcome = quorum.hintStored()
+        settle(outcome == .succeeded && hasStaleSchema ? .failed : outcome)
+    }
+
+    /// Whether a replica or this node knows by now that the table or a column is dropped, so that a hint would be discarded.
+    private var hasStaleSchema: Bool {
+        // Without tickets, a replica that is behind gives the same answer.
+        if coordinator.view.messages.checksWrites, failures.values.contains(.incompatibleSchema) { return true }
+        guard let epoch = ticket.schemaEpoch, epoch < coordinator.replica.admission.schemaEpoch else { return false }
+        return !coordinator.replica.isCurrent(mutation.array(), schemaEpoch: epoch)
     }
 
     /// Who has not answered gets a hint; the client hears of it unless it has been told already.
