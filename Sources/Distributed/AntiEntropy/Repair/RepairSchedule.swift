@@ -19,6 +19,8 @@ package struct RepairSchedule: Sendable {
         package var notBeforeSeconds: Int64
         /// When an attempt last ended without verifying it.
         var failedAtSeconds: Int64?
+        /// Whether other missed ranges go first. Lost hints mark every table, and most ranges may be of system tables.
+        var isDeferred: Bool { target.table.isSystem || failedAtSeconds != nil }
 
         package init(
             target: RepairTarget, verifiedAtSeconds: Int64, isMissed: Bool = false, isPossible: Bool = true,
@@ -58,6 +60,8 @@ package struct RepairSchedule: Sendable {
             let other: Candidate = candidates[chosen]
             if candidate.isMissed != other.isMissed {
                 if candidate.isMissed { best = index }
+            } else if candidate.isMissed, candidate.isDeferred != other.isDeferred {
+                if other.isDeferred { best = index }
             } else if rank(of: candidate) < rank(of: other) {
                 best = index
             }

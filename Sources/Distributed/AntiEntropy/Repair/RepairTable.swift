@@ -10,6 +10,8 @@ package struct RepairTable: Hashable, Sendable {
     /// The replication map of the keyspace.
     package let replication: [String: String]
     package let purge: TombstonePurge
+    /// Whether it belongs to a system keyspace.
+    package var isSystem: Bool = false
 
     /// When the table was made; nil where its id does not say so, as those of the system's do not.
     package var madeAtSeconds: Int64? { id.version == 1 ? id.unixMilliseconds / 1_000 : nil }

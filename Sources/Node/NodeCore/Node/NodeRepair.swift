@@ -130,8 +130,10 @@ package final class NodeRepair: Sendable {
         var purge = TombstonePurge(
             table.options.tombstoneGC, graceSeconds: Int64(table.options.gcGraceSeconds), isReplicated: isReplicated)
         purge.graceFloorSeconds = table.options.graceFloorMicroseconds / 1_000_000
-        return RepairTable(
+        var made: RepairTable = RepairTable(
             id: table.id, keyspace: table.keyspace, name: table.name, replication: replication, purge: purge)
+        made.isSystem = SystemKeyspaceNames.isSystem(table.keyspace)
+        return made
     }
 
     /// Takes note of the present placement. Called for each one before the node acts by it: a replica that was never seen
