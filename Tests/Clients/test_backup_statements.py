@@ -208,6 +208,17 @@ def test_permissions_are_granted_by_name_and_also_apply_to_nodetool(node, root, 
     assert not list(root.execute("LIST BACKUP OF bea"))
 
 
+def test_only_a_superuser_drops_a_backup_of_the_cluster(node, root, url):
+    root.execute(f"CREATE ROLE dora WITH PASSWORD = '{PASSWORD}' AND LOGIN = true")
+    root.execute("GRANT BACKUP ON ALL KEYSPACES TO dora")
+    cluster, keyspace = (root.execute(f"BACKUP {scope} TO '{url}'").one().id for scope in ["CLUSTER", "KEYSPACE k"])
+    with logged_in(node, "dora") as dora:
+        with pytest.raises(Unauthorized, match="superusers"):
+            dora.execute(f"DROP BACKUP '{cluster}' IN '{url}'")
+        dora.execute(f"DROP BACKUP '{keyspace}' IN '{url}'")
+    assert [backup.id for backup in root.execute(f"SHOW BACKUPS IN '{url}'")] == [cluster]
+
+
 def test_nodetool_manages_backups_and_schedules(node, root, url):
     assert "--cluster" in nodetool(node, "backup", url, status=1)
     assert "exactly one value" in nodetool(node, "backup", url, "k", "", status=1)

@@ -158,6 +158,16 @@ package final class BackupService: Sendable {
         return listing
     }
 
+    /// Whether a backup of this cluster has the scope CLUSTER, or one that cannot be read. It may still be under way.
+    package func mayBeClusterBackup(_ id: UUID, in destination: BackupURL) async throws -> Bool {
+        // The newest metadata comes first, so that a backup cannot end unseen between the two reads.
+        let metadata: ClusterMetadata = try await context.change { _ in }
+        if let request = try metadata.job(id)?.request, request.kind == .backup { return request.scope == .cluster }
+        let listing: BackupListing = try await context.destinations.open(destination)
+            .listing(in: BackupLayout(cluster: metadata.clusterID).manifests, of: id)
+        return !listing.unreadable.isEmpty || listing.backups.contains { $0.scope == .cluster }
+    }
+
     /// How far this node is with each continuous schedule.
     package func archiveStatuses() async -> [ArchiveStatus] { await archiver.statuses() }
 

@@ -6,7 +6,7 @@ struct BackupLayout: Sendable {
     let cluster: UUID
 
     static let allManifests: String = "manifests/"
-    /// Followed by the key of an object that VERIFY found corrupt, which later backups must not share.
+    /// Followed by the key of an object that was found corrupt, which later backups must not share.
     /// It is not a folder, or the SSTables of a destination in that folder would be taken for marks.
     static let corruptMarks: String = "corrupt-"
 

@@ -18,14 +18,14 @@ extension BackupRepository {
         try await listing(in: cluster.map { BackupLayout(cluster: $0).manifests } ?? BackupLayout.allManifests, of: nil)
     }
 
-    private func listing(in folder: String, of id: UUID?) async throws -> BackupListing {
+    /// - Parameter id: limits it to one backup.
+    func listing(in folder: String, of id: UUID?) async throws -> BackupListing {
         var listing: BackupListing = BackupListing()
         for object in try await list(folder) where BackupLayout.isOwn(object.key, below: folder) {
             if let id, !object.key.hasSuffix("/\(id).json") { continue }
             do {
-                listing.backups.append(try await document(object))
-            } catch ObjectStoreError.notFound {
-                // It has expired since it was listed.
+                let manifest: BackupManifest? = try await unlessRemoved(object.key) { try await document(object) }
+                if let manifest { listing.backups.append(manifest) }
             } catch let error as BackupError where error.kind == .corrupt {
                 listing.unreadable.append((object.key, error.description))
             }

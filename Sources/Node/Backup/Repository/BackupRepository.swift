@@ -54,6 +54,40 @@ struct BackupRepository: Sendable {
         }
     }
 
+    /// The size of an object according to the listing of its folder; nil if it is not listed.
+    private func listedByteCount(of key: String) async throws -> Int? {
+        let folder: String = key.split(separator: "/").dropLast().map { $0 + "/" }.joined()
+        return try await list(folder).first { $0.key == key }?.byteCount
+    }
+
+    /// Reads an object that was listed; nil if it has been removed since. One that stays listed must not count as gone,
+    /// or an expiry would remove the objects that it refers to.
+    func unlessRemoved<Value>(_ key: String, _ read: () async throws -> Value) async throws -> Value? {
+        for attempt in 1...BackupRepository.attemptCount {
+            do { return try await read() } catch ObjectStoreError.notFound {
+                if try await listedByteCount(of: key) == nil { return nil }
+                try await host.time.sleep(for: .milliseconds(200 * attempt))
+            }
+        }
+        throw corrupt(key, "is listed, but the store does not find it")
+    }
+
+    /// Throws a transient error if an object does not end where a read of it has.
+    private func requireEnd(of key: String, at offset: Int) async throws {
+        guard let byteCount = try await listedByteCount(of: key), byteCount > offset else { return }
+        throw ObjectStoreError.unavailable("A read of \(prefix + key) ended after \(offset) of \(byteCount) bytes.")
+    }
+
+    /// Keeps later backups from sharing SSTables; returns a warning if that fails.
+    func markCorrupt(_ keys: [String]) async -> String? {
+        do {
+            for key in keys { try await put(BackupLayout.corruptMarks + key, []) }
+            return nil
+        } catch {
+            return "The corruption could not be recorded, so take the next backup WITH incremental = false. \(error)"
+        }
+    }
+
     func delete(_ key: String) async throws {
         try await retrying { try await store.delete(path(key)) }
     }
@@ -73,16 +107,29 @@ struct BackupRepository: Sendable {
         guard count <= BackupRepository.maximumByteCount else { throw corrupt(key, "is too large") }
         return try await retrying {
             let bytes: [UInt8] = try await store.get(path(key), count, at: offset)
-            guard bytes.count == count else { throw corrupt(key, "is truncated") }
-            return bytes
+            if bytes.count == count { return bytes }
+            try await requireEnd(of: key, at: offset + bytes.count)
+            throw corrupt(key, "is truncated")
         }
     }
 
-    /// Hands an object over piece by piece, with each piece's offset. The pieces are valid only once this has returned.
+    /// Hands an SSTable over piece by piece, with each piece's offset. The pieces are valid only once this has returned.
     ///
-    /// - Throws: an error that `BackupError` classifies as `.corrupt` if the object is missing or corrupt.
+    /// - Throws: an error that `BackupError` classifies as `.corrupt` if the object is missing or corrupt. It is then
+    ///   marked as corrupt.
     func download(
         _ object: BackupObject, meter: TransferMeter? = nil, _ take: ([UInt8], Int) async throws -> Void
+    ) async throws {
+        do { try await transfer(object, meter, take) } catch {
+            guard BackupError(error).kind == .corrupt, let warning = await markCorrupt([object.key]) else {
+                throw error
+            }
+            throw BackupError.corrupt("\(error) \(warning)")
+        }
+    }
+
+    private func transfer(
+        _ object: BackupObject, _ meter: TransferMeter?, _ take: ([UInt8], Int) async throws -> Void
     ) async throws {
         var checksum: UInt32 = 0
         for offset in stride(from: 0, to: object.byteCount, by: BackupRepository.readByteCount) {
@@ -108,7 +155,11 @@ struct BackupRepository: Sendable {
         try await retrying {
             for count in [256 << 10, BackupRepository.readByteCount, BackupRepository.maximumByteCount] {
                 let bytes: [UInt8] = try await store.get(path(key), count, at: 0)
-                if bytes.count < count { return try await decode(bytes) }
+                guard bytes.count < count else { continue }
+                do { return try await decode(bytes) } catch {
+                    try await requireEnd(of: key, at: bytes.count)
+                    throw error
+                }
             }
             throw corrupt(key, "is too large")
         }

@@ -46,7 +46,16 @@ package struct BackupCommands: Sendable {
         return nil
     }
 
-    package func submit(_ plan: BackupPlan) async throws -> UUID { try await service.submit(try plan.request()) }
+    package func submit(_ plan: BackupPlan) async throws -> UUID {
+        let request: BackupRequest = try plan.request()
+        if request.kind == .expire, let id = request.backup, (try? rights.require(.backup, on: .cluster)) == nil,
+            try await service.mayBeClusterBackup(id, in: request.destination)
+        {
+            throw CQLError.unauthorized(
+                message: "Only superusers can drop a backup of the cluster, or one whose manifest is corrupt")
+        }
+        return try await service.submit(request)
+    }
 
     /// Waits for a job, and throws unless it succeeds.
     package func outcome(of id: UUID, _ cancellation: ReadCancellation? = nil) async throws -> BackupRows {
