@@ -8,7 +8,7 @@ import threading
 import time
 
 import pytest
-from cassandra import ConsistencyLevel, WriteTimeout
+from cassandra import ConsistencyLevel, InvalidRequest, WriteTimeout
 
 import s3_server
 from martlet_cluster import MartletCluster, nodetool
@@ -124,14 +124,11 @@ def test_files_with_equal_statistics_are_different_objects(single, tmp_path):
     assert len(list(tmp_path.glob("backup/**/*.sst"))) == 2
 
 
-def test_nothing_expires_while_ranges_are_unstreamed(single, tmp_path):
+def test_a_backup_fails_while_ranges_are_unstreamed(single, tmp_path):
     cluster, session = single
     cluster.run("add")
-    session.execute(
-        f"CREATE BACKUP SCHEDULE s FOR CLUSTER TO 'file://{tmp_path}/backup' WITH every = '1h' AND retention = '1s'"
-    )
-    deadline = time.monotonic() + 120
-    while not (ended := [job for job in session.execute("SHOW BACKUP JOBS") if job.kind == "expire" and job.ended]):
-        assert time.monotonic() < deadline
-        time.sleep(0.2)
-    assert ended[0].state == "failed" and "nodetool rebuild" in ended[0].message
+    backup = f"BACKUP CLUSTER TO 'file://{tmp_path}/backup'"
+    with pytest.raises(InvalidRequest, match=r"nodetool rebuild.*nodetool cleanup --force tests"):
+        session.execute(backup)
+    nodetool(cluster, "cleanup", "--force", "tests")
+    session.execute(backup)

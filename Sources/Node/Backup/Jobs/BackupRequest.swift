@@ -17,6 +17,8 @@ package struct BackupRequest {
     package var backup: UUID?
     /// The schedule that started the job.
     package var schedule: String?
+    /// Distinguishes that schedule from others with its name. Release 1.10 does not record it.
+    var scheduleCreatedMicroseconds: Int64?
     /// The limit for each node; 0 for none.
     package var bytesPerSecond: Int = 0
     /// Whether a backup shares the objects that the destination has.
@@ -51,6 +53,7 @@ extension BackupRequest: Report {
             "is_incremental": .boolean(isIncremental), "target": target?.json ?? .null,
             "as_of_microseconds": .time(asOfMicroseconds), "overwrites": .boolean(overwrites),
             "replication": .options(replication),
+            "schedule_created_microseconds": .time(scheduleCreatedMicroseconds),
         ])
     }
 
@@ -61,6 +64,7 @@ extension BackupRequest: Report {
         scope = try record.report("scope")
         backup = try record.optionalID("backup")
         schedule = try record.optionalText("schedule")
+        scheduleCreatedMicroseconds = try record.optionalTime("schedule_created_microseconds")
         bytesPerSecond = try record.integer("bytes_per_second")
         isIncremental = try record.boolean("is_incremental")
         target = try record.optionalReport("target")

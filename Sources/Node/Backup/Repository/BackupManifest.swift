@@ -23,6 +23,8 @@ package struct BackupManifest {
     package let clusterName: String
     package let scope: BackupScope
     package let schedule: String?
+    /// Distinguishes that schedule from others with its name. Release 1.10 does not record it.
+    var scheduleCreatedMicroseconds: Int64?
     /// The metadata epoch of its schema and placement.
     let epoch: UInt64
     /// It holds every write that was acknowledged at QUORUM before this time.
@@ -94,6 +96,7 @@ extension BackupManifest: Report {
             "ended_microseconds": .time(endedMicroseconds), "byte_count": .integer(byteCount),
             "sent_byte_count": .integer(sentByteCount), "warnings": .texts(warnings), "contents": .reports(contents),
             "catalogs": .reports(catalogs), "coverage": .reports(coverage), "parts": .reports(parts),
+            "schedule_created_microseconds": .time(scheduleCreatedMicroseconds),
         ])
     }
 
@@ -104,6 +107,7 @@ extension BackupManifest: Report {
         clusterName = try record.text("cluster_name")
         scope = try record.report("scope")
         schedule = try record.optionalText("schedule")
+        scheduleCreatedMicroseconds = try record.optionalTime("schedule_created_microseconds")
         epoch = UInt64(clamping: try record.integer("epoch"))
         beganMicroseconds = try record.time("began_microseconds")
         capturedMicroseconds = try record.time("captured_microseconds")

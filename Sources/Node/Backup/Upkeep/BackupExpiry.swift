@@ -49,12 +49,6 @@ struct BackupExpiry {
             )
         }
         guard let schedule = try metadata.schedules().first(where: { $0.owns(run.request) }) else { return [] }
-        for keyspace in BackupCatalog(of: metadata, scope: schedule.scope).schema.sortedKeyspaces {
-            if metadata.retained.unstreamed(of: keyspace.name).isEmpty { continue }
-            throw BackupError.invalid(
-                "No backup was removed: ranges of \(keyspace.name) changed owners without streaming, so the newer "
-                    + "backups may lack rows. Run 'nodetool rebuild' on the new owners.")
-        }
         let backups: [BackupManifest] = try await repository.listing(of: layout.cluster).backups
         return schedule.expired(among: backups, now: run.context.now).map(\.key)
     }

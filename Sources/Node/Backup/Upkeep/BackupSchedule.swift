@@ -54,6 +54,7 @@ package struct BackupSchedule {
     func request(_ kind: BackupRequest.Kind) -> BackupRequest {
         var request: BackupRequest = BackupRequest(kind, destination, scope: scope)
         request.schedule = name
+        request.scheduleCreatedMicroseconds = createdMicroseconds
         request.bytesPerSecond = bytesPerSecond
         return request
     }
@@ -61,14 +62,22 @@ package struct BackupSchedule {
     /// Whether a job is one of its own, and not of a former schedule with its name.
     func owns(_ request: BackupRequest) -> Bool {
         request.schedule == name && request.scope == scope && request.destination == destination
+            && request.scheduleCreatedMicroseconds ?? createdMicroseconds == createdMicroseconds
+    }
+
+    private func owns(_ backup: BackupManifest) -> Bool {
+        guard backup.schedule == name, backup.scope == scope else { return false }
+        guard let created = backup.scheduleCreatedMicroseconds else {
+            return backup.endedMicroseconds >= createdMicroseconds
+        }
+        return created == createdMicroseconds
     }
 
     /// Those of a cluster's backups that are its own and past their retention. The newest always stays. With continuous
     /// archiving, so does the base for the oldest time within the retention. Those of a dropped namesake stay too.
     func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
         guard let retentionMicroseconds else { return [] }
-        let own: [BackupManifest] = backups.filter { $0.schedule == name && $0.scope == scope }
-            .filter { $0.endedMicroseconds >= createdMicroseconds }.sorted { $0.epoch < $1.epoch }
+        let own: [BackupManifest] = backups.filter(owns).sorted { $0.epoch < $1.epoch }
         let old: [BackupManifest] = own.filter { $0.endedMicroseconds < now - retentionMicroseconds }
         return old.dropLast(isContinuous ? 1 : 0).filter { $0.id != own.last?.id }
     }

@@ -25,8 +25,10 @@ struct BackupVerifier {
         }
         .flatMap { try $0.get().members }
         let corrupt: Set<String> = Set(findings.map(\.name))
-        let problems: [String] = contents.problems + findings.map(\.value.plainText)
-        let warnings: [String] = await mark(corrupt) + problems
+        var problems: [String] = contents.problems + findings.map(\.value.plainText)
+        // Nodes of release 1.10 leave the marks to the driver.
+        let unmarked: [String] = await repository.markCorrupt(corrupt.sorted()).map { [$0] } ?? []
+        var warnings: [String] { unmarked + problems }
         for table in contents.catalog.tables {
             let uncovered: TokenRanges = try contents.uncovered(table, without: corrupt)
             if uncovered.isEmpty { continue }
@@ -36,6 +38,12 @@ struct BackupVerifier {
                     + "\(uncovered.summary). Take a new backup. Missing or corrupt objects: \(problems.count). "
                     + warnings.prefix(10).joined(separator: " "))
         }
+        do {
+            problems += try await ArchiveVerifier(run: run, repository: repository, base: contents).problems()
+        } catch let error as BackupError where error.kind == .corrupt {
+            for warning in warnings { run.warn(warning) }
+            throw BackupError.corrupt("Backup \(manifest.id) can be restored, but not every time after it. \(error)")
+        }
         let message: String =
             problems.isEmpty
             ? "The backup is intact."
@@ -44,18 +52,6 @@ struct BackupVerifier {
             BackupJob.Outcome(
                 message: message, backup: manifest.id, byteCount: manifest.byteCount,
                 transferredByteCount: run.progress.doneByteCount, warnings: warnings))
-    }
-
-    /// Keeps later backups from sharing corrupt objects; returns a warning if that fails.
-    private func mark(_ keys: Set<String>) async -> [String] {
-        do {
-            for key in keys.sorted() { try await repository.put(BackupLayout.corruptMarks + key, []) }
-            return []
-        } catch {
-            return [
-                "The corrupt objects could not be marked, so take the next backup WITH incremental = false. \(error)"
-            ]
-        }
     }
 
     /// Returns what is wrong with each missing or corrupt object, by its key.

@@ -32,6 +32,7 @@ struct BackupDriver {
 
     private func collect(_ plan: BackupPlan) async throws -> BackupManifest {
         let (context, metadata): (BackupContext, ClusterMetadata) = (run.context, plan.metadata)
+        try plan.requireStreamedRanges(name: context.name)
         let live: [NodeID] = plan.replicas.filter(context.liveness.isAlive)
         var failures: [BackupError] = plan.replicas.filter { !live.contains($0) }.map {
             .unavailable("Node \(context.name(of: $0)) is down.")
@@ -65,7 +66,8 @@ struct BackupDriver {
         try plan.requireNoTruncation(between: parts)
         return BackupManifest(
             id: run.id, clusterID: metadata.clusterID, clusterName: metadata.clusterName, scope: run.request.scope,
-            schedule: run.request.schedule, epoch: metadata.epoch,
+            schedule: run.request.schedule, scheduleCreatedMicroseconds: run.request.scheduleCreatedMicroseconds,
+            epoch: metadata.epoch,
             beganMicroseconds: parts.map(\.beganMicroseconds).reduce(plan.beganMicroseconds, min),
             capturedMicroseconds: parts.map(\.capturedMicroseconds).reduce(plan.beganMicroseconds, max),
             endedMicroseconds: context.now, byteCount: parts.flatMap(\.files).reduce(0) { $0 + $1.object.byteCount },

@@ -1,4 +1,5 @@
 import Administration
+import AntiEntropy
 import Cluster
 import DataModel
 import Environment
@@ -48,6 +49,39 @@ struct BackupPlan {
         return BackupOrder(placementEpoch: metadata.placementEpoch, catalog: object, earlier: parts)
     }
 
+    /// Refuses ranges that changed owners without streaming: their replicas may count as complete and yet lack rows.
+    func requireStreamedRanges(name: (NodeID) -> String) throws(BackupError) {
+        let keyspaces: [String] = metadata.keyspacesWithData(among: catalog.schema.sortedKeyspaces.map(\.name))
+        for keyspace in keyspaces {
+            let unstreamed: TokenRanges = TokenRanges(metadata.retained.unstreamed(of: keyspace))
+            if unstreamed.isEmpty { continue }
+            let owners: [String] = replicas.filter { !tokens(of: $0, in: keyspace).intersection(unstreamed).isEmpty }
+                .map(name)
+            let keepers: [String] = metadata.members.map(\.id)
+                .filter { !metadata.retained[keyspace, $0].unstreamed.isEmpty }.map(name)
+            let recovery: String =
+                owners.isEmpty
+                ? "give the keyspace replicas with ALTER KEYSPACE"
+                : "run 'nodetool rebuild' on \(owners.joined(separator: ", "))"
+            throw .invalid(
+                "Ranges of \(keyspace) changed owners without streaming, so a backup could lack rows that only their "
+                    + "former owners have. To recover the rows, \(recovery). To discard them, run "
+                    + "'nodetool cleanup --force \(keyspace)' on \(keepers.joined(separator: ", ")).")
+        }
+        // The metadata lists ranges as unstreamed only when their change ends.
+        let topology: Topology = Topology(metadata, local: .none)
+        for change in metadata.changes where (change.isWithoutData || change.isForced) && !change.handedOver.isEmpty {
+            let departing: NodeID? = change.kind == .leave ? change.node : change.dead
+            for (strategy, moved) in metadata.keyspaces(movedBy: change) where moved.contains(where: keyspaces.contains)
+            {
+                if topology.moves(of: change.id, strategy).flatMap(\.losers).allSatisfy({ $0 == departing }) {
+                    continue
+                }
+                throw .unavailable("Ranges are changing owners without streaming. See 'nodetool ringchanges'.")
+            }
+        }
+    }
+
     func requireCoverage(
         despite failures: [BackupError], _ copies: (TableDefinition) -> [TokenRanges]
     ) throws(BackupError) {
@@ -79,11 +113,6 @@ struct BackupPlan {
         var warnings: [String] = failures.map(\.description)
         if !failures.isEmpty {
             warnings.append("The backup holds all writes acknowledged at QUORUM, but may lack writes at lower levels.")
-        }
-        for keyspace in catalog.schema.sortedKeyspaces where !metadata.retained.unstreamed(of: keyspace.name).isEmpty {
-            warnings.append(
-                "Ranges of \(keyspace.name) changed owners without streaming, and rows that only their former owners have "
-                    + "are not in the backup. Run 'nodetool rebuild' on the new owners, and back up again.")
         }
         return warnings
     }

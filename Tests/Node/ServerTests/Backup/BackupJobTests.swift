@@ -1,4 +1,6 @@
 import Administration
+import AntiEntropy
+import CQL
 import Cluster
 import DataModel
 import Environment
@@ -139,6 +141,156 @@ extension RestoringCluster {
             #expect(try await test.listed().map(\.schedule) == [nil, "s", "s"])
             #expect(try await test.isIntact(manual))
             #expect(try await test.isIntact())
+        }
+    }
+
+    @Test(arguments: [1, 2]) func unstreamedRangesFailABackupUntilTheyAreRebuilt(factor: Int) throws {
+        let settings = ["auto_bootstrap": "false", "backup_destinations": "s3://bucket"]
+        try OperatedCluster.run(["a", "a", "a"], running: 2, replication: "\(factor)", settings: settings) { nodes in
+            let test = RestoringCluster(nodes: nodes)
+            try await nodes.fill(.all)
+            try await test.backUp()
+            try await nodes[2].start()
+            let failure = try await test.done(.backup).failure?.description ?? ""
+            #expect(failure.contains("nodetool rebuild") && failure.contains(nodes[2].address.hostText))
+            try await nodes.ring(at: 2) { try await $0.rebuild(from: nil, keyspaces: nil) }
+            try await test.backUp()
+            _ = try await test.restore(RestoringCluster.table) { $0.target = RestoringCluster.copy }
+            #expect(try await nodes.count("k.copy", .one) == OperatedCluster.rowCount)
+        }
+    }
+
+    @Test func aBackupWaitsForAChangeThatHandsRangesOverWithoutStreaming() throws {
+        try RestoringCluster.run(2, running: 1, factor: 1) { test in
+            try test.nodes[1].configuration.set("auto_bootstrap", "false")
+            let kind: BackupError.Kind? = try await withThrowingTaskGroup(of: Void.self) { group in
+                group.addTask { try await test.nodes[1].start() }
+                while !test.nodes[1].isUp, let metadata = test.nodes[0].running?.parts.metadata.current {
+                    if metadata.changes.contains(where: { !$0.handedOver.isEmpty }) {
+                        do {
+                            let plan = try BackupPlan(.cluster, in: metadata, beganMicroseconds: 0)
+                            try plan.requireStreamedRanges { $0.description }
+                        } catch { return BackupError(error).kind }
+                    }
+                    try await test.nodes.cluster.clients.sleep(for: .microseconds(200))
+                }
+                return nil
+            }
+            #expect(kind == .unavailable)
+        }
+    }
+
+    @Test func theScopeOfABackupIsKnownAfterItsJobIsForgotten() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            try await test.backUp()
+            for _ in 0..<2 { _ = try await test.outcome(test.submit(.backup, .keyspace("k"))) }
+            for _ in 0..<50 { _ = try await test.done(.verify) }
+            let backups = try await test.listed()
+            test.bucket.corrupt(backups[2].key)
+            for (backup, expected) in zip(backups, [true, false, true]) {
+                let found = try await test.service {
+                    try await $0.mayBeClusterBackup(backup.id, in: BackupURL("s3://bucket"))
+                }
+                #expect(found == expected)
+            }
+        }
+    }
+
+    @Test func aRecreatedScheduleKeepsABackupThatWasUnderWay() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            var schedule = BackupSchedule(
+                name: "s", scope: .cluster, destination: try BackupURL("s3://bucket"), everyMicroseconds: 20_000_000)
+            schedule.bytesPerSecond = 200
+            try await test.service { [schedule] in try await $0.create(schedule, ifNotExists: false) }
+            try await test.nodes.wait(2)
+            let job = try await test.service { try $0.jobs()[0] }
+            #expect(job.state == .running)
+            schedule.retentionMicroseconds = 1_000_000
+            try await test.service { [schedule] in
+                try await $0.dropSchedule("s", ifExists: false)
+                try await $0.create(schedule, ifNotExists: false)
+            }
+            try await test.nodes.wait(70)
+            let kept = try await test.listed().map(\.id)
+            #expect(kept.count == 2 && kept.first == job.id)
+        }
+    }
+
+    @Test func aManifestThatIsListedButNotFoundKeepsItsObjects() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            let (first, _) = (try await test.done(.backup), try await test.done(.backup))
+            let key = try await test.listed()[1].key
+            let bytes = test.bucket[key]
+            test.objects.intercept = { request in
+                test.bucket[key] = request.operation == .get ? nil : bytes
+                return nil
+            }
+            #expect(try await test.done(.expire, first.backup).failure?.description.contains(key) == true)
+            test.objects.intercept = nil
+            test.bucket[key] = bytes
+            #expect(try await test.isIntact())
+        }
+    }
+
+    @Test func shortReadsAreRetriedAndShortObjectsAreCorrupt() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            try await test.backUp()
+            test.objects.faults.truncatedRead = 1
+            let job = try await test.submit(.verify, .cluster)
+            try await test.nodes.wait(5)
+            test.objects.faults.truncatedRead = 0
+            #expect(try await test.outcome(job).message == "The backup is intact.")
+            let key = try test.files(of: 0)[0]
+            test.bucket[key] = [0]
+            #expect(try await test.done(.verify).failure?.description.contains("is truncated") == true)
+        }
+    }
+
+    @Test func anObjectThatARestoreFoundCorruptIsNotSharedAgain() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            try await test.backUp()
+            test.bucket.corrupt(try test.files(of: 0)[0])
+            let outcome = try await test.restore(RestoringCluster.table) { $0.overwrites = true }
+            #expect(outcome.failure?.kind == .corrupt)
+            try await test.backUp()
+            #expect(try await test.isIntact())
+        }
+    }
+
+    @Test func aRestoreOvertakesASlowBackupAndAQueuedRemoval() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            let first = try await test.done(.backup).backup
+            let slow = try await test.submit(.backup, .cluster) { ($0.bytesPerSecond, $0.isIncremental) = (5, false) }
+            _ = try await test.submit(.expire, .cluster) { $0.backup = first }
+            let outcome = try await test.restore(RestoringCluster.table) { $0.target = RestoringCluster.copy }
+            let job = try await test.service { try $0.job(slow) }
+            #expect(outcome.failure == nil && job.state == .running)
+        }
+    }
+
+    @Test func aFullDestinationCanBeEmptied() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            let first = try await test.done(.backup).backup
+            test.objects.intercept = { [.put, .beginUpload].contains($0.operation) ? .refusal : nil }
+            #expect(try await test.done(.backup).failure?.kind == .invalid)
+            #expect(try await test.done(.expire, first).failure == nil)
+            #expect(test.bucket.keys.isEmpty)
+        }
+    }
+
+    @Test(arguments: [false, true]) func verifyReadsTheArchiveAfterTheBackup(isDropped: Bool) throws {
+        try ArchivedCluster.run(nodeCount: 3) { cluster in
+            let test = RestoringCluster(nodes: cluster.nodes)
+            try await cluster.insert(10..<20)
+            if isDropped { try await cluster.nodes.query("DROP KEYSPACE k") }
+            try await cluster.nodes.wait(30)
+            #expect(try await test.isIntact())
+            let keys = try (0...1).map { try #require(try cluster.keys(of: $0, ".segment").last) }
+            test.bucket.corrupt(keys[0])
+            let outcome = try await test.done(.verify)
+            #expect(outcome.failure == nil && outcome.warnings.joined().contains(keys[0]))
+            test.bucket.remove(keys[1])
+            #expect(try await test.done(.verify).failure?.description.contains("not every time") == true)
         }
     }
 

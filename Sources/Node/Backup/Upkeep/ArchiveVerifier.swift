@@ -1,0 +1,47 @@
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Reads what AS OF would replay on top of a backup: its archives up to the next backup, or to their first gap.
+struct ArchiveVerifier {
+    let run: JobRun
+    let repository: BackupRepository
+    let base: BackupContents
+
+    /// Names the segments and logs that are missing or corrupt.
+    ///
+    /// - Throws: `.corrupt` if a time that SHOW BACKUPS lists as restorable is not.
+    func problems() async throws -> [String] {
+        let manifest: BackupManifest = base.manifest
+        let index: ArchiveIndex = try await ArchiveIndex(repository, below: [manifest.clusterID])
+        var problems: [String] = index.unreadable.map(\.reason)
+        if index.histories.isEmpty { return problems }
+        run.note("verifying the archive")
+        let backups: [BackupManifest] = try await repository.listing(of: manifest.clusterID).backups
+        for history in index.histories {
+            let scope: BackupScope = history.scope.contains(manifest.scope) ? manifest.scope : history.scope
+            let bases: ArraySlice<BackupManifest> = history.bases(for: scope, among: backups).drop {
+                $0.id != manifest.id
+            }
+            if bases.isEmpty { continue }
+            let next: Int64 = bases.dropFirst().first?.capturedMicroseconds ?? .max
+            let last: Int64 = min(next, history.firstGap(after: manifest, in: scope).from) - 1
+            if last >= manifest.capturedMicroseconds { problems += try await read(history, scope, through: last) }
+        }
+        return problems
+    }
+
+    private func read(_ history: ArchiveHistory, _ scope: BackupScope, through last: Int64) async throws -> [String] {
+        let first: Int64 = base.manifest.capturedMicroseconds
+        let plan: ArchivePlan = try await ArchivePlan(history, base.manifest, scope, asOf: last, repository)
+        var seen: Set<UUID?> = []
+        for time in [first] + history.versions.map(\.microseconds).filter((first...last).contains) {
+            guard seen.insert(history.version(at: time)?.catalog).inserted else { continue }
+            _ = try await ArchivePlan.catalog(at: time, history, repository)
+        }
+        let meter: TransferMeter = TransferMeter(bytesPerSecond: run.request.bytesPerSecond, time: repository.host.time)
+        let tables: [UUID: TokenRanges] = plan.catalog.tables.reduce(into: [:]) { $0[$1.id] = .all }
+        return try await plan.replay(repository, tables: tables) { try await meter.pay($0.reduce(0) { $0 + $1.count }) }
+    }
+}
