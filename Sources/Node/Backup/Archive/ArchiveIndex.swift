@@ -26,11 +26,12 @@ struct ArchiveIndex {
                 continue
             }
             do {
-                let log: ArchiveLog = try await repository.document(at: object.key)
+                let log: ArchiveLog? = try await repository.unlessRemoved(object.key) {
+                    try await repository.document(at: object.key)
+                }
+                guard let log else { continue }
                 guard log.keys == keys else { throw repository.corrupt(object.key, "belongs under another key") }
                 logs["\(keys.cluster)/\(keys.archive)", default: []].append(log)
-            } catch ObjectStoreError.notFound {
-                // It has expired since it was listed.
             } catch let error as BackupError where error.kind == .corrupt {
                 unreadable.append((object.key, error.description))
             }

@@ -61,7 +61,12 @@ struct ArchivePlan: Sendable {
         var gaps: [ArchiveHistory.Gap] = []
         for (history, base) in choices.sorted(by: { $0.base.capturedMicroseconds > $1.base.capturedMicroseconds }) {
             let gap: ArchiveHistory.Gap = history.firstGap(after: base, in: scope)
-            if gap.from > time { return try await ArchivePlan(history, base, scope, asOf: time, repository) }
+            if gap.from > time {
+                let plan: ArchivePlan = try await ArchivePlan(history, base, scope, asOf: time, repository)
+                if scope == .cluster || plan.catalog.contents.contains(scope) { return plan }
+                throw BackupError.invalid(
+                    "The \(scope) did not exist at \(ArchiveLog.text(time)). Choose another time.")
+            }
             gaps.append(gap)
         }
         guard let gap = gaps.max(by: { $0.from < $1.from }) else {
@@ -89,14 +94,11 @@ struct ArchivePlan: Sendable {
         return try await ArchiveIndex(repository, below: [cluster])
     }
 
-    private init(
+    init(
         _ history: ArchiveHistory, _ base: BackupManifest, _ scope: BackupScope, asOf time: Int64,
         _ repository: BackupRepository
     ) async throws {
         let catalog: BackupCatalog = try await ArchivePlan.catalog(at: time, history, repository).limited(to: scope)
-        guard scope == .cluster || catalog.contents.contains(scope) else {
-            throw BackupError.invalid("The \(scope) did not exist at \(ArchiveLog.text(time)). Choose another time.")
-        }
         let saved: Schema = try await BackupContents(of: base, in: repository).catalog.schema
         let coverage: ArchiveCoverage = ArchiveCoverage(history.logs, base: nil)
         let times: Range<Int64> = (min(time, base.beganMicroseconds) - ArchiveLog.writeSpreadMicroseconds)..<(time + 1)
@@ -122,7 +124,7 @@ struct ArchivePlan: Sendable {
         }
     }
 
-    private static func catalog(at time: Int64, _ history: ArchiveHistory, _ repository: BackupRepository) async throws
+    static func catalog(at time: Int64, _ history: ArchiveHistory, _ repository: BackupRepository) async throws
         -> BackupCatalog
     {
         let subject: String = "The archived schema of \(ArchiveLog.text(time))"
