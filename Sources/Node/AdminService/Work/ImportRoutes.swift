@@ -49,15 +49,18 @@ struct ImportRoutes: Sendable {
             if let wanted, folders.allSatisfy(\.cassandra.isEmpty), let replicas = parts.settledReplicas(of: wanted) {
                 for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
                 let files: [FileFolder.OwnFile] = folders.flatMap(\.own)
+                let start: UInt64 = parts.host.time.monotonicNanoseconds
                 try await ImportRoutes.link(files, into: wanted, verifies: verifies, parts)
                 try await requireOpenArchive(parts)
                 guard parts.settledReplicas(of: wanted) == replicas else {
                     throw AdminFailure.unavailable(
                         "The ring changed during the import, so new replicas may lack rows. Import again.")
                 }
+                var warnings: [String] = try await parts.backups.archiver.confirmImport(into: wanted, since: start)
+                if let warning = ImportRoutes.warning(for: wanted, parts) { warnings.append(warning) }
                 return .record([
                     "files": .integer(files.count),
-                    "warning": .optional(ImportRoutes.warning(for: wanted, parts)),
+                    "warning": .optional(warnings.isEmpty ? nil : warnings.joined(separator: "\n")),
                 ])
             }
             var progress = TableImport.Progress()

@@ -40,6 +40,8 @@ final class ArchiveWriter: @unchecked Sendable {
     /// The definitions that the present log's folder has.
     private var stored: Set<UUID> = []
     private var archivedNanoseconds: UInt64
+    /// When changes were last dropped.
+    private var gapNanoseconds: UInt64 = 0
     private var failure: String?
     private var isFinishing: Bool = false
     private var work: (any BackgroundWork)?
@@ -63,10 +65,12 @@ final class ArchiveWriter: @unchecked Sendable {
     }
 
     var status: ArchiveStatus {
-        ArchiveStatus(
+        // A drained node that has uploaded the rest applies no more writes.
+        let lag: UInt64 =
+            finishedMicroseconds == nil ? context.host.time.monotonicNanoseconds &- archivedNanoseconds : 0
+        return ArchiveStatus(
             schedule: schedule.name, intervalMicroseconds: schedule.archiveIntervalMicroseconds,
-            lagMicroseconds: Int64((context.host.time.monotonicNanoseconds &- archivedNanoseconds) / 1_000),
-            failure: failure)
+            lagMicroseconds: Int64(lag / 1_000), failure: failure)
     }
 
     func follow(_ metadata: ClusterMetadata) {
@@ -115,6 +119,20 @@ final class ArchiveWriter: @unchecked Sendable {
                 return
             }
         }
+    }
+
+    /// Waits for the upload of all changes between two times of the monotonic clock, up to `finishTimeout` after the second.
+    ///
+    /// - Returns: false if the destination may lack some.
+    func confirm(from start: UInt64, through end: UInt64) async throws(CancellationError) -> Bool {
+        let time: any TimeSource = context.host.time
+        while gapNanoseconds < start {
+            if archivedNanoseconds > end { return true }
+            if .nanoseconds(time.monotonicNanoseconds &- end) > ArchiveWriter.finishTimeout { break }
+            buffer.due.ring()
+            try await time.sleep(for: .milliseconds(100))
+        }
+        return false
     }
 
     /// Has the rest uploaded, within a limited time.
@@ -225,6 +243,7 @@ final class ArchiveWriter: @unchecked Sendable {
                 metadata: ["schedule": "\(schedule.name)", "reason": "\(reason)"])
         }
         (log, origin, failure) = (nil, cause, reason)
+        gapNanoseconds = context.host.time.monotonicNanoseconds
     }
 
     private func note(_ reason: String) {

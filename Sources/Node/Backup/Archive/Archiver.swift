@@ -1,6 +1,6 @@
 package import Cluster
 import Coordination
-import DataModel
+package import DataModel
 import Environment
 import Logging
 import Primitives
@@ -58,6 +58,26 @@ package final class Archiver: @unchecked Sendable {
 
     package func statuses() async -> [ArchiveStatus] {
         await context.host.loops[0].value { self.writers.map(\.status) }
+    }
+
+    /// Waits until the archives of a table have recorded an import. No other replica would after a crash of this one.
+    ///
+    /// - Parameter start: when the import began, on the monotonic clock.
+    /// - Returns: a warning for each archive that may lack the record.
+    package func confirmImport(into table: TableDefinition, since start: UInt64) async throws -> [String] {
+        let host: Host = context.host
+        return try await LoopWork<[String], any Error>("archive an import", on: host.loops[0], of: host) { [self] in
+            let end: UInt64 = host.time.monotonicNanoseconds
+            var warnings: [String] = []
+            for writer in writers where writer.schedule.scope.contains(table) {
+                if try await writer.confirm(from: start, through: end) { continue }
+                warnings.append(
+                    "The archive of the backup schedule \(writer.schedule.name) has not recorded the import, so AS OF may "
+                        + "lack the imported rows without showing a gap. Take a backup."
+                        + (writer.status.failure.map { " Cause: \($0)" } ?? ""))
+            }
+            return warnings
+        }.value()
     }
 
     /// On loop 0.

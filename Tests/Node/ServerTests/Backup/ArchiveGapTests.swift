@@ -162,6 +162,43 @@ import Testing
         }
     }
 
+    @Test(arguments: [3, 60]) func anImportIsArchivedWhenItReturnsOrWarns(outageSeconds: Int) throws {
+        try ArchivedCluster.run(nodeCount: 3) { cluster in
+            cluster.objects.faults.unreachableFrom = ["node3"]
+            let machine = cluster.nodes[2].machine
+            machine.host.background.run("end the outage", on: machine.host.loops[0]) {
+                try? await machine.host.time.sleep(for: .seconds(outageSeconds))
+                cluster.objects.faults.unreachableFrom = []
+            }
+            let warning = try await cluster.importSnapshot(at: 2)
+            cluster.nodes[2].kill()
+            let refusal = try await cluster.refusal(asOf: cluster.mark())
+
+            #expect(warning.contains("has not recorded the import") == (outageSeconds == 60))
+            #expect(refusal.contains("imported into the table k.t") == (outageSeconds == 3))
+        }
+    }
+
+    @Test func anImportWhoseRecordFallsIntoAGapWarns() throws {
+        try ArchivedCluster.run(intervalSeconds: 600) { cluster in
+            cluster.nodes[0].machine.time.jump(byMicroseconds: 4_000_000)
+            let warning = try await cluster.importSnapshot(at: 0)
+
+            #expect(warning.contains("has not recorded the import"))
+        }
+    }
+
+    @Test(arguments: [true, false]) func aDrainedNodeLagsOnlyIfItsLastUploadFailed(fails: Bool) throws {
+        try ArchivedCluster.run { cluster in
+            cluster.objects.faults.isUnreachable = fails
+            try await cluster.operate("/drain", at: 0)
+            try await cluster.nodes.wait(60)
+            let lags = try await cluster.status().lagMicroseconds > 0
+
+            #expect(lags == fails)
+        }
+    }
+
     @Test func otherReplicasMakeUpForCorruptObjectsUntilTooFewAreLeft() throws {
         try ArchivedCluster.run(nodeCount: 3) { cluster in
             try await cluster.insert(10..<20)

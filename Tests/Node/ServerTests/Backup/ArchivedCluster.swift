@@ -1,3 +1,4 @@
+import Administration
 import CQL
 import DataModel
 import Driver
@@ -108,6 +109,24 @@ struct ArchivedCluster: Sendable {
                 url)
             return try await ArchivePlan.make(repository, scope: scope, asOfMicroseconds: time, backup: nil)
         }
+    }
+
+    @discardableResult
+    func operate(_ route: String, _ query: KeyValuePairs<String, String> = [:], at index: Int) async throws -> JSONValue
+    {
+        let report = try await AdminClient("127.0.0.1", port: 7_199, host: nodes[index].machine.host)
+            .operate(route, query.map { HTTPRequest.Parameter($0.key, $0.value) }) { _ in }
+        try #require(report.state == .done)
+        return report.json["result"]
+    }
+
+    /// Imports a new snapshot of `k.t` as it is, and returns the warning.
+    func importSnapshot(at index: Int) async throws -> String {
+        try await operate("/snapshot", ["keyspace": "k", "tag": "s"], at: index)
+        let path = try #require(nodes[index].machine.disk.files().first { $0.contains("/snapshots/s/") })
+        let folder = "/" + path.split(separator: "/").dropLast(2).joined(separator: "/")
+        return try await operate("/import", ["keyspace": "k", "table": "t", "directory": folder], at: index)["warning"]
+            .plainText
     }
 
     func limitBuffer(to byteCount: Int) async throws {
