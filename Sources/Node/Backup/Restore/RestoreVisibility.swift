@@ -2,43 +2,74 @@ import Cluster
 import Coordination
 import Environment
 import Primitives
+import Synchronization
 
 /// Waits until all live nodes serve the tables of a restore. One that lags would answer from a replaced table, and
 /// drivers do not wait for schema agreement after a statement that returns rows.
-struct RestoreVisibility: Sendable {
-    let context: BackupContext
+final class RestoreVisibility: Sendable {
+    private let context: BackupContext
+    /// All live nodes have been seen to apply this epoch.
+    private let confirmedEpoch: Atomic<UInt64> = Atomic(0)
 
-    private static let limitNanoseconds: UInt64 = 30_000_000_000
+    private static let limit: Duration = .seconds(30)
+
+    init(context: BackupContext) {
+        self.context = context
+    }
 
     /// - Returns: a warning for each live node that has not confirmed in time.
     func wait(for job: BackupJob) async throws -> [String] {
-        guard job.request.kind == .restore, job.state == .succeeded else { return [] }
-        var writer: ByteWriter = ByteWriter()
-        writer.write(job.epoch &+ 1)
-        let body: [UInt8] = job.id.bytes + writer.array()
-        let nodes: [NodeID] = context.liveMembers(in: try context.current()).filter { $0 != context.local }
-        let warnings: [[String]] = try await context.map(nodes, width: nodes.count) { try await ask($0, body) }
-        return warnings.flatMap(\.self)
-    }
-
-    private func ask(_ node: NodeID, _ body: [UInt8]) async throws -> [String] {
         let time: any TimeSource = context.host.time
         let start: UInt64 = time.monotonicNanoseconds
-        while context.liveness.isAlive(node) {
-            do {
-                _ = try await context.messenger.request(.backupProgress, body, to: node, timeout: .seconds(3))
-                return []
-            } catch {
-                if time.monotonicNanoseconds &- start > RestoreVisibility.limitNanoseconds {
-                    return [
-                        "Node \(context.name(of: node)) may not serve the restored tables yet (\(error)). Do not use "
-                            + "them until nodetool describecluster shows one schema version."
-                    ]
-                }
-            }
+        while case let warnings = try await ask(about: job, timeout: .seconds(3)), !warnings.isEmpty {
+            if .nanoseconds(time.monotonicNanoseconds &- start) > RestoreVisibility.limit { return warnings }
             try await time.sleep(for: .milliseconds(100))
         }
         return []
+    }
+
+    /// The jobs as clients see them: a restore is running for as long as `wait` would not return.
+    func listed(_ jobs: [BackupJob]) async throws -> [BackupJob] {
+        guard jobs.contains(where: isUnconfirmed) else { return jobs }
+        return try await context.map(jobs, width: jobs.count(where: isUnconfirmed)) { [self] job in
+            let warnings: [String] = try await ask(about: job, timeout: .seconds(1))
+            guard !warnings.isEmpty, let ended = job.endedMicroseconds else { return job }
+            var job: BackupJob = job
+            job.outcome.warnings += warnings
+            if .microseconds((context.now &- ended).magnitude) < RestoreVisibility.limit {
+                (job.state, job.endedMicroseconds) = (.running, nil)
+            }
+            return job
+        }
+    }
+
+    private func isUnconfirmed(_ job: BackupJob) -> Bool {
+        job.request.kind == .restore && job.state == .succeeded && job.epoch >= confirmedEpoch.load(ordering: .relaxed)
+    }
+
+    /// Asks each live node once, and returns a warning for each that has not confirmed.
+    private func ask(about job: BackupJob, timeout: Duration) async throws -> [String] {
+        guard isUnconfirmed(job) else { return [] }
+        var writer: ByteWriter = ByteWriter()
+        writer.write(job.epoch &+ 1)
+        let body: [UInt8] = job.id.bytes + writer.array()
+        let isApplied: Bool = context.coordination.parts.applied.epoch > job.epoch
+        let nodes: [NodeID] = context.liveMembers(in: try context.current()).filter {
+            $0 != context.local || !isApplied
+        }
+        let warnings: [[String]] = try await context.map(nodes, width: nodes.count) { [context] node in
+            do {
+                _ = try await context.messenger.request(.backupProgress, body, to: node, timeout: timeout)
+                return []
+            } catch {
+                return [
+                    "Node \(context.name(of: node)) may not serve the restored tables yet (\(error)). Do not use "
+                        + "them until nodetool describecluster shows one schema version."
+                ]
+            }
+        }
+        if warnings.allSatisfy(\.isEmpty) { confirmedEpoch.max(job.epoch &+ 1, ordering: .relaxed) }
+        return warnings.flatMap(\.self)
     }
 
     /// Returns once this node has applied the epoch in a request, if there is one. On loop 0.
