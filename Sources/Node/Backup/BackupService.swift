@@ -13,6 +13,7 @@ import Synchronization
 package final class BackupService: Sendable {
     private let context: BackupContext
     private let supervisor: JobSupervisor
+    private let visibility: RestoreVisibility
     package let archiver: Archiver
     private let rounds: Mutex<(any BackgroundWork)?> = Mutex(nil)
 
@@ -23,6 +24,7 @@ package final class BackupService: Sendable {
         self.archiver = Archiver(context, directory: directory)
         self.context = context
         self.supervisor = JobSupervisor(context)
+        self.visibility = RestoreVisibility(context: context)
     }
 
     package var staging: RestoreStaging { context.staging }
@@ -32,10 +34,10 @@ package final class BackupService: Sendable {
         context.messenger.handle(.backupTask) {
             try await supervisor.tasks.answer(try TaskRequest(bytes: $0.body), from: $0.sender).bytes
         }
-        context.messenger.handle(.backupProgress) { [context] message in
+        context.messenger.handle(.backupProgress) { [visibility] message in
             let body: [UInt8] = Array(message.body.prefix(16))
             guard let id = UUID(body.span.bytes) else { throw Refusal(code: 1, reason: "the job ID is malformed") }
-            try await RestoreVisibility(context: context).answer(Array(message.body.dropFirst(16)), message.sender)
+            try await visibility.answer(Array(message.body.dropFirst(16)), message.sender)
             return supervisor.progress(of: id).bytes
         }
         let watch: any BackgroundWork = host.background.run("watch the archives", on: host.loops[0]) { [self] in
@@ -98,6 +100,9 @@ package final class BackupService: Sendable {
         return try metadata.endedJobs() + metadata.openJobs()
     }
 
+    /// The jobs as clients see them: a restore has not succeeded until all live nodes serve its tables.
+    package func listedJobs() async throws -> [BackupJob] { try await visibility.listed(jobs()) }
+
     /// Returns once a job has ended, in any state, and this node acts by its result; after a restore, all live nodes do.
     ///
     /// - Parameter check: called several times a second. What it throws ends the wait, and not the job.
@@ -105,7 +110,7 @@ package final class BackupService: Sendable {
         while true {
             var job: BackupJob = try self.job(id)
             if job.hasEnded, context.coordination.parts.applied.epoch > job.epoch {
-                let warnings: [String] = try await RestoreVisibility(context: context).wait(for: job)
+                let warnings: [String] = try await visibility.wait(for: job)
                 job.outcome.warnings += warnings
                 return job
             }
@@ -118,7 +123,8 @@ package final class BackupService: Sendable {
     }
 
     package func progress(of job: BackupJob) async -> BackupProgress {
-        if job.hasEnded {
+        // A published restore has its outcome while it is still listed as running.
+        if job.hasEnded || job.outcome.backup != nil {
             let count: Int = job.outcome.transferredByteCount
             return BackupProgress(doneByteCount: count, totalByteCount: count, note: job.outcome.message)
         }

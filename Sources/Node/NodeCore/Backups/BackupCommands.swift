@@ -84,7 +84,7 @@ package struct BackupCommands: Sendable {
     }
 
     package func jobs() async throws -> BackupRows {
-        await rows(of: try service.jobs().filter { rights.sees($0.request.scope.written) })
+        await rows(of: try await service.listedJobs().filter { rights.sees($0.request.scope.written) })
     }
 
     package func schedules() throws -> BackupRows {

@@ -26,6 +26,23 @@ import Testing
         }
     }
 
+    @Test(arguments: [0, 2]) func isListedAsRunningUntilASlowNodeServesTheRestoredTable(asked: Int) throws {
+        try RestoringCluster.run(3) { test in
+            let rows = try await test.rows("k.t")
+            try await test.backUp()
+            try await test.write("DELETE FROM k.t WHERE id = 5")
+            test.nodes[2].machine.disk.faults.latency = SimulatedLatency(
+                minimum: .milliseconds(300), maximum: .milliseconds(300))
+            let job = try await test.submit(.restore, RestoringCluster.table) { $0.overwrites = true }
+            while try await !test.select("SHOW BACKUP JOBS", at: asked).contains(where: {
+                $0[0] == "\(job)" && $0[4].contains("succeeded")
+            }) {
+                try await test.nodes.cluster.clients.sleep(for: .milliseconds(100))
+            }
+            #expect(try await test.rows("k.t", at: 2) == rows)
+        }
+    }
+
     @Test func aStagingTableIsInvisibleAndCancellingRemovesIt() throws {
         try RestoringCluster.run(3) { test in
             let (job, table) = try await test.beginSlowRestore()
