@@ -145,6 +145,7 @@ struct TablePull: Sendable {
     /// - Returns: nil when the table is gone here too.
     private func open(_ session: inout UUID, isFirst: Bool) async throws -> StreamMessages.Opened? {
         let start: UInt64 = peer.host.time.monotonicNanoseconds
+        truncations?.noteStream(of: table)
         while let opened = try await open(session) {
             let begun: Int64 = truncations?.begun(table) ?? 0
             let age: Duration = .microseconds(peer.host.time.wallMicroseconds &- begun)

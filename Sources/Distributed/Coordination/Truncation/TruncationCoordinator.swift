@@ -2,6 +2,7 @@ package import Cluster
 package import Environment
 package import Primitives
 package import Storage
+import Synchronization
 
 /// Why a table was not truncated on all nodes. What it was on stays so; truncating again is harmless.
 package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConvertible {
@@ -48,6 +49,8 @@ package final class TruncationCoordinator: Sendable {
     private let liveness: Liveness
     private let host: Host
     private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
+    /// For each table that is being truncated here, its gate and how many truncations hold or await it.
+    private let gates: Mutex<[UUID: (gate: SerialGate, count: Int)]> = Mutex([:])
 
     package init(
         local: NodeID, engine: StorageEngine, times: TruncationTimes, clock: HybridClock, messenger: any Messenger,
@@ -116,11 +119,14 @@ package final class TruncationCoordinator: Sendable {
         }
         // Newer than those of all tables, because a write names only the newest stamp that its coordinator knows.
         var newest: Int64 = times.newest
+        let start: UInt64 = host.time.monotonicNanoseconds
         for _ in 0..<TruncationCoordinator.attemptLimit {
             let (next, isTooLarge) = newest.addingReportingOverflow(1)
             let stamp: Int64 = max(clock.next(), isTooLarge ? newest : next)
             newest = try await truncate(table, stamp: stamp, members: members, timeout: timeout)
             if newest < stamp { return }
+            // After the timeout, the client may have truncated again and written new rows.
+            guard Duration.nanoseconds(host.time.monotonicNanoseconds &- start) < timeout else { break }
         }
         throw .timedOut(received: 0)
     }
@@ -218,7 +224,12 @@ package final class TruncationCoordinator: Sendable {
     /// - Parameter stamp: nil when this is no truncation of all nodes.
     /// - Returns: a stamp that this node knows and that is not older, when nothing was done.
     private func emptyHere(_ table: UUID, _ stamp: Int64?) async throws(LocalFailure) -> Int64? {
+        // A truncation that timed out may still be taking its snapshot, and must not end after its retry is acknowledged.
+        await enterGate(of: table)
+        defer { leaveGate(of: table) }
         guard engine.shards[0].table(table) != nil else { throw .unknownTable(table) }
+        // A slow source would otherwise remove the writes that this node has acknowledged since its own part.
+        if stamp == nil, !times.mayHaveStreamedRows(table) { return nil }
         // On a full disk this is what makes room, so it must need none.
         await engine.reserve.release()
         do throws(MetadataError) {
@@ -231,7 +242,28 @@ package final class TruncationCoordinator: Sendable {
         do throws(StorageError) {
             try await engine.truncate(id: table)
         } catch { throw .storage(error) }
-        if let stamp { times.finish(table, stamp: stamp) }
+        if let stamp {
+            times.finish(table, stamp: stamp)
+            times.noteEmptied(table, stamp: stamp)
+        }
         return nil
+    }
+
+    private func enterGate(of table: UUID) async {
+        let gate: SerialGate = gates.withLock { gates in
+            let (gate, count): (SerialGate, Int) = gates[table] ?? (SerialGate(), 0)
+            gates[table] = (gate, count + 1)
+            return gate
+        }
+        await gate.enter()
+    }
+
+    private func leaveGate(of table: UUID) {
+        let gate: SerialGate? = gates.withLock { gates in
+            guard let (gate, count) = gates[table] else { return nil }
+            gates[table] = count > 1 ? (gate, count - 1) : nil
+            return gate
+        }
+        gate?.leave()
     }
 }

@@ -35,6 +35,10 @@ package final class TruncationTimes: Sendable {
         var fences: [ShardFence] = []
         /// For each table, the last stamp whose adoption failed.
         var unrecorded: [UUID: Int64] = [:]
+        /// For each table, the last truncation that this process has carried out as a member.
+        var emptied: [UUID: Int64] = [:]
+        /// For each table, the last truncation that had begun when a stream of it was opened.
+        var streamed: [UUID: Int64] = [:]
     }
 
     private let record: DurableRecord
@@ -226,6 +230,23 @@ package final class TruncationTimes: Sendable {
         }
     }
 
+    // MARK: Streamed rows
+
+    /// Notes that this node has removed all rows of a table, which also invalidates the streams that it is receiving.
+    func noteEmptied(_ table: UUID, stamp: Int64) {
+        state.withLock { $0.emptied[table] = stamp }
+    }
+
+    /// Notes that this node is about to receive a stream of a table. Called after the ingest has begun.
+    package func noteStream(of table: UUID) {
+        state.withLock { state in state.streamed[table] = state.entries[table]?.begun }
+    }
+
+    /// False only if this process has truncated the table after the last stream of it was opened.
+    func mayHaveStreamedRows(_ table: UUID) -> Bool {
+        state.withLock { ($0.streamed[table] ?? 0) >= ($0.emptied[table] ?? 0) }
+    }
+
     // MARK: Truncations that passed this node by
 
     /// Whether a truncation that others have finished has passed this node by: it was no member then, or could not do its
@@ -293,6 +314,7 @@ package final class TruncationTimes: Sendable {
     package func forget(_ tables: [UUID]) async throws(MetadataError) {
         let isKnown: Bool = state.withLock { state in
             for table in tables { (state.heard[table], state.unrecorded[table]) = (nil, nil) }
+            for table in tables { (state.emptied[table], state.streamed[table]) = (nil, nil) }
             return tables.contains { state.entries[$0] != nil }
         }
         guard isKnown else { return }
