@@ -55,7 +55,7 @@ final class CorruptionHandler: @unchecked Sendable {
     func setAsideLog(of tables: [TableStore], _ reason: StorageError) async throws(StorageError) {
         let lacking: [TableStore] = tables.filter { table in
             !(shard.directory.manifest.table(table.id)?.files.contains {
-                $0.byteCount == 0 && $0.tokens == shard.tokens
+                $0.byteCount == 0 && $0.tokens == shard.tokens && $0.gainedSeconds == nil
             } ?? false)
         }
         let entries: [(table: TableStore, file: ShardManifest.File)] = lacking.map { table in
