@@ -125,10 +125,12 @@ public final class StorageEngine: Sendable {
 
     /// Removes all data of a table that was written before this call.
     package func truncate(id: UUID) async throws(StorageError) {
+        // The table may be dropped and created again with its ID while the snapshot is taken.
+        let incarnations: [UInt64?] = try await fromEachShard("find a table") { $0.table(id)?.incarnation }
         await reserve.release()
         try await snapshotBefore("truncated", id)
         try await onEachShard("truncate a table") { (shard) throws(StorageError) in
-            guard let table = shard.table(id) else { return }
+            guard let table = shard.table(id), table.incarnation == incarnations[shard.index] else { return }
             try await shard.truncate(table, isDropped: false)
         }
     }
