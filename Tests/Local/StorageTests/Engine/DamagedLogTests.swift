@@ -23,12 +23,19 @@ import Testing
 
     /// Writes 100 rows into the log and none into files, has the process die, and changes what the log has of some of
     /// them.
-    private func world(_ change: (SimulatedDisk, String) -> Void) throws -> (SimulatedWorld, SimulatedMachine, Host) {
+    private func world(
+        isFilling: Bool = false, _ change: (SimulatedDisk, String) -> Void
+    ) throws -> (SimulatedWorld, SimulatedMachine, Host) {
         let world = SimulatedWorld(seed: 31)
         let machine = world.makeHost(name: "a")
         let host: Host = machine.host
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host)
+            if isFilling {
+                let shard = test.engine.shards[0]
+                try await test.engine.markIncomplete(
+                    TokenRanges([shard.tokens]), tables: Array(shard.tableIDs), isGained: true, reason: "it is new")
+            }
             for key in 0..<UInt8(100) { try await test.write(DamagedLogTests.insert(key)) }
         }
         machine.kill()
@@ -77,6 +84,15 @@ import Testing
             #expect(counted.failed == 0 && counted.found >= 50)
             #expect(test.engine.health.setAside.isEmpty)
             await test.engine.close()
+        }
+    }
+
+    @Test func aLossIsRecordedInRangesThatAreStillBeingFilled() throws {
+        let (world, _, host) = try world(isFilling: true) { disk, path in disk.vanish(path) }
+        try world.run(on: host.loops[0]) {
+            let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .mended)
+            try await host.time.sleep(for: .seconds(1))
+            #expect(Set(test.engine.health.setAside.map { $0.gainedSeconds == nil }) == [true, false])
         }
     }
 
