@@ -334,9 +334,12 @@ queries: {{one: {{cql: 'SELECT * FROM {table} WHERE k = ? AND c = ?', fields: sa
 def test_the_row_layout_can_be_chosen(node, session, new_table, tmp_path, clustering, values):
     table = new_table(f"k bigint, c bigint, {values} PRIMARY KEY (k, c)")
     rest = f"columnspec: [{{name: k, population: fixed(1)}}, {{name: c, {clustering}}}]"
+    rest += f"\nqueries: {{one: {{cql: 'SELECT * FROM {table} WHERE k = ? AND c = ?', fields: samerow}}}}"
     command = f"user profile={profile(tmp_path, table, rest)} n=2 ops(insert=1) -pop seq=1..1"
-    stress(node, f"{command} generator=martlet")
+    assert "layout option has no effect" in stress(node, f"{command} generator=martlet layout=current")
     written = row_count(session, table)
+    read = stress(node, command.replace("n=2 ops(insert=1)", "n=50 ops(one=1)"))
+    assert "probably has the row layout" in read and "found no row" not in read
     assert "as requested" in stress(node, f"{command} layout=legacy")
     assert row_count(session, table) == written
     assert "row layout" not in stress(node, f"{command} layout=current")

@@ -107,7 +107,28 @@ import Testing
         try table.write(1...60, .legacy)
         #expect(try await table.verdict(1...60) == .legacy)
         table.queries = "queries: {put: {cql: 'UPDATE t SET v = ? WHERE k = ? AND c = ?', fields: multirow}}"
-        #expect(try await table.verdict(1...60) == .current)
+        #expect(try await table.verdict(1...60) == .inconclusive)
+    }
+
+    @Test(arguments: [sequence, sharedKeys]) func anAddedColumnDoesNotHideTheLayout(specification: String) async throws
+    {
+        for layout in [RowLayout.legacy, .current] {
+            var table: Table = Table(
+                types: [("k", .bigint), ("c", .int), ("v", .text), ("w", .text)], specification: specification)
+            try table.write(1...60, layout)
+            table.stored = table.stored.mapValues { $0.dropLast() + [[]] }
+            #expect(try await table.verdict(1...60) == (layout == .legacy ? .legacy : .current))
+        }
+    }
+
+    @Test(arguments: [UInt64(1), 20]) func gapsThatFitTheLegacyLayoutAreNoticed(count: UInt64) async throws {
+        for layout in [RowLayout.legacy, .current] {
+            var table: Table = Table(
+                types: [("k", .bigint), ("c", .int)],
+                specification: "{name: c, cluster: fixed(200), population: seq(1..200)}")
+            try table.write(1...count, layout, oneRowIn: layout == .legacy ? 1 : 2)
+            #expect(try await table.verdict(1...count) == (layout == .legacy ? .inconclusive : .current))
+        }
     }
 
     @Test func aTableWithBothLayoutsGetsTheOneThatFindsMoreRows() async throws {

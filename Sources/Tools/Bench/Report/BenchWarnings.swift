@@ -60,6 +60,8 @@ package enum BenchWarnings {
         return options.filter(\.isIgnored).map { "\($0.name) has no effect on the \(plan.workload.rawValue) workload." }
             + (plan.dataCenter != nil && !plan.isTokenAware
                 ? ["The datacenter has no effect without token-aware routing."] : [])
+            + (plan.workload == .user && plan.generator == .martlet && plan.rowLayout != .auto
+                ? ["The row layout option has no effect with the martlet generator."] : [])
     }
 
     /// What makes a comparison of clusters unequal.

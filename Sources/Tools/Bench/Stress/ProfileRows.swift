@@ -21,11 +21,18 @@ struct ProfileRows {
 
     func row(_ number: UInt64, place: UInt64) -> Row { encode(values[...], number, place) }
 
-    /// Returns one row of a partition, always the same.
-    func sample(_ number: UInt64) -> Row { row(number, place: workload.shape.place(of: number, scattered(~number))) }
+    /// Returns one row of a partition, always the same for a `draw`.
+    func sample(_ number: UInt64, draw: Int = 0) -> Row {
+        row(number, place: workload.shape.place(of: number, scattered(~number &+ UInt64(draw) << 48)))
+    }
+
+    /// Whether a row exists and has the wanted values in these columns.
+    static func matches(_ row: Row, _ wanted: Row, in columns: [Int]) -> Bool {
+        !row.isEmpty && columns.allSatisfy { row[$0] == wanted[$0] }
+    }
 
     /// Returns a test of whether a partition number can write a row. This generates all its primary keys.
-    func membership(of number: UInt64) -> (Row) -> Bool {
+    func membership(of number: UInt64, in columns: [Int]) -> (Row) -> Bool {
         let places: [Row: [UInt64]] = Dictionary(grouping: 0..<workload.shape.rowCount(of: number)) {
             encode(values.prefix(keyColumnCount), number, $0)
         }
@@ -34,7 +41,9 @@ struct ProfileRows {
             return { row in zip(known, row).allSatisfy { $0.contains($1) } }
         }
         return { wanted in
-            places[Array(wanted.prefix(keyColumnCount)), default: []].contains { row(number, place: $0) == wanted }
+            places[Array(wanted.prefix(keyColumnCount)), default: []].contains {
+                Self.matches(row(number, place: $0), wanted, in: columns)
+            }
         }
     }
 

@@ -11,14 +11,14 @@ struct RowLayoutProbe {
 
     enum Verdict {
         case current, legacy
-        /// There are legacy rows, but too few to rule out collisions.
+        /// The rows look like legacy ones, but collisions or partial writes could explain them.
         case inconclusive
     }
 
     private struct Sample {
         let number: UInt64
         let row: Row
-        let isStored: Bool
+        let stored: Row
     }
 
     /// Samples from the start of the population, which even a short run has written.
@@ -32,6 +32,8 @@ struct RowLayoutProbe {
     /// The probabilities of a coincidence below which the verdict is `legacy` and `inconclusive`.
     private static let legacyThreshold: Double = 1e-9
     private static let inconclusiveThreshold: Double = 0.002
+    /// How many rows only the legacy layout must find for `inconclusive`, if the current one finds no others.
+    private static let unanimousCount: Int = 9
 
     private let current: ProfileRows
     private let legacy: ProfileRows
@@ -51,21 +53,34 @@ struct RowLayoutProbe {
     }
 
     func verdict() async throws -> Verdict {
+        let numbers: [UInt64] = sampleNumbers()
         var samples: [Sample] = []
-        var legacyLead: Int = 0
-        // One row for each number, because the rows of one number are not independent evidence.
-        for number in sampleNumbers() {
-            let (old, new): (Row, Row) = (legacy.sample(number), current.sample(number))
-            guard old != new, let atOld = try await stored(at: old), let atNew = try await stored(at: new)
-            else { continue }
-            legacyLead += (atOld.isEmpty ? 0 : 1) - (atNew.isEmpty ? 0 : 1)
-            samples.append(Sample(number: number, row: old, isStored: atOld == old))
+        // The sampled rows that were found while those of the other layout were not.
+        var (legacyOnly, currentOnly): ([Row], [Row]) = ([], [])
+        for number in numbers {
+            for draw in 0..<(Self.leadingSampleCount + Self.randomSampleCount) / numbers.count {
+                let (old, new): (Row, Row) = (legacy.sample(number, draw: draw), current.sample(number, draw: draw))
+                guard old != new, let atOld = try await stored(at: old), let atNew = try await stored(at: new)
+                else { continue }
+                if atNew.isEmpty, !atOld.isEmpty { legacyOnly.append(atOld) }
+                if atOld.isEmpty, !atNew.isEmpty { currentOnly.append(atNew) }
+                // One row for each number, because the rows of one number are not independent evidence.
+                if draw == 0 { samples.append(Sample(number: number, row: old, stored: atOld)) }
+            }
         }
         // A table with both layouts gets the one that finds more rows.
-        guard legacyLead >= 0, samples.contains(where: \.isStored) else { return .current }
-        let probability: Double = try await probabilityOfCoincidence(samples)
+        guard legacyOnly.count >= currentOnly.count, let found = samples.first(where: { !$0.stored.isEmpty })
+        else { return .current }
+        // A column that never matches may have been added, overwritten or given another specification. Its
+        // values count against the legacy layout only if the current one finds as many rows.
+        let columns: [Int] = found.row.indices.filter { column in
+            samples.contains { ProfileRows.matches($0.stored, $0.row, in: [column]) }
+                || legacyOnly.isEmpty && !found.stored[column].isEmpty
+        }
+        let probability: Double = try await probabilityOfCoincidence(samples, in: columns)
         if probability < Self.legacyThreshold { return .legacy }
-        return probability < Self.inconclusiveThreshold ? .inconclusive : .current
+        let isUnanimous: Bool = currentOnly.isEmpty && Set(legacyOnly).count >= Self.unanimousCount
+        return isUnanimous || probability < Self.inconclusiveThreshold ? .inconclusive : .current
     }
 
     /// Returns distinct partition numbers of the run whose rows depend on the layout.
@@ -86,21 +101,22 @@ struct RowLayoutProbe {
         return Set(numbers).sorted()
     }
 
-    private func probabilityOfCoincidence(_ samples: [Sample]) async throws -> Double {
+    private func probabilityOfCoincidence(_ samples: [Sample], in columns: [Int]) async throws -> Double {
+        guard samples.contains(where: { ProfileRows.matches($0.stored, $0.row, in: columns) }) else { return 1 }
         var (evidence, controls): (SuccessRate, SuccessRate) = (SuccessRate(), SuccessRate())
         var remainingKeyCount: UInt64 = Self.keyLimit
         for sample in samples {
             let rowCount: UInt64 = current.workload.shape.rowCount(of: sample.number)
             guard rowCount <= remainingKeyCount else { continue }
             remainingKeyCount -= rowCount
-            let isCurrent: (Row) -> Bool = current.membership(of: sample.number)
+            let isCurrent: (Row) -> Bool = current.membership(of: sample.number, in: columns)
             if isCurrent(sample.row) { continue }
-            evidence.record(sample.isStored)
+            evidence.record(ProfileRows.matches(sample.stored, sample.row, in: columns))
             var rows: any IteratorProtocol<Row> = (0..<Self.searchLimit).lazy.map { control($0, for: sample) }
                 .filter { !isCurrent($0) }.makeIterator()
             for _ in 0..<(Self.controlCount / samples.count) {
                 if let row = rows.next(), let found = try await stored(at: row) {
-                    controls.record(found == row)
+                    controls.record(ProfileRows.matches(found, row, in: columns))
                 } else {
                     controls.record(true)  // an unknown result must not favour the legacy layout
                 }

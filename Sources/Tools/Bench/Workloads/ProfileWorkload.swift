@@ -73,6 +73,13 @@ struct ProfileWorkload {
     /// Whether the legacy layout can have other rows.
     var dependsOnLayout: Bool { hasConsecutiveValues || shape.hasSharedKeys }
 
+    /// Whether the run writes nothing with this profile.
+    var isReadOnly: Bool {
+        !plan.isPreloading && !plan.operations.isEmpty
+            && plan.operations.compactMap { operation(String($0.name.trimmingPrefix(profile.name + "."))) }
+                .allSatisfy(\.answer.isRows)
+    }
+
     /// Whether a query writes rows that combine the values of several rows of a partition.
     var writesMixedRows: Bool {
         profile.queries.contains { $0.isOfAnyRow && !OperationPlan.Answer(of: $0.text).isRows }
