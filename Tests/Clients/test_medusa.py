@@ -155,6 +155,28 @@ def test_a_recreated_type_must_have_the_fields_of_the_backup(cluster, data, tmp_
         assert ("another type or other fields" in import_messages(cluster, tmp_path, status)) == bool(status)
 
 
+def test_columns_may_be_widened_also_if_they_were_added_again(cluster, data, tmp_path):
+    def make(key, order, value):
+        cluster.cql(
+            1,
+            f"DROP TABLE wide.t; CREATE TABLE wide.t (id int, {key} int, v {value}, w {value}, PRIMARY KEY (id, {key}))"
+            f" WITH ID = 5e770000-0000-11f1-8000-000000000001 AND CLUSTERING ORDER BY ({key} {order});"
+            f"ALTER TABLE wide.t DROP v USING TIMESTAMP 5; ALTER TABLE wide.t ADD v {value}",
+        )
+
+    create(cluster, "wide")
+    make("c", "ASC", "int")
+    cluster.cql(1, "INSERT INTO wide.t (id, c, v, w) VALUES (1, 2, 345, 345)")
+    back_up(cluster, data, tmp_path, "wide")
+    make("c", "ASC", "float")
+    assert "column v int" in import_messages(cluster, tmp_path, 2)
+    make("renamed", "DESC", "int")
+    assert "column c int" in import_messages(cluster, tmp_path, 2)
+    make("renamed", "ASC", "varint")
+    import_messages(cluster, tmp_path, 0)
+    assert cluster.cql(1, "SELECT * FROM wide.t").count("345") == 2
+
+
 def test_links_do_not_outlive_a_snapshot_that_was_deleted_by_hand(cluster, data):
     create(cluster, "hand")
     for tag in ("kept", "gone"):

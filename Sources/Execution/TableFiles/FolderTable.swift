@@ -60,6 +60,10 @@ package struct FolderTable: Sendable {
     package let isNamed: Bool
     /// Whether the files are those of a materialized view of Cassandra, whose rows are all in its base table.
     var isView = false
+    /// Whether the statements also create a materialized view, which the files may belong to.
+    var mayBeView: Bool = false
+    /// Whether statements define the Cassandra table and all its user-defined types.
+    var hasDeclaredTypes: Bool = false
     /// The options and indexes in the statements that Martlet refuses.
     var omissions: [String] = []
 
@@ -131,7 +135,8 @@ package struct FolderTable: Sendable {
         }
         return FolderTable(
             path: folder.path, files: files.map(TableFile.cassandra), definition: definition, isNamed: known != nil,
-            isView: known == nil && text?.hasView == true && text?.tables.isEmpty == true)
+            isView: known == nil && text?.hasView == true && text?.tables.isEmpty == true,
+            mayBeView: text?.hasView == true, hasDeclaredTypes: known != nil && text?.omitsTypes == false)
     }
 
     private static func own(

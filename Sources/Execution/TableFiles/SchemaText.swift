@@ -11,6 +11,8 @@ package struct SchemaText {
     package private(set) var tables: [TableDefinition] = []
     /// Whether the text creates a materialized view.
     package private(set) var hasView = false
+    /// Whether the text uses a user-defined type that it does not create.
+    private(set) var omitsTypes: Bool = false
     /// The options and indexes that Martlet refuses and that were left out, by `keyspace.table`.
     private var omitted: [String: [String]] = [:]
     private var schema = Schema()
@@ -133,6 +135,7 @@ package struct SchemaText {
                     "\(path) uses the type \(name.name) without creating it. Add the output of Cassandra's "
                         + "DESCRIBE TYPE \(keyspace).\(name.name) at the top of that file.")
             }
+            omitsTypes = true
             let fields: [String] = zip(known.fieldNames, known.fieldTypes).map {
                 "\(CQLIdentifier.quotedIfNeeded($0)) \($1.cqlName)"
             }

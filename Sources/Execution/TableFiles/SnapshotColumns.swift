@@ -1,6 +1,7 @@
 import CassandraFiles
 package import DataModel
 package import Environment
+import Query
 
 /// Compares the columns of a snapshot with those of the table that it is imported into. SSTables name columns by id, so cells of
 /// a column that the table lacks would be invisible, and would later show in the next column that is added.
@@ -32,17 +33,61 @@ package enum SnapshotColumns {
     /// SSTables do not record types, and a column or a user-defined type may have been created again under the same name.
     private static func requireTypes(of snapshot: TableDefinition, in table: TableDefinition, path: String) throws {
         for column in snapshot.columns {
-            // ALTER TABLE has checked the type of a column that was added again, by less strict rules.
-            if table.droppedColumns.contains(where: { $0.name == column.name }) { continue }
-            guard let own = table.columns.first(where: { $0.name == column.name && $0.kind == column.kind }),
-                own.position == column.position || column.kind == .regular || column.kind == .static,
-                !own.type.canTake(column.type) || hasReorderedFields(own.type, column.type)
-            else { continue }
-            throw FileProblem(
-                "The snapshot in \(path) has the column \(column.name) \(column.type.cqlName), which has another type or other "
-                    + "fields in \(table.keyspace).\(table.name). Create the table and its types as in the snapshot's schema."
-            )
+            guard let own = counterpart(of: column, in: table) else { continue }
+            let dropped: Int64? = droppedAt(own, in: table)
+            // A column that was added again under another id does not see these cells.
+            if dropped != nil, own.id != column.id { continue }
+            // ALTER TABLE may add it again with other field names.
+            let isReplaced: Bool = dropped ?? .min > droppedAt(column, in: snapshot) ?? .min
+            if canRead(column, as: own), isReplaced || !hasReorderedFields(own.type, column.type) { continue }
+            throw mismatch(column, table, path: path)
         }
+    }
+
+    /// Checks Cassandra's SSTables, whose types `TableTranslation` compares only by position.
+    static func requireFieldOrder(of found: FolderTable, in table: TableDefinition) throws {
+        for case .cassandra(let file) in found.files {
+            // The statements take precedence: fields may have been renamed since the file was written.
+            let source: TableDefinition? =
+                found.hasDeclaredTypes
+                ? found.definition
+                : TableFromFiles.definition(keyspace: "", name: "", id: table.id, headers: [file.header])
+            for column in source?.columns ?? [] {
+                guard let own = counterpart(of: column, in: table), hasReorderedFields(own.type, column.type),
+                    file.statistics.maximumTimestamp > droppedAt(own, in: table) ?? .min
+                else { continue }
+                throw mismatch(column, table, path: found.path)
+            }
+        }
+    }
+
+    private static func mismatch(_ column: ColumnDefinition, _ table: TableDefinition, path: String) -> FileProblem {
+        FileProblem(
+            "The snapshot in \(path) has the column \(column.name) \(column.type.cqlName), which has another type or other "
+                + "fields in \(table.keyspace).\(table.name), or another order. Create the table and its types as in the "
+                + "snapshot's schema. If fields have exchanged their names since, rename them back for the import.")
+    }
+
+    /// Primary key columns may have been renamed.
+    private static func counterpart(of column: ColumnDefinition, in table: TableDefinition) -> ColumnDefinition? {
+        if column.kind == .regular || column.kind == .static {
+            return (table.statics + table.regulars).first { $0.name == column.name }
+        }
+        return table.columns.first { $0.kind == column.kind && $0.position == column.position }
+    }
+
+    private static func droppedAt(_ column: ColumnDefinition, in table: TableDefinition) -> Int64? {
+        table.droppedColumns.first { $0.name == column.name }?.droppedAt
+    }
+
+    /// Values only have to stay valid. Clustering keys and cell paths must also keep their order.
+    private static func canRead(_ column: ColumnDefinition, as own: ColumnDefinition) -> Bool {
+        guard own.type.isMultiCell == column.type.isMultiCell, own.isDescending == column.isDescending else {
+            return false
+        }
+        let (new, old): (CQLType, CQLType) = (own.type.withoutUserTypes, column.type.withoutUserTypes)
+        if own.type.canTake(column.type) || new.canTake(old) { return true }
+        return column.kind != .clustering && old != .counter && new.canReadValues(of: old) && new.canReadPaths(of: old)
     }
 
     /// Fields are stored by position. They may have been renamed, but must not have changed places.

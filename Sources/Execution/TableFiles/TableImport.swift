@@ -96,7 +96,10 @@ package struct TableImport: Sendable {
             }
             for table in tables where !table.isView || wanted != nil {
                 var outcome = Outcome(folder: folder.path)
-                do { try await take(table, in: folder, &outcome, &begun) } catch let stop as CancellationError {
+                do {
+                    if wanted == nil { try requireMatch(of: table, with: folder, among: folders) }
+                    try await take(table, in: folder, &outcome, &begun)
+                } catch let stop as CancellationError {
                     throw stop
                 } catch {
                     outcome.failure = "\(error)"
@@ -128,12 +131,12 @@ package struct TableImport: Sendable {
                 "\(name) is a system keyspace or table and cannot be imported. Recreate roles and permissions with CQL."
             )
         }
-        if wanted == nil { try requireMatch(of: found.definition, with: folder) }
         // A table that was dropped after an earlier folder must not be created again by this one.
         if let earlier = begun[name] { try await target.begin(earlier) }
         var table: TableDefinition = try wanted ?? own(found) ?? found.definition
         let isThere: Bool = try wanted != nil || own(found) != nil
         if isThere { try await SnapshotColumns.require(of: folder, in: table, on: disk) }
+        if isThere { try SnapshotColumns.requireFieldOrder(of: found, in: table) }
         if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
         if isThere { try await target.begin(table.id) } else { try checkCanBeMade(found) }
         progress.note("\(outcome.table ?? name) from \(folder.path)")
@@ -153,6 +156,7 @@ package struct TableImport: Sendable {
             table = made
             // The new table uses the user-defined types that the keyspace already had.
             try await SnapshotColumns.require(of: folder, in: table, on: disk)
+            try SnapshotColumns.requireFieldOrder(of: found, in: table)
             try await target.begin(table.id)
         }
         begun[name] = table.id
@@ -165,7 +169,9 @@ package struct TableImport: Sendable {
 
     /// Refuses a table from a `schema.cql` above the table's directory if the directory is named after another table.
     /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it.
-    private func requireMatch(of table: TableDefinition, with folder: FileFolder) throws {
+    /// The file may rename a table, as long as it does not merge several.
+    private func requireMatch(of found: FolderTable, with folder: FileFolder, among folders: [FileFolder]) throws {
+        let table: TableDefinition = found.definition
         guard !folder.cassandra.isEmpty, let place = CassandraFolderName(folder.path), let path = folder.schemaPath,
             CassandraFolderName(path) != place, !place.hasID(of: table)
         else { return }
@@ -174,6 +180,13 @@ package struct TableImport: Sendable {
         guard try place.table != table.name || keyspace != table.keyspace && target.hasKeyspace(keyspace) else {
             return
         }
+        // The names differ only if the file has a single table, which then takes every directory.
+        let isRenamed: Bool = place.table != table.name
+        let merges: Bool = folders.contains {
+            guard $0.schemaPath == path, let other = CassandraFolderName($0.path) else { return false }
+            return other.table == place.table ? other.keyspace != place.keyspace && other.id != place.id : isRenamed
+        }
+        guard merges || isRenamed && found.mayBeView else { return }
         throw FileProblem(
             "\(path) does not create the table \(keyspace).\(place.table). Move its directory away if it is a materialized "
                 + "view. Otherwise add the table to that file, or name it: nodetool import KEYSPACE TABLE DIRECTORY.")

@@ -49,11 +49,22 @@ import Testing
     func aSchemaAboveTheDirectoryDoesNotSendRowsToAnotherTable(name: String) async throws {
         let file = File(regulars: ["v": "UTF8Type"], rows: File.row(File.cell([65])))
         let schema: String = "CREATE TABLE \(name) (k int PRIMARY KEY, v text);"
-        try await expectRefusal(
-            file.files().merging(["/in/schema.cql": Array(schema.utf8)]) { $1 }, "does not create the table moved.t")
+        var files: [String: [UInt8]] = file.files().merging(["/in/schema.cql": Array(schema.utf8)]) { $1 }
         let renamed = MemoryCluster(keyspaces: ["moved", "other"])
-        #expect(try await renamed.failures(importing: file.files(schema: schema)) == "")
+        #expect(try await renamed.failures(importing: files) == "")
         #expect(renamed.tableNames == [name])
+        let folder: String = "/in/\(name.replacing(".", with: "/"))-\(String(repeating: "a", count: 32))"
+        for (path, bytes) in file.files() { files[path.replacing(File.folder, with: folder)] = bytes }
+        #expect(try await renamed.failures(importing: files).contains("does not create the table moved.t"))
+    }
+
+    @Test func theDirectoryOfAViewIsNotTakenForARenamedTable() async throws {
+        var files = File(isDeleted: true).files()
+        files["/in/schema.cql"] = [
+            "CREATE TABLE base (k int PRIMARY KEY);",
+            "CREATE MATERIALIZED VIEW t AS SELECT * FROM base WHERE k IS NOT NULL PRIMARY KEY (k);",
+        ].flatMap(\.utf8)
+        try await expectRefusal(files, "does not create the table moved.t")
     }
 
     @Test func rowsGoToTheirOwnKeyspaceIfAnotherHasATableOfTheSameName() async throws {
@@ -77,6 +88,18 @@ import Testing
     }
 
     // MARK: User-defined types
+
+    @Test func fieldsMustHaveTheOrderOfTheSchemaOrElseOfTheFile() async throws {
+        let file = File(
+            regulars: ["v": "UserType(moved,75,61:Int32Type,62:Int32Type)"], rows: File.row(File.cell(userValue)))
+        let table: String = "CREATE TABLE moved.t (k int PRIMARY KEY, v frozen<u>);"
+        let swapped: String = "CREATE TYPE moved.u (b int, a int);" + table
+        try await (cluster as any ImportTarget).make(SchemaText(swapped, path: "").tables[0])
+        for schema: String? in [nil, table, "CREATE TYPE u (a int, b int);" + table] {
+            try await expectRefusal(file.files(schema: schema), "other fields")
+        }
+        #expect(try await cluster.failures(importing: file.files(schema: swapped)) == "")
+    }
 
     @Test(arguments: [true, false])
     func theRowsShowWhetherAnUnmarkedTypeIsFrozen(isFrozen: Bool) async throws {

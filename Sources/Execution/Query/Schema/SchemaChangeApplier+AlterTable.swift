@@ -1,7 +1,7 @@
 internal import CQL
 internal import Cluster
 internal import Coordination
-internal import DataModel
+package import DataModel
 
 /// ALTER TABLE.
 extension SchemaChangeApplier {
@@ -217,12 +217,12 @@ extension CQLType {
 
     /// Whether cell paths of the old type are valid in the new one. The elements of a non-frozen set are stored in an
     /// order-preserving encoding, which differs between types whose values are compatible.
-    fileprivate func canReadPaths(of previous: CQLType) -> Bool {
+    package func canReadPaths(of previous: CQLType) -> Bool {
         guard case .set(let new, isMultiCell: true) = self, case .set(let old, _) = previous else { return true }
         return new == old || (new == .text && old == .ascii)
     }
 
-    private func canReadValues(of previous: CQLType) -> Bool {
+    package func canReadValues(of previous: CQLType) -> Bool {
         if self == previous { return true }
         switch (self, previous) {
         case (.blob, _): return true
