@@ -21,6 +21,8 @@ struct ColumnTarget: Sendable {
     let kind: Kind
     /// Cells up to this timestamp went when the column was dropped.
     let droppedAt: Int64
+    /// Why later values cannot be imported, if the column was added again with a type that cannot hold them.
+    var mismatch: UnsupportedContents?
 
     init(id: UInt16 = 0, _ kind: Kind, droppedAt: Int64 = .min) {
         self.id = id

@@ -13,6 +13,7 @@ package struct TableTranslation: Sendable {
     /// Compact tables without clustering columns keep their one row as static columns.
     private let isStaticRowTheRow: Bool
     private let unsignedTimePositions: [Int]
+    private let isCassandra3: Bool
 
     private static let dynamicColumns: UnsupportedContents = UnsupportedContents(
         "rows with a clustering key, such as Thrift's dynamic columns, and the table has no clustering column",
@@ -26,7 +27,8 @@ package struct TableTranslation: Sendable {
         self.table = table
         self.keyForms = table.partitionKey.map { ComparableForm($0.type) }
         self.clusteringForms = table.clustering.map { (ComparableForm($0.type), $0.isDescending) }
-        self.unsignedTimePositions = header.form.isCassandra3 ? header.unsignedTimePositions : []
+        self.unsignedTimePositions = header.unsignedTimePositions
+        self.isCassandra3 = header.form.isCassandra3
         guard !header.regulars.contains(where: { $0.name.isEmpty && $0.type.isCollection }) else {
             throw InvalidValue("it has Thrift super columns. Export this table with COPY TO instead.")
         }
@@ -69,7 +71,17 @@ package struct TableTranslation: Sendable {
             }
         }
         if column.isEmptyType { return ColumnTarget(.row) }
-        if droppedAt != nil { return ColumnTarget(.nothing) }
+        if let droppedAt {
+            var target = ColumnTarget(.nothing, droppedAt: droppedAt)
+            if (table.statics + table.regulars).contains(where: { $0.name == column.name }),
+                table.droppedColumns.contains(where: { $0.name == column.name })
+            {
+                target.mismatch = UnsupportedContents(
+                    "values of \(column.name) \(column.type.cqlName) that were written after the column was dropped",
+                    advice: "Import it into a table that has the column with that type.")
+            }
+            return target
+        }
         throw InvalidValue(
             "it has a column \(column.name) \(column.type.cqlName), which \(table.keyspace).\(table.name) "
                 + "does not have. Add it to the table; you can drop it after the import.")
@@ -124,8 +136,8 @@ package struct TableTranslation: Sendable {
     /// - Throws: `InvalidValue` or `UnsupportedContents`, as do `bound` and `write`.
     package func clustering(_ values: [[UInt8]?]) throws -> [UInt8] {
         if isStaticRowTheRow { throw TableTranslation.dynamicColumns }
-        // Range tombstones, in this file or another, would cover other rows here.
-        if unsignedTimePositions.contains(where: { $0 < values.count && values[$0]?.first ?? 0 >= 0x80 }) {
+        if isCassandra3, unsignedTimePositions.contains(where: { $0 < values.count && values[$0]?.first ?? 0 >= 0x80 })
+        {
             throw UnsupportedContents("a DateType clustering key before 1970, whose order differs from Cassandra's")
         }
         var writer = ByteWriter(capacity: 32)
@@ -153,7 +165,8 @@ package struct TableTranslation: Sendable {
     /// The half-open ranges that hold the rows which Cassandra has between two bounds.
     ///
     /// In a descending column, Cassandra sorts null first (`ClusteringComparator.compareComponent`) and Martlet last. Rows with
-    /// a null may be in any other file of the table, so every range is translated.
+    /// a null may be in any other file of the table, so every range is translated. The same applies to `DateType`, which
+    /// Cassandra compares without a sign.
     func ranges(
         from start: CassandraMarker.Bound, to end: CassandraMarker.Bound
     ) throws -> [(start: [UInt8], end: [UInt8])] {
@@ -177,7 +190,20 @@ package struct TableTranslation: Sendable {
             let (prefix, null): ([UInt8], [UInt8]) = (try clustering(values), try clustering(values + [nil]))
             edges += bound.clustering[position] == nil ? [prefix, null] : [null, ClusteringBound.after(prefix)]
         }
+        for position in timePositions(of: bound) {
+            // All times on the other side of 1970. A time is encoded as a header and eight bytes that compare as it does.
+            let offset: Int = try clustering(Array(bound.clustering[..<position])).count + 1
+            let sign: UInt8 = ~(try self.bound(bound))[offset] & 0x80
+            let prefix: [UInt8] = Array(try self.bound(bound)[..<offset])
+            edges.append(prefix + [sign] + [UInt8](repeating: 0, count: 7))
+            edges.append(ClusteringBound.after(prefix + [sign | 0x7F] + [UInt8](repeating: 0xFF, count: 7)))
+        }
         return edges
+    }
+
+    /// Where a bound has values of `DateType` that are neither null nor empty.
+    private func timePositions(of bound: CassandraMarker.Bound) -> [Int] {
+        unsignedTimePositions.filter { $0 < bound.clustering.count && bound.clustering[$0]?.count == 8 }
     }
 
     /// Bytes that compare as the bound does in Cassandra.
@@ -185,6 +211,9 @@ package struct TableTranslation: Sendable {
         var bytes: [UInt8] = try self.bound(bound)
         for position in bound.clustering.indices where bound.clustering[position] == nil {
             bytes[try clustering(Array(bound.clustering[..<position])).count] = 0
+        }
+        for position in timePositions(of: bound) {
+            bytes[try clustering(Array(bound.clustering[..<position])).count + 1] ^= 0x80
         }
         return bytes
     }
@@ -204,6 +233,7 @@ package struct TableTranslation: Sendable {
         for cell in row.cells {
             let target: ColumnTarget = targets[cell.column]
             if cell.timestamp <= target.droppedAt { continue }
+            if cell.kind == .live, let mismatch = target.mismatch { throw mismatch }
             try output.add(cell, of: row, target)
         }
         if !row.isStatic { output.keepDecimals(of: row.clustering, clusteringForms.map(\.form)) }
