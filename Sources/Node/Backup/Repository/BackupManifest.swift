@@ -45,6 +45,9 @@ package struct BackupManifest {
 
     var key: String { BackupLayout(cluster: clusterID).manifest(id) }
 
+    /// The warnings that it may lack QUORUM writes. Only release 1.10 writes such backups, with these words.
+    var unstreamedWarnings: [String] { warnings.filter { $0.contains("changed owners without streaming") } }
+
     /// Whether a scope can be restored from it.
     func holds(_ wanted: BackupScope) -> Bool {
         scope.contains(wanted) && (wanted == .cluster || contents.contains(wanted))

@@ -78,6 +78,8 @@ package struct BackupSchedule {
     func expired(among backups: [BackupManifest], now: Int64) -> [BackupManifest] {
         guard let retentionMicroseconds else { return [] }
         let own: [BackupManifest] = backups.filter(owns).sorted { $0.epoch < $1.epoch }
+        // The older ones may be the only complete ones.
+        if own.last?.unstreamedWarnings.isEmpty == false { return [] }
         let old: [BackupManifest] = own.filter { $0.endedMicroseconds < now - retentionMicroseconds }
         return old.dropLast(isContinuous ? 1 : 0).filter { $0.id != own.last?.id }
     }

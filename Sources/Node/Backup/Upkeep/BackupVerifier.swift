@@ -28,7 +28,7 @@ struct BackupVerifier {
         var problems: [String] = contents.problems + findings.map(\.value.plainText)
         // Nodes of release 1.10 leave the marks to the driver.
         let unmarked: [String] = await repository.markCorrupt(corrupt.sorted()).map { [$0] } ?? []
-        var warnings: [String] { unmarked + problems }
+        var warnings: [String] { manifest.unstreamedWarnings + unmarked + problems }
         for table in contents.catalog.tables {
             let uncovered: TokenRanges = try contents.uncovered(table, without: corrupt)
             if uncovered.isEmpty { continue }

@@ -160,6 +160,39 @@ extension RestoringCluster {
         }
     }
 
+    @Test func anOldBackupOfUnstreamedRangesWarnsAndReplacesNoOther() throws {
+        try ArchivedCluster.run(everySeconds: 20) { cluster in
+            let test = RestoringCluster(nodes: cluster.nodes)
+            try await test.nodes.wait(20)
+            var schedule = try await test.service { try $0.schedules()[0] }
+            schedule.isContinuous = false
+            let backups = try await test.listed()
+            #expect(schedule.expired(among: backups, now: .max).map(\.id) == [backups[0].id])
+            let warning = "Ranges of k changed owners without streaming, and rows that only their former owners have"
+            let members = backups[1].json.members.filter { $0.name != "warnings" }
+            let old = try BackupManifest(json: .object(members + [.init(name: "warnings", value: .texts([warning]))]))
+            _ = try await test.nodes[0].carryOut {
+                try await BackupDestinations(allowed: [cluster.url], s3Settings: [:], host: $0.parts.host)
+                    .open(cluster.url).put(old.key, document: old)
+            }
+            #expect(schedule.expired(among: [backups[0], old], now: .max).isEmpty)
+            #expect(try await test.done(.verify).warnings == [warning])
+        }
+    }
+
+    @Test func verifyNamesCorruptDefinitionsAndFailsWithoutAnyCopy() throws {
+        try ArchivedCluster.run(nodeCount: 2) { cluster in
+            let test = RestoringCluster(nodes: cluster.nodes)
+            try await cluster.nodes.wait(10)
+            let keys = try cluster.keys(of: 1, ".definition")
+            for key in keys { test.bucket.corrupt(key) }
+            let outcome = try await test.done(.verify)
+            #expect(outcome.failure == nil && keys.allSatisfy { outcome.warnings.joined().contains($0) })
+            for key in try cluster.keys(of: 0, ".definition") { test.bucket.remove(key) }
+            #expect(try await test.done(.verify).failure?.description.contains(keys[0]) == true)
+        }
+    }
+
     @Test func aBackupWaitsForAChangeThatHandsRangesOverWithoutStreaming() throws {
         try RestoringCluster.run(2, running: 1, factor: 1) { test in
             try test.nodes[1].configuration.set("auto_bootstrap", "false")
