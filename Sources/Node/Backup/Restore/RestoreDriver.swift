@@ -106,7 +106,7 @@ struct RestoreDriver {
         warnings += absent.map {
             "Node \(context.name(of: $0)) was down. It fetches the restored rows from the other replicas when it returns."
         }
-        warnings += loads.warnings.sorted()
+        warnings += source.contents.manifest.unstreamedWarnings + loads.warnings.sorted()
         let files: [BackupPart.File] = staged.sources.values.flatMap(source.copies).flatMap(\.copy.files)
         let name: String = run.request.target.map { " as \($0.names.joined(separator: "."))" } ?? ""
         let outcome: BackupJob.Outcome = BackupJob.Outcome(

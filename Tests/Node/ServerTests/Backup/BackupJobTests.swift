@@ -177,6 +177,7 @@ extension RestoringCluster {
             }
             #expect(schedule.expired(among: [backups[0], old], now: .max).isEmpty)
             #expect(try await test.done(.verify).warnings == [warning])
+            #expect(try await test.restore(RestoringCluster.table) { $0.overwrites = true }.warnings == [warning])
         }
     }
 
