@@ -39,7 +39,8 @@ def node(tmp_path_factory):
 
 
 def logged_in(node, user):
-    return connections.connected(node, auth_provider=PlainTextAuthProvider(user, PASSWORD))
+    # A statement waits for its whole job, which takes dozens of fsyncs.
+    return connections.connected(node, auth_provider=PlainTextAuthProvider(user, PASSWORD), request_timeout=120)
 
 
 @pytest.fixture(scope="module", autouse=True)
