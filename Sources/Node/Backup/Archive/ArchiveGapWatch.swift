@@ -70,7 +70,9 @@ struct ArchiveGapWatch {
         let expiry: UUID = try metadata.backupTotals().generation
         if newest[id]?.success != schedule.lastSuccessMicroseconds || newest[id]?.expiry != expiry {
             let all: [BackupManifest] = try await repository.listing(of: metadata.clusterID).backups
-            let own: [BackupManifest] = all.filter { $0.schedule == schedule.name && $0.scope == schedule.scope }
+            let own: [BackupManifest] = all.filter {
+                $0.belongs(to: schedule.name, schedule.scope, created: schedule.createdMicroseconds)
+            }
             newest[id] = (schedule.lastSuccessMicroseconds, expiry, own.max { $0.epoch < $1.epoch })
         }
         let base: BackupManifest? = newest[id]?.base

@@ -41,7 +41,8 @@ struct ArchiveHistory {
 
     /// The start of the schedule's oldest backup. The archive expires up to there.
     func horizon(among backups: [BackupManifest]) -> Int64? {
-        backups.filter { $0.clusterID == cluster && $0.schedule == schedule && $0.scope == scope }
+        let created: Int64? = logs.compactMap(\.scheduleCreatedMicroseconds).first
+        return backups.filter { $0.clusterID == cluster && $0.belongs(to: schedule, scope, created: created) }
             .map(\.beganMicroseconds).min()
     }
 

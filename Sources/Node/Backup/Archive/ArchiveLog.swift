@@ -29,6 +29,8 @@ struct ArchiveLog {
 
     let keys: ArchiveKeys
     let schedule: String
+    /// Distinguishes that schedule from others with its name. Release 1.10 does not record it.
+    let scheduleCreatedMicroseconds: Int64?
     let scope: BackupScope
     let intervalMicroseconds: Int64
     let address: String
@@ -82,6 +84,7 @@ extension ArchiveLog: Report {
             "interval_microseconds": .time(intervalMicroseconds), "address": .string(address),
             "origin": .string(origin.rawValue), "end": .time(end), "segments_end": .time(segmentsEnd),
             "versions": .reports(versions), "events": .reports(events),
+            "schedule_created_microseconds": .time(scheduleCreatedMicroseconds),
         ])
     }
 
@@ -89,6 +92,7 @@ extension ArchiveLog: Report {
         let record: JSONRecord = try JSONRecord(json)
         keys = try record.archiveKeys("key")
         schedule = try record.text("schedule")
+        scheduleCreatedMicroseconds = try record.optionalTime("schedule_created_microseconds")
         scope = try record.report("scope")
         intervalMicroseconds = try record.time("interval_microseconds")
         address = try record.text("address")

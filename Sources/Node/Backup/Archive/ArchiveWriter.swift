@@ -217,7 +217,8 @@ final class ArchiveWriter: @unchecked Sendable {
         return ArchiveLog(
             keys: ArchiveKeys(
                 cluster: cluster, archive: id, node: context.local, start: start, unique: context.newID()),
-            schedule: schedule.name, scope: schedule.scope, intervalMicroseconds: schedule.archiveIntervalMicroseconds,
+            schedule: schedule.name, scheduleCreatedMicroseconds: schedule.createdMicroseconds, scope: schedule.scope,
+            intervalMicroseconds: schedule.archiveIntervalMicroseconds,
             address: context.name(of: context.local), origin: origin, end: start, segmentsEnd: start)
     }
 

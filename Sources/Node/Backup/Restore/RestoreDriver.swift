@@ -30,9 +30,11 @@ struct RestoreDriver {
     init(run: JobRun, repository: BackupRepository) async throws {
         run.note("reading the backup")
         let request: BackupRequest = run.request
-        let backup: UUID? = UUID(text: try await run.change().job.checkpoint.plainText) ?? request.backup
-        var archive: ArchivePlan?
-        if let time = request.asOfMicroseconds {
+        let (job, metadata): (BackupJob, ClusterMetadata) = try await run.change()
+        let backup: UUID? = UUID(text: job.checkpoint.plainText) ?? request.backup
+        // Late uploads can change a plan, and the staging tables keep what earlier attempts have loaded.
+        var archive: ArchivePlan? = try metadata.archivePlan(of: run.id)
+        if archive == nil, let time = request.asOfMicroseconds {
             archive = try await ArchivePlan.make(
                 repository, scope: request.scope, asOfMicroseconds: time, backup: backup)
         }
@@ -62,20 +64,21 @@ struct RestoreDriver {
         }
     }
 
-    /// Records the backup and the staging tables, unless an earlier attempt has.
+    /// Records the backup, the archive plan and the staging tables, unless an earlier attempt has.
     private func stage() async throws -> RestoredSchema {
         let decided: ClusterMetadata = try await run.change { job, metadata in
             let staged: RestoredSchema =
                 try metadata.staged(run.id)
                 ?? RestoredSchema(source.catalog, for: run.request, in: metadata, makeID: context.newID)
             let backup: JSONValue = .id(source.contents.manifest.id)
-            guard job.checkpoint == .null || job.checkpoint == backup else {
-                throw BackupError.unavailable("An earlier attempt has chosen another backup.")
+            let plan: ArchivePlan? = try metadata.archivePlan(of: run.id)
+            guard job.checkpoint == .null || job.checkpoint == backup, plan == nil || plan == source.archive else {
+                throw BackupError.unavailable("An earlier attempt has chosen another backup or archive plan.")
             }
             var trial: ClusterMetadata = metadata
             try merge(staged, into: &trial)
             job.checkpoint = backup
-            metadata.stage(staged, for: run.id)
+            metadata.stage(staged, plan: source.archive, for: run.id)
         }.metadata
         guard let staged = try decided.staged(run.id) else { throw CancellationError() }
         return staged

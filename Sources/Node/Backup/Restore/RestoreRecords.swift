@@ -1,3 +1,4 @@
+import Administration
 package import Cluster
 package import DataModel
 import Primitives
@@ -5,6 +6,7 @@ import Primitives
 /// What restores keep in the metadata, besides their jobs.
 ///
 ///     staged/JOB          count · (new table ID 16 · ID in the backup 16)* · schema      until the job ends
+///     plan/JOB            the `ArchivePlan` of AS OF, as JSON                            until the job ends
 ///     unloaded/NODE/JOB   (table ID 16)*      published tables that the node lacks, until it has marked them
 extension ClusterMetadata {
     /// The tables that storage must keep although the schema does not have them yet.
@@ -29,14 +31,23 @@ extension ClusterMetadata {
         return staged
     }
 
-    mutating func stage(_ staged: RestoredSchema, for job: UUID) {
+    func archivePlan(of job: UUID) throws -> ArchivePlan? {
+        try backupRecords["plan/\(job)"].map { try ArchivePlan(bytes: $0) }
+    }
+
+    mutating func stage(_ staged: RestoredSchema, plan: ArchivePlan?, for job: UUID) {
+        backupRecords["plan/\(job)"] = plan?.bytes
         var writer: ByteWriter = ByteWriter()
         writer.writeLength(staged.sources.count)
         for table in staged.tables { writer.write(table.id.bytes + staged.source(of: table).bytes) }
         backupRecords["staged/\(job)"] = writer.array() + SchemaCodec.encode(staged.schema)
     }
 
-    mutating func unstage(_ job: UUID) { backupRecords["staged/\(job)"] = nil }
+    mutating func unstage(_ job: UUID) {
+        backupRecords["staged/\(job)"] = nil
+        // Release 1.10 leaves the plan of a job that it ends.
+        for ended in jobs(below: "plan/") where !isStaged(ended) { backupRecords["plan/\(ended)"] = nil }
+    }
 
     /// The restores that were published without a node.
     func missedRestores(of node: NodeID) -> [UUID] { jobs(below: "unloaded/\(node)/") }

@@ -74,20 +74,28 @@ struct ArchivedCluster: Sendable {
     /// Restores a table of `k` as `copy`.
     @discardableResult
     func restore(_ table: String = "t", asOf time: Int64, into keyspace: String = "copies") async throws -> BackupJob {
+        try await perform(request(table, asOf: time, into: keyspace))
+    }
+
+    func request(_ table: String = "t", asOf time: Int64, into keyspace: String = "copies") -> BackupRequest {
         var request = BackupRequest(.restore, url, scope: .table(keyspace: "k", name: table))
         request.target = .table(keyspace: keyspace, name: "copy")
         request.asOfMicroseconds = time
         request.overwrites = true
-        return try await perform(request)
+        return request
     }
 
     /// The values of an integer column at a time, ascending.
     func values(_ column: String = "id", of table: String = "t", asOf time: Int64) async throws -> [Int] {
         try await restore(table, asOf: time)
-        let client = try await nodes.cluster.clients.connect(to: nodes[0])
+        return try await restoredValues(column, at: 0, .quorum)
+    }
+
+    func restoredValues(_ column: String = "id", at node: Int, _ level: Consistency) async throws -> [Int] {
+        let client = try await nodes.cluster.clients.connect(to: nodes[node])
         defer { client.close() }
         let result = try await client.query(
-            "SELECT \(column) FROM copies.copy", options: QueryOptions(consistency: .quorum))
+            "SELECT \(column) FROM copies.copy", options: QueryOptions(consistency: level))
         return result.rows.compactMap { $0.bytes(at: 0)?.reduce(0) { $0 << 8 | Int($1) } }.sorted()
     }
 

@@ -106,6 +106,36 @@ import Testing
         }
     }
 
+    /// The third node's log arrives between two attempts, and shows that the truncation did not reach it.
+    @Test(arguments: [false, true]) func aRetriedRestoreKeepsItsPlan(restartsDriver: Bool) throws {
+        try ArchivedCluster.run(nodeCount: 3) { cluster in
+            try await cluster.nodes.query("DELETE FROM k.t WHERE id = 0", at: 0, .all)
+            try await cluster.insert(10..<12)
+            cluster.objects.faults.unreachableFrom = ["node3"]
+            try await cluster.nodes[0].carryOut { [spared = try cluster.nodes.id(2)] node in
+                let metadata = try #require(node.parts.metadata.current)
+                try await node.parts.coordination.truncation.truncate(
+                    try #require(metadata.schema.table("k", "t")).id,
+                    members: metadata.members.filter { $0.id != spared }, timeout: .seconds(5))
+            }
+            try await cluster.insert(12..<14)
+            let request = cluster.request(asOf: try await cluster.mark())
+            let id = try await cluster.service { try await $0.submit(request) }
+            try await cluster.nodes.wait(27)
+            cluster.objects.faults.unreachableFrom = []
+            if restartsDriver { try await cluster.nodes.restart(0) }
+            let job = try await cluster.service { try await $0.wait(for: id) }
+
+            #expect(job.state == .succeeded)
+            for node in 0..<3 {
+                let ids = try await cluster.restoredValues(at: node, .one)
+                #expect(ids == [12, 13])
+            }
+            let records = try #require(cluster.nodes[0].running?.parts.metadata.current?.backupRecords)
+            #expect(records.keys.filter { $0.hasSuffix("\(id)") } == ["ended/\(id)"])
+        }
+    }
+
     @Test func aTruncationCountsForANodeThatLostItsRecord() throws {
         try ArchivedCluster.run(nodeCount: 3) { cluster in
             try await cluster.insert(10..<20)
@@ -166,6 +196,30 @@ import Testing
             let time = try await cluster.mark()
 
             #expect(try await cluster.values(asOf: time) == Array(0..<12))
+        }
+    }
+
+    @Test func theBackupsOfADroppedScheduleKeepOnlyItsOwnArchive() throws {
+        try ArchivedCluster.run(everySeconds: 150) { cluster in
+            try await cluster.insert(10..<12)
+            let time = try await cluster.mark()
+            let schedule = try #require(try await cluster.service { try $0.schedules().first })
+            try await cluster.service { try await $0.dropSchedule("s", ifExists: false) }
+            try await cluster.nodes.wait(6)
+            let kept = try cluster.keys(of: 0, ".segment")
+            try await cluster.service { try await $0.create(schedule, ifNotExists: false) }
+            try await cluster.nodes.wait(6)
+            try await cluster.perform(BackupRequest(.backup, cluster.url))
+            try await cluster.insert(12..<14)
+            let expired = try await cluster.mark()
+            try await cluster.nodes.wait(460)
+
+            #expect(try cluster.keys(of: 0, ".segment") == kept)
+            #expect(try await cluster.values(asOf: time) == Array(0..<12))
+            #expect(try await cluster.values(asOf: cluster.mark()) == Array(0..<14))
+            for span in try await cluster.spans() where span.gap == nil {
+                #expect(span.fromMicroseconds > expired || span.toMicroseconds ?? .max < expired)
+            }
         }
     }
 
