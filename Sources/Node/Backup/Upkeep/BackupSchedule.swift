@@ -66,11 +66,7 @@ package struct BackupSchedule {
     }
 
     private func owns(_ backup: BackupManifest) -> Bool {
-        guard backup.schedule == name, backup.scope == scope else { return false }
-        guard let created = backup.scheduleCreatedMicroseconds else {
-            return backup.endedMicroseconds >= createdMicroseconds
-        }
-        return created == createdMicroseconds
+        backup.belongs(to: name, scope, created: createdMicroseconds)
     }
 
     /// Those of a cluster's backups that are its own and past their retention. The newest always stays. With continuous
