@@ -177,6 +177,28 @@ def test_columns_may_be_widened_also_if_they_were_added_again(cluster, data, tmp
     assert cluster.cql(1, "SELECT * FROM wide.t").count("345") == 2
 
 
+def test_a_recreated_table_must_have_the_primary_key_and_static_columns_of_the_backup(cluster, data, tmp_path):
+    def make(columns):
+        table_id = "5e770000-0000-11f1-8000-000000000002"
+        cluster.cql(1, f"DROP TABLE keyed.t; CREATE TABLE keyed.t ({columns}) WITH ID = {table_id}")
+
+    create(cluster, "keyed")
+    make("k int, c int, v int, PRIMARY KEY (k, c)")
+    cluster.cql(1, "INSERT INTO keyed.t (k, c, v) VALUES (1, 2, 345)")
+    back_up(cluster, data, tmp_path, "keyed")
+    for columns, message in (
+        ("k int, c int, d int, v int, PRIMARY KEY (k, c, d)", "different primary key"),
+        ("k int, j int, c int, v int, PRIMARY KEY ((k, j), c)", "different primary key"),
+        ("k int, c int, v int STATIC, PRIMARY KEY (k, c)", "column v int"),
+        ("k varint, c int, v int, PRIMARY KEY (k, c)", "column k int"),
+    ):
+        make(columns)
+        assert message in import_messages(cluster, tmp_path, 2)
+    make("k blob, c int, v int, PRIMARY KEY (k, c)")
+    import_messages(cluster, tmp_path, 0)
+    assert "345" in cluster.cql(1, "SELECT v FROM keyed.t WHERE k = 0x00000001")
+
+
 def test_links_do_not_outlive_a_snapshot_that_was_deleted_by_hand(cluster, data):
     create(cluster, "hand")
     for tag in ("kept", "gone"):

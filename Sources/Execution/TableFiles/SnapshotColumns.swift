@@ -32,6 +32,13 @@ package enum SnapshotColumns {
 
     /// SSTables do not record types, and a column or a user-defined type may have been created again under the same name.
     private static func requireTypes(of snapshot: TableDefinition, in table: TableDefinition, path: String) throws {
+        guard snapshot.partitionKey.count == table.partitionKey.count,
+            snapshot.clustering.count == table.clustering.count
+        else {
+            throw FileProblem(
+                "The snapshot in \(path) has a different primary key from \(table.keyspace).\(table.name). "
+                    + "Drop the table, and create it from the snapshot's schema.cql.")
+        }
         for column in snapshot.columns {
             guard let own = counterpart(of: column, in: table) else { continue }
             let dropped: Int64? = droppedAt(own, in: table)
@@ -82,12 +89,20 @@ package enum SnapshotColumns {
 
     /// Values only have to stay valid. Clustering keys and cell paths must also keep their order.
     private static func canRead(_ column: ColumnDefinition, as own: ColumnDefinition) -> Bool {
-        guard own.type.isMultiCell == column.type.isMultiCell, own.isDescending == column.isDescending else {
+        guard own.kind == column.kind, own.type.isMultiCell == column.type.isMultiCell,
+            own.isDescending == column.isDescending
+        else {
             return false
         }
         let (new, old): (CQLType, CQLType) = (own.type.withoutUserTypes, column.type.withoutUserTypes)
         if own.type.canTake(column.type) || new.canTake(old) { return true }
+        if column.kind == .partitionKey, widensToVarint(new, old) { return false }
         return column.kind != .clustering && old != .counter && new.canReadValues(of: old) && new.canReadPaths(of: old)
+    }
+
+    /// Clients encode the same number in fewer bytes as a `varint`, which gives a partition key another token.
+    private static func widensToVarint(_ new: CQLType, _ old: CQLType) -> Bool {
+        new == .varint && old != .varint || zip(new.parts, old.parts).contains(where: widensToVarint)
     }
 
     /// Fields are stored by position. They may have been renamed, but must not have changed places.
