@@ -9,7 +9,7 @@ import Testing
     /// A profile's table in memory. The partition key is k, and clustering columns start with c.
     private struct Table {
         let types: [(name: String, type: CQLType)]
-        let specification: String
+        var specification: String
         var stored: [ProfileRows.Row: ProfileRows.Row] = [:]
         var queries: String = ""
 
@@ -137,6 +137,27 @@ import Testing
         try table.write(21...100, .current)
         #expect(try await table.verdict(1...25) == .legacy)
         #expect(try await table.verdict(1...100) == .current)
+    }
+
+    @Test(arguments: [RowLayout.legacy, .current]) func onlyThePartitionsOfTheRunCount(layout: RowLayout) async throws {
+        var table: Table = Table(types: [("k", .bigint), ("c", .int), ("v", .text)], specification: Self.sequence)
+        try table.write(0...19, layout)
+        try table.write(20...99, layout == .legacy ? .current : .legacy)
+        var plan: BenchPlan = try table.plan(0...19)
+        (plan.population, plan.rows) = (nil, 100)
+        let probe: RowLayoutProbe = RowLayoutProbe(
+            current: table.rows(plan, .current), legacy: table.rows(plan, .legacy), plan
+        ) { table.stored[$0] ?? [] }
+        #expect(try await probe.verdict() == (layout == .legacy ? .legacy : .current))
+    }
+
+    @Test func aWiderPopulationDoesNotMakeATableLegacy() async throws {
+        var table: Table = Table(
+            types: [("k", .bigint), ("cc", .int), ("c", .int), ("v", .text)],
+            specification: "{name: c, cluster: fixed(200), population: seq(1..200)}")
+        try table.write(1...60, .current)
+        table.specification = "{name: c, cluster: fixed(200), population: seq(1..400)}"
+        #expect(try await table.verdict(1...60) == .current)
     }
 
     @Test func fishersTeaTastingHasItsKnownProbability() {

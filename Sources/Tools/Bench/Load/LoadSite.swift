@@ -52,8 +52,7 @@ struct LoadSite: Sendable {
 
     /// How many partitions there are. Where workers share them out, each has as many.
     func partitionCount(_ plan: BenchPlan) -> Int {
-        let rowsOfEach: Int = Int(max(1, min(1e12, workload.shape.greatestRowCount)))
-        let count: Int = max(1, plan.rowCount / rowsOfEach)
+        let count: Int = workload.shape.partitionCount(forRows: plan.rowCount)
         guard plan.isVerified else { return count }
         return (count + group.workerCount - 1) / group.workerCount * group.workerCount
     }

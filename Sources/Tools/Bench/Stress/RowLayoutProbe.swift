@@ -34,6 +34,8 @@ struct RowLayoutProbe {
     private static let inconclusiveThreshold: Double = 0.002
     /// How many rows only the legacy layout must find for `inconclusive`, if the current one finds no others.
     private static let unanimousCount: Int = 9
+    /// The ratio of rows that only one layout finds, legacy to current, above which the lead is not taken for chance.
+    private static let clearLeadRatio: Int = 3
 
     private let current: ProfileRows
     private let legacy: ProfileRows
@@ -48,7 +50,7 @@ struct RowLayoutProbe {
             switch plan.population {
             case .drawn(let numbers): numbers
             case .inTurn(let range, _): .uniform(range)
-            case nil: .uniform(0...max(0, Int64(plan.rowCount) - 1))
+            case nil: .uniform(0...Int64(current.workload.shape.partitionCount(forRows: plan.rowCount) - 1))
             }
     }
 
@@ -72,10 +74,11 @@ struct RowLayoutProbe {
         guard legacyOnly.count >= currentOnly.count, let found = samples.first(where: { !$0.stored.isEmpty })
         else { return .current }
         // A column that never matches may have been added, overwritten or given another specification. Its
-        // values count against the legacy layout only if the current one finds as many rows.
+        // values count against the legacy layout only if the current one finds about as many rows.
+        let hasClearLead: Bool = legacyOnly.count > Self.clearLeadRatio * currentOnly.count
         let columns: [Int] = found.row.indices.filter { column in
             samples.contains { ProfileRows.matches($0.stored, $0.row, in: [column]) }
-                || legacyOnly.isEmpty && !found.stored[column].isEmpty
+                || !hasClearLead && !found.stored[column].isEmpty
         }
         let probability: Double = try await probabilityOfCoincidence(samples, in: columns)
         if probability < Self.legacyThreshold { return .legacy }

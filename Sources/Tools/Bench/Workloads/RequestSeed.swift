@@ -35,6 +35,9 @@ struct PartitionShape: Sendable {
     var hasSharedKeys: Bool { sharedKeys != nil }
     var greatestRowCount: Double { levels.reduce(1) { $0 * Double($1.most) } }
 
+    /// Returns how many partitions of the greatest size `rowCount` rows fill, and at least 1.
+    func partitionCount(forRows rowCount: Int) -> Int { max(1, rowCount / Int(max(1, min(1e12, greatestRowCount)))) }
+
     /// Returns what a partition's rows are derived from. With a small population, many numbers have the same key.
     func origin(of row: UInt64) -> UInt64 {
         sharedKeys?.lowestNumber(sharingKeyWith: row) ?? row
