@@ -109,6 +109,7 @@ package final class TruncationTimes: Sendable {
         for table in tables where table.incarnation > 0 && begun(table.id) < table.recreatedAtMicroseconds {
             _ = try await begin(table.id, stamp: table.recreatedAtMicroseconds, at: clock.next())
             finish(table.id, stamp: table.recreatedAtMicroseconds)
+            noteEmptied(table.id, stamp: table.recreatedAtMicroseconds)
         }
     }
 

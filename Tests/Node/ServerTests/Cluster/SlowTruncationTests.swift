@@ -1,5 +1,6 @@
 import Administration
 import CQL
+import Cluster
 import DataModel
 import Driver
 import Environment
@@ -24,6 +25,14 @@ import Testing
         cluster.nodes[0].running?.parts.engine.setSnapshotPace(linksPerSecond: 1)
     }
 
+    private static func streamBetweenAllNodes(_ cluster: SimulatedCluster) async throws {
+        for factor in [1, 3] {
+            try await cluster.execute(
+                "ALTER KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(factor)}")
+            try await cluster.clients.sleep(for: .seconds(60))
+        }
+    }
+
     private static func timesOut(_ cluster: SimulatedCluster) async throws -> Bool {
         try await AccessFixture.refusal { try await cluster.execute("TRUNCATE k.t USING TIMEOUT 900ms", at: 1) } != nil
     }
@@ -40,13 +49,27 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func oneThatTimedOutSparesATableRecreatedWithItsID(wasStreamed: Bool) throws {
+        try WriteFixture.started(settings: ["auto_snapshot": "true"]).run { cluster in
+            if wasStreamed { try await Self.streamBetweenAllNodes(cluster) }
+            let id = try #require(cluster.nodes[0].running?.parts.metadata.current?.schema.table("k", "t")?.id)
+            try await Self.slowSnapshots(cluster)
+            #expect(try await Self.timesOut(cluster))
+            // Without a snapshot of its own, the drop overtakes the truncation.
+            try await cluster.execute("ALTER TABLE k.t WITH allow_auto_snapshot = false")
+            try await cluster.execute("DROP TABLE k.t")
+            try await cluster.execute("CREATE TABLE k.t (id int PRIMARY KEY, c int) WITH ID = \(id)")
+            try await cluster.execute(Self.insert, .all)
+            try await cluster.clients.sleep(for: .seconds(20))
+            for node in cluster.nodes.indices {
+                #expect(try await cluster.execute("SELECT c FROM k.t", at: node, .nodeLocal) == ["1"], "node \(node)")
+            }
+        }
+    }
+
     @Test func aSlowStreamSourceDoesNotTruncateOtherMembersAgain() throws {
         try WriteFixture.started(settings: ["auto_snapshot": "true"]).run { cluster in
-            for factor in [1, 3] {
-                try await cluster.execute(
-                    "ALTER KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': \(factor)}")
-                try await cluster.clients.sleep(for: .seconds(60))
-            }
+            try await Self.streamBetweenAllNodes(cluster)
             try await Self.slowSnapshots(cluster)
             #expect(try await Self.timesOut(cluster))
             try await cluster.execute(Self.insert, .all)
