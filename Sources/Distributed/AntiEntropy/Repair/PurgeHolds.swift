@@ -16,8 +16,8 @@ package final class PurgeHolds: Sendable {
     private struct Holds {
         /// Streams and imports in progress on this node.
         var localCount = 0
-        /// When each lease expires, by import.
-        var leases: [UUID: Int64] = [:]
+        /// When each lease expires, by import; nil until this process first changes one.
+        var leases: [UUID: Int64]?
         /// How often the table has been held since the node started.
         var generation = 0
         /// When the last import ended.
@@ -25,6 +25,8 @@ package final class PurgeHolds: Sendable {
     }
 
     private static let magic: UInt32 = 0x4D4C_5248
+    /// Stands for the holders from before a restart, which are not stored. Their lease can only expire.
+    private static let formerHolders: UUID = UUID(high: 0, low: 0)
 
     private let tables = Mutex<[UUID: Holds]>([:])
     /// For each table, when its last lease expires.
@@ -52,11 +54,14 @@ package final class PurgeHolds: Sendable {
     }
 
     /// Grants, renews or, with nil, ends the lease of an import; durable when this returns. On loop 0.
-    func setLease(_ table: UUID, holder: UUID, untilSeconds: Int64?) async throws(MetadataError) {
+    func setLease(_ table: UUID, holder: UUID, untilSeconds: Int64?, nowSeconds: Int64) async throws(MetadataError) {
+        let stored: Int64 = expiries[table]?.seconds(of: .minimum) ?? TokenSeconds.never
         let last: Int64? = tables.withLock { tables in
-            tables[table, default: Holds()].leases[holder] = untilSeconds
+            var leases: [UUID: Int64] = tables[table]?.leases ?? [PurgeHolds.formerHolders: stored]
+            leases[holder] = untilSeconds
+            tables[table, default: Holds()].leases = leases
             tables[table]?.generation += 1
-            return tables[table]?.leases.values.max()
+            return leases.values.filter { PurgeHolds.isValid($0, nowSeconds: nowSeconds) }.max()
         }
         expiries.change(table) { $0.set(.minimum ... .maximum, to: last ?? TokenSeconds.never) }
         try await expiries.save()
@@ -65,8 +70,12 @@ package final class PurgeHolds: Sendable {
     package func isHeld(_ table: UUID, nowSeconds: Int64) -> Bool {
         if tables.withLock({ $0[table]?.localCount ?? 0 }) > 0 { return true }
         guard let expiry = expiries[table]?.seconds(of: .minimum) else { return false }
+        return PurgeHolds.isValid(expiry, nowSeconds: nowSeconds)
+    }
+
+    private static func isValid(_ expiry: Int64, nowSeconds: Int64) -> Bool {
         // A lease that was granted while the clock was far ahead would otherwise last until then.
-        return nowSeconds < expiry && expiry <= nowSeconds &+ 2 * PurgeHolds.leaseSeconds
+        nowSeconds < expiry && expiry <= nowSeconds &+ 2 * PurgeHolds.leaseSeconds
     }
 
     /// A number that is the same at two times only if the table was not held in between; nil while it is held.

@@ -359,7 +359,8 @@ package final class RepairReplica: Sendable {
         let request = try HoldRequest(decoding: body.span.bytes)
         let expiry: Int64? = request.isHeld ? host.time.wallSeconds + PurgeHolds.leaseSeconds : nil
         if !request.isHeld { watermarks.holds.noteImportEnd(of: request.table, atSeconds: host.time.wallSeconds) }
-        try await watermarks.holds.setLease(request.table, holder: request.holder, untilSeconds: expiry)
+        try await watermarks.holds.setLease(
+            request.table, holder: request.holder, untilSeconds: expiry, nowSeconds: host.time.wallSeconds)
         watermarks.noteImport(request.table)
         try await watermarks.save()
         return []

@@ -254,6 +254,31 @@ import Testing
         }
     }
 
+    @Test func theEndOfAnImportKeepsAnotherLeaseFromBeforeARestart() throws {
+        try CoordinatedWorld(seed: 6).run { test in
+            let node: CoordinatedNode = try #require(test.nodes[0])
+            let peer: NodeID = test.members[1].id
+            let holds: [ImportHold] = (0..<2).map { _ in
+                ImportHold(ReplicaWorld.table, watermarks: node.watermarks, messenger: node.messages, host: node.host) {
+                    [peer]
+                }
+            }
+            for hold in holds {
+                try await LoopWork("begin", on: node.host.loops[0], of: node.host) { try await hold.begin() }.value()
+            }
+            test.crash(1)
+            try await test.restart(1)
+            await test.pause(.seconds(5))
+            let restarted: PurgeHolds = try #require(test.nodes[1]).watermarks.holds
+            try await LoopWork<Void, any Error>("end", on: node.host.loops[0], of: node.host) { await holds[0].end() }
+                .value()
+            #expect(restarted.isHeld(ReplicaWorld.table, nowSeconds: test.nowSeconds))
+            test.kill(0)
+            await test.pause(.seconds(PurgeHolds.leaseSeconds))
+            #expect(!restarted.isHeld(ReplicaWorld.table, nowSeconds: test.nowSeconds))
+        }
+    }
+
     @Test func theHoldOfAnImportWhoseNodeDiedExpires() throws {
         try CoordinatedWorld(seed: 6).run { test in
             let (node, other) = (try #require(test.nodes[0]), try #require(test.nodes[1]))
