@@ -51,7 +51,7 @@ extension SSTable {
             path: path, file: file,
             form: finds.statistics?.formVersion == SSTableStatistics.packedForm ? .packed : .first,
             clip: clip, statistics: statistics, rows: trees.rows, deletions: trees.deletions, filter: .none,
-            dictionary: finds.dictionary)
+            dictionary: finds.dictionary, lostInSalvage: trees.lost)
         return SalvagedTable(table: table, lost: trees.lost.clamped(to: clip))
     }
 
@@ -76,6 +76,8 @@ extension SSTable {
             }
             await Task.yield()
         }
+        // Unless the tail was found, what looks like a footer may be the start of a block in a file that was cut short.
+        finds.addHole(BlockLocation(offset: chain.offset, storedByteCount: file.byteCount - chain.offset))
         return finds
     }
 }

@@ -9,7 +9,7 @@ extension SSTable {
     func survey() async throws(StorageError) -> TokenRanges {
         var lost: TokenRanges = try await survey(rows)
         if let deletions { lost = lost.union(try await survey(deletions)) }
-        return lost.clamped(to: clip)
+        return lost.union(lostInSalvage).clamped(to: clip)
     }
 
     private func survey(_ tree: BlockTree) async throws(StorageError) -> TokenRanges {

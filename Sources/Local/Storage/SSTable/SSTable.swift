@@ -33,17 +33,20 @@ public final class SSTable: Sendable {
     private let whenDamaged = Hook<@Sendable (StorageError) -> Void>()
     /// What was damaged when the file was opened and can be done without: writing the file anew mends it.
     package let flaw: StorageError?
+    /// The tokens that a salvage found incomplete. The rebuilt trees do not show which partitions lost their deletions.
+    let lostInSalvage: TokenRanges
 
     private static let nextID = Atomic<UInt64>(1)
 
     init(
         path: String, file: any DiskFile, form: SSTableForm, clip: ClosedRange<Token>, statistics: SSTableStatistics,
         rows: BlockTree, deletions: BlockTree?, filter: StoredFilter, dictionary: BlockDictionary?,
-        flaw: StorageError? = nil
+        flaw: StorageError? = nil, lostInSalvage: TokenRanges = .none
     ) {
         self.form = form
         self.dictionary = dictionary
         self.flaw = flaw
+        self.lostInSalvage = lostInSalvage
         self.id = SSTable.nextID.wrappingAdd(1, ordering: .relaxed).oldValue
         self.path = path
         self.clip = clip

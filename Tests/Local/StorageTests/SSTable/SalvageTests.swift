@@ -95,6 +95,26 @@ import Testing
         }
     }
 
+    /// What is left behind the last whole block is as long as a footer.
+    @Test func aFileThatWasCutShortReportsAllItsLossesInEverySurvey() throws {
+        let model: TableModel = SalvageTests.model(1)
+        let (world, machine, intact) = try SalvageTests.write(model, seed: 1)
+        let disk: any Disk = machine.host.disk
+        try world.run {
+            let file: any DiskFile = try await disk.open("/t/1.sst", .read)
+            var chain = BlockChain(file)
+            while try await chain.next() != nil, chain.offset < intact.count / 2 {
+                machine.disk.plant(Array(intact.prefix(chain.offset + SSTableFooter.largestByteCount)), at: "/t/2.sst")
+                guard let found = try await SalvageTests.salvage(disk) else { continue }
+                #expect(found.lost.contains(Token.maximum), "cut after \(chain.offset)")
+                let surveyed: TokenRanges = try await found.table.survey()
+                #expect(surveyed.union(found.lost) == surveyed, "cut after \(chain.offset)")
+                await found.table.close()
+            }
+            await file.close()
+        }
+    }
+
     /// Rows of nine bytes and a text of five look like ends of ranges with their deletions, and the other way round.
     @Test func rowsAreToldFromDeletionsWhateverTheirBytesAre() throws {
         var partitions: [ModelPartition] = []
