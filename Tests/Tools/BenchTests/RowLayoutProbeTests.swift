@@ -151,9 +151,10 @@ import Testing
         #expect(try await probe.verdict() == (layout == .legacy ? .legacy : .current))
     }
 
-    @Test func aWiderPopulationDoesNotMakeATableLegacy() async throws {
+    @Test(arguments: [CQLType.text, .counter]) func aWiderPopulationDoesNotMakeATableLegacy(type: CQLType) async throws
+    {
         var table: Table = Table(
-            types: [("k", .bigint), ("cc", .int), ("c", .int), ("v", .text)],
+            types: [("k", .bigint), ("cc", .int), ("c", .int), ("v", type)],
             specification: "{name: c, cluster: fixed(200), population: seq(1..200)}")
         try table.write(1...60, .current)
         table.specification = "{name: c, cluster: fixed(200), population: seq(1..400)}"

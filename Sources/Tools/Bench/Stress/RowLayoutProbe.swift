@@ -80,6 +80,8 @@ struct RowLayoutProbe {
             samples.contains { ProfileRows.matches($0.stored, $0.row, in: [column]) }
                 || !hasClearLead && !found.stored[column].isEmpty
         }
+        // Keys alone prove nothing if both layouts miss rows alike, as they do after a population was changed.
+        guard hasClearLead || currentOnly.isEmpty || columns.count > current.keyColumnCount else { return .current }
         let probability: Double = try await probabilityOfCoincidence(samples, in: columns)
         if probability < Self.legacyThreshold { return .legacy }
         let isUnanimous: Bool = currentOnly.isEmpty && Set(legacyOnly).count >= Self.unanimousCount
