@@ -18,7 +18,13 @@ extension RingOperations {
         let (recovered, epoch): ([RebuildPlan.Recovery], UInt64) = try await fetchOwnedRanges(
             from: datacenter, keyspaces: keyspaces, tell, omitted)
         if recovered.isEmpty { return }
-        // An owner has them now, so `cleanup` may delete them. Other owners may not, so nothing does by itself.
+        tell("Repairing the recovered ranges")
+        do { try await repair(recovered) } catch {
+            if parts.log.current?.placementEpoch == epoch { throw error }
+            // The ring has changed, so the former owners keep the ranges in any case.
+            return
+        }
+        // All replicas have them now, so `cleanup` may delete them.
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == epoch else { return nil }
             var after: ClusterMetadata = before
@@ -27,6 +33,40 @@ extension RingOperations {
                 after.retainUnconfirmed(kept, of: keyspace, by: node)
             }
             return after
+        }
+    }
+
+    /// Brings recovered rows to the other replicas, which may be new too and count as complete without them.
+    private func repair(_ recovered: [RebuildPlan.Recovery]) async throws {
+        guard let metadata = parts.log.current else { throw MetadataFailure.notStarted }
+        let topology: Topology = Topology(metadata, local: local)
+        let cuts: RepairCuts = RepairCuts()
+        for table in parts.repairTables() {
+            var options: RepairOptions = RepairOptions(keyspace: table.keyspace)
+            for range in RangeSet(recovered.filter { $0.keyspace == table.keyspace }.flatMap(\.ranges.ranges)).ranges {
+                options.range = range
+                let plan: RepairPlan = try RepairPlan(
+                    options, tables: [table], topology: topology, local: local, isAlive: isAlive)
+                for target in plan.targets { try await repair(target, cuts, in: metadata) }
+            }
+        }
+    }
+
+    private func repair(_ target: RepairTarget, _ cuts: RepairCuts, in metadata: ClusterMetadata) async throws {
+        try Task.checkCancellation()
+        do {
+            try await LoopWork<Void, any Error>("repair recovered ranges", on: host.loops[0], of: host) { [parts] in
+                try await RepairSession(
+                    target, RepairManner(), local: parts.local, messenger: parts.messenger, host: parts.host,
+                    loop: parts.host.loops[0], cuts: cuts
+                ).run()
+            }.value()
+        } catch let failure as RepairFailure {
+            // A dropped table needs no repair.
+            guard parts.repairTables().contains(where: { $0.id == target.table.id }) else { return }
+            throw RingFailure.unrepaired(
+                table: "\(target.table.keyspace).\(target.table.name)",
+                reason: failure.words { metadata.member($0)?.internode.hostText ?? $0.description })
         }
     }
 
@@ -122,11 +162,11 @@ struct RebuildPlan: Sendable {
 
     private(set) var parts: [RangePull.Part] = []
     /// What it fetches from former owners that never streamed it, except ranges that are moving: their next owner may
-    /// have streamed them already.
+    /// have streamed them already. Ranges with a replica that is down are left out too, because they cannot be repaired.
     private(set) var recovered: [Recovery] = []
     /// The keyspaces of which it fetches anything from such former owners.
     private var retainedKeyspaces: Set<String> = []
-    /// The replicas that are down, and without which the sources do not intersect every quorum.
+    /// The replicas that are down, and without which the sources do not intersect every quorum or a range stays retained.
     private(set) var missing: Set<NodeID> = []
     private let placementEpoch: UInt64
 
@@ -157,7 +197,9 @@ struct RebuildPlan: Sendable {
                         }
                         bySources[[keeper.node], default: []] += common.ranges
                         retainedKeyspaces.insert(name)
-                        if placed.replicas.isSettled, metadata.replicationChange(of: name) == nil {
+                        let down: [NodeID] = placed.replicas.natural.filter { !isAlive($0) }
+                        missing.formUnion(down)
+                        if down.isEmpty, placed.replicas.isSettled, metadata.replicationChange(of: name) == nil {
                             recovered.append((name, keeper.node, common))
                         }
                         open = open.subtracting(common)

@@ -33,6 +33,8 @@ package actor RingOperations {
         package var waits: @Sendable (RingChange, String) -> Void = { _, _ in }
         /// The newest formats that all of some nodes know.
         package var commonFormats: @Sendable ([NodeID]) async -> Formats = { _ in .newest }
+        /// All tables that the cluster shares.
+        package var repairTables: @Sendable () -> [RepairTable] = { [] }
 
         package init(
             host: Host, local: NodeID, log: MetadataLog, messenger: any Messenger, liveness: Liveness,

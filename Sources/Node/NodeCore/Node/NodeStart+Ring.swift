@@ -14,7 +14,9 @@ extension NodeStart {
     private static let turnTimeout: Duration = .seconds(3_600)
 
     /// What changes the ring, and has this node do its part in changes of others.
-    func makeRing(_ local: LocalNode, _ place: Place, _ data: DataParts, _ streams: NodeStreams) -> RingOperations {
+    func makeRing(
+        _ local: LocalNode, _ place: Place, _ data: DataParts, _ streams: NodeStreams, _ repair: NodeRepair
+    ) -> RingOperations {
         let hints: HintStore = data.hints
         let leave = Departure(
             local: NodeID(local.hostID), metadata: place.metadata, hints: hints, delivery: data.delivery,
@@ -36,6 +38,7 @@ extension NodeStart {
             // A node that has not been heard from is refused for that, and not for its release.
             return standing.nodes.filter { nodes.contains($0.member.id) }.compactMap(\.formats).min() ?? present.formats
         }
+        parts.repairTables = { repair.tables() }
         let ring = RingOperations(parts)
         ring.register()
         return ring

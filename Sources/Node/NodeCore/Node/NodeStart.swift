@@ -67,7 +67,7 @@ struct NodeStart {
         let catalog = Catalog(schema, localDatacenter: local.dataCenter)
         let data = try await coordinate(local, place, engine, repair)
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
-        let ring = makeRing(local, place, data, streams)
+        let ring = makeRing(local, place, data, streams, repair)
         let authenticator = Authenticator(access, datacenter: local.dataCenter, on: host, logs.logger("access"))
         admin.take(authenticator) { [lag = data.coordination.lag, host] in await lag.catchUp(of: host) }
         let transport: any ClientTransport = makeTransport(configuration, authenticator, host, logs)

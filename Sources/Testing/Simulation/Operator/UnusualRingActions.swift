@@ -1,3 +1,5 @@
+import Administration
+import DataModel
 import NodeCore
 import Primitives
 
@@ -86,6 +88,13 @@ struct UnusualRingActions {
     private func joinAndRebuild() async throws {
         let node: Int = try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: false)
         try await console.waitForStableRing()
-        try await console.underFaults { try await console.command(.work, "/ring/rebuild", on: [node]) }
+        try await console.underFaults {
+            console.note("/ring/rebuild on node\(node + 1)")
+            // The former owners keep the ranges if a replica is down.
+            try await console.wait(until: "the rebuild reaches all replicas") {
+                let warning: JSONValue = try await console.request(.work, "/ring/rebuild", at: node)["warning"]
+                return warning == .null ? nil : warning.plainText
+            }
+        }
     }
 }

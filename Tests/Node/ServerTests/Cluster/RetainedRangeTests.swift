@@ -58,6 +58,28 @@ import Testing
         }
     }
 
+    @Test func oneRebuildBringsTheRowsToAllReplicas() throws {
+        try withRetainedRows(["a", "a", "a"], replication: "'a': 3") { nodes, _ in
+            try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            try await nodes.ring { try await $0.cleanup(nil) }
+            try await nodes.kill(1)
+            #expect(try await nodes.count(at: 2, .quorum) == OperatedCluster.rowCount)
+        }
+    }
+
+    @Test func rangesStayRetainedUntilARebuildReachesAllReplicas() throws {
+        try withRetainedRows(["a", "a", "a"], replication: "'a': 3") { nodes, _ in
+            try await nodes.kill(3)
+            try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
+                try await nodes.ring { try await $0.cleanup(nil) }
+            }
+            try await nodes.restart(3)
+            try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            try await nodes.ring { try await $0.cleanup(nil) }
+        }
+    }
+
     @Test func aRebuildNamesAFormerOwnerThatIsDown() throws {
         try withRetainedRows(["a"], replication: "'a': 1") { nodes, _ in
             try await nodes.kill(0)
