@@ -27,6 +27,8 @@ extension MetadataLog {
     private static let recoveryEpochGap: UInt64 = 1_000_000
     /// Outranks every ballot of an ordinary proposer.
     private static let recoveryRound: UInt64 = 1 << 48
+    /// More rounds than a proposer uses between two requests of a recovery.
+    private static let recoveryRoundGap: UInt64 = 1 << 20
 
     /// Chooses new voters among the survivors, without a vote. This is safe only if the lost nodes really are dead.
     ///
@@ -74,11 +76,20 @@ extension MetadataLog {
     }
 
     private func acceptedBySurvivors(_ lost: Set<NodeID>, _ before: ClusterMetadata) async throws -> MetadataEdit? {
-        let ballot = MetadataBallot(round: MetadataLog.recoveryRound, node: .none, nonce: 0)
-        let prepare = MetadataMessages.Prepare(clusterID: before.clusterID, epoch: before.epoch + 1, ballot: ballot)
+        func prepare(_ round: UInt64) -> [UInt8] {
+            let ballot: MetadataBallot = MetadataBallot(round: round, node: .none, nonce: 0)
+            return MetadataMessages.encode(
+                MetadataMessages.Prepare(clusterID: before.clusterID, epoch: before.epoch + 1, ballot: ballot))
+        }
         var last: AcceptedEdit?
         for voter in before.voters where !lost.contains(voter) {
-            let reply: EpochProposal.Reply = await reply(of: voter, .metadataPrepare, MetadataMessages.encode(prepare))
+            var reply: EpochProposal.Reply = await self.reply(
+                of: voter, .metadataPrepare, prepare(MetadataLog.recoveryRound))
+            // After a recovery that failed, ordinary proposers continue above its round.
+            if case .answer(.refused(let promised)) = reply {
+                reply = await self.reply(
+                    of: voter, .metadataPrepare, prepare(promised.round &+ MetadataLog.recoveryRoundGap))
+            }
             guard case .answer(.promised(let accepted)) = reply else { throw VoterRecoveryRefused.unaccounted([voter]) }
             if let accepted, accepted.ballot > last?.ballot ?? .none { last = accepted }
         }

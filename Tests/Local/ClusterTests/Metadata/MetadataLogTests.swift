@@ -1,9 +1,10 @@
-import Cluster
 import DataModel
 import Environment
 import Primitives
 import SimulatedHost
 import Testing
+
+@testable import Cluster
 
 /// How nodes find their cluster, change it, and come back to it.
 @Suite struct MetadataLogTests {
@@ -45,6 +46,23 @@ import Testing
                 return try await log.change(timeout: .seconds(1), provesNoChange: true) { _ in nil }
             }
         }
+    }
+
+    @Test func votersAreRecoveredAfterAProposerHasOutbidAFailedRecovery() throws {
+        let harness = MetadataHarness(seed: 1, machineCount: 3)
+        for index in 0..<3 { harness.startLater(index) }
+        try harness.world.run(for: .seconds(5))
+        for index in 1...2 { harness.crash(index) }
+        let (log, id) = (try #require(harness.logs[0]), try #require(harness.ids[0]))
+        let before = try #require(log.current)
+        let prepare = MetadataMessages.Prepare(
+            clusterID: before.clusterID, epoch: before.epoch + 1,
+            ballot: MetadataBallot(round: (1 << 48) + 1, node: id, nonce: 0))
+        try harness.run {
+            _ = await log.reply(of: id, .metadataPrepare, MetadataMessages.encode(prepare))
+            try await log.recoverVoters(without: Set(before.voters).subtracting([id]), formats: .newest)
+        }
+        #expect(log.current?.voters == [id])
     }
 
     @Test func aQuestionThatIsLostHoldsUpTheNextOneForAMomentOnly() throws {
