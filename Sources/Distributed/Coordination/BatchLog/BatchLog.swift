@@ -43,6 +43,7 @@ package final class BatchLog: Sendable {
         var storedAt: [UUID: Int64] = [:]
         var counters = Counters()
         var isReplaying = false
+        var hasUnreadShards: Bool = true
         var otherNodeCount = 0
         var throttleBytesPerSecond = 0
     }
@@ -117,6 +118,9 @@ package final class BatchLog: Sendable {
     /// How many batches are kept now.
     package var batchCount: Int { shared.withLock { $0.storedAt.count } }
 
+    /// Whether `batchCount` may lack batches of former processes.
+    package var hasUnreadShards: Bool { shared.withLock { $0.hasUnreadShards } }
+
     // MARK: Keeping
 
     /// Keeps a batch; it is durable when this returns.
@@ -173,6 +177,7 @@ package final class BatchLog: Sendable {
                 unread.append(shard)
             }
         }
+        shared.withLock { $0.hasUnreadShards = !unread.isEmpty }
         return unread
     }
 

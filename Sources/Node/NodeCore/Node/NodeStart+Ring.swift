@@ -153,6 +153,7 @@ actor Departure {
     /// The fewest bytes of hints that have waited, and until when progress is waited for.
     private var wait: (least: Int, endNanoseconds: UInt64) = (.max, 0)
     private var deliveredCount = 0
+    private var leastBatchCount: Int = .max
     /// When that minimum was reached, in microseconds since 1970. Deliveries from files that existed then are progress.
     private var sinceMicroseconds: Int64 = 0
 
@@ -178,7 +179,7 @@ actor Departure {
     /// Goes on with it, and says what is still waited for; nil when that is nothing, or nobody takes it.
     func takeLeave() async -> String? {
         await batches.replay()
-        if !isLeaving { (wait, isRefusing) = ((.max, 0), false) }
+        if !isLeaving { (wait, leastBatchCount, isRefusing) = ((.max, 0), .max, false) }
         isLeaving = true
         await delivery.leave(to: successor)
         if let obstacle = await remaining() { return obstacle }
@@ -195,9 +196,12 @@ actor Departure {
         await hints.flush()
         let backlog: [HintStore.Backlog] = await hints.backlog()
         let byteCount: Int = backlog.reduce(0) { $0 + $1.byteCount }
-        let batchCount: Int = batches.batchCount
+        let batchCount: Int? = batches.hasUnreadShards ? nil : batches.batchCount
         if backlog.isEmpty, batchCount == 0 { return nil }
         let now: UInt64 = host.time.monotonicNanoseconds
+        if let batchCount, batchCount < leastBatchCount {
+            (leastBatchCount, wait.endNanoseconds) = (batchCount, now &+ Departure.patience)
+        }
         // The bytes fall only when a whole file is done, which can take much longer. New hints come for as long as clients do.
         let hasOldFiles: Bool = backlog.contains { $0.oldestMicroseconds ?? .max <= sinceMicroseconds }
         let delivered: Int = await delivery.currentCounters().delivered
@@ -207,7 +211,7 @@ actor Departure {
         }
         let amount: String =
             byteCount == 0 && !backlog.isEmpty ? "hint files that cannot be opened" : "\(byteCount) bytes of hints"
-        let rest: String = "\(amount) and \(batchCount) batches remain to be delivered"
+        let rest: String = "\(amount) and \(batchCount?.description ?? "unreadable") batches remain to be delivered"
         if now < wait.endNanoseconds { return rest }
         if isRefusing {
             log.warning(
