@@ -47,6 +47,7 @@ package struct HintSuccession: Sendable {
         // Hints for a node that has left go on to the present replicas (`HintDelivery.redirect`).
         guard isMember(target) else { return }
         if try await node.shards[0].isForFormerTable(hint) { return }
+        try node.shards[0].admission.checkBeforePassingOn(hint)
         let stored: [UInt8] = CutoffExemption.stored(
             hint.mutation.span.bytes, madeAt: hint.createdMicroseconds, known: hint.sent?.truncation, node.truncations)
         do throws(HintRefusal) {

@@ -62,6 +62,7 @@ package final class NodeReplica: Sendable {
         let index: Int = slices.shard(of: token)
         try await run(on: index) { [self] shard in
             if try await shard.isForFormerTable(hint) { return }
+            try shard.admission.checkBeforePassingOn(hint)
             guard handover.isEmpty || handover[index].isForThisNode(hint) else { return }
             if !handover.isEmpty, handover[index].hasOutlivedItsChange(hint) {
                 shard.missed?.note(hint.mutation.span.bytes)

@@ -122,10 +122,19 @@ final class WriteAdmission {
         if stamp > known { throw .truncated(stamp) }
     }
 
-    /// Whether a Paxos value was made of rows that a truncation has begun to remove here.
+    /// Whether a truncation has just begun here that the sender of a Paxos value or a hint did not know of.
     func isOvertaken(_ known: Int64?, in table: UUID) -> Bool {
         guard let known, let truncations else { return false }
         return truncations.isOvertaken(known, in: table, now: view?.clock.current ?? time.wallMicroseconds)
+    }
+
+    /// Refuses a hint for now if only its sender's clock can tell whether it is older than a truncation in progress.
+    /// A hint that is passed on gets this node's truncation stamp, so its replica could not tell.
+    func checkBeforePassingOn(_ hint: Hint) throws(ReplicaError) {
+        guard let table = hint.table, isOvertaken(hint.sent?.truncation, in: table),
+            let stamp = truncations?.announced(table), hint.createdMicroseconds > stamp
+        else { return }
+        throw .truncated(stamp)
     }
 
     /// Checks a mutation that was stored for a while.
@@ -135,6 +144,8 @@ final class WriteAdmission {
         if ticket.origin == .paxos {
             if let cutoff = truncations?.paxosCutoff(of: table.definition), madeAt <= cutoff { throw .obsolete }
             if isOvertaken(ticket.truncation, in: table.id) { throw .obsolete }
+            // Unlike a truncation, no replica of this table can have missed its creation: the value is for a dropped one.
+            if let known = ticket.truncation, known < table.definition.recreatedAtMicroseconds { throw .obsolete }
             return
         }
         guard madeAt >= graceStart(of: table) else { throw .obsolete }
