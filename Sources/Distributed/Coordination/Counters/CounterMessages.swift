@@ -5,31 +5,27 @@ import Primitives
 
 /// A counter write on its way to its leader.
 ///
-///     request := format u8 (1, 2) · level u16 · limit u32 · incarnation u64 (format 2 only) · mutation of deltas
+///     request := format u8 (1) · level u16 · limit u32 · mutation of deltas
 ///
 /// `limit` is how many milliseconds the leader has. They end a little before the coordinator stops waiting, so that what the
 /// leader says of its replicas still arrives.
 struct CounterRequest {
     private static let format: UInt8 = 1
-    private static let formatWithIncarnation: UInt8 = 2
+    private static let headByteCount = 7
 
     let level: Consistency
     let limitMilliseconds: UInt32
     let deltas: [UInt8]
-    /// The incarnation of the table that the deltas were encoded for; nil before formats 6.
-    let incarnation: UInt64?
 
-    init(level: Consistency, limitMilliseconds: UInt32, deltas: [UInt8], incarnation: UInt64?) {
+    init(level: Consistency, limitMilliseconds: UInt32, deltas: [UInt8]) {
         self.level = level
         self.limitMilliseconds = limitMilliseconds
         self.deltas = deltas
-        self.incarnation = incarnation
     }
 
     init(_ body: RawSpan) throws(DecodingError) {
         var reader = ByteReader(body)
-        let format: UInt8 = try reader.readUInt8()
-        guard format == CounterRequest.format || format == CounterRequest.formatWithIncarnation else {
+        guard try reader.readUInt8() == CounterRequest.format else {
             throw .invalid(offset: 0, what: "a counter write of an unknown format")
         }
         guard let level = Consistency(rawValue: try reader.readUInt16()), !level.isSerial, level != .any else {
@@ -37,15 +33,13 @@ struct CounterRequest {
         }
         self.level = level
         self.limitMilliseconds = try reader.readUInt32()
-        self.incarnation = format == CounterRequest.format ? nil : try reader.readUInt64()
-        self.deltas = try reader.readArray(reader.remaining)
+        self.deltas = [UInt8](copying: body.extracting(CounterRequest.headByteCount..<body.byteCount))
     }
 
     func write(to writer: inout ByteWriter) {
-        writer.write(incarnation == nil ? CounterRequest.format : CounterRequest.formatWithIncarnation)
+        writer.write(CounterRequest.format)
         writer.write(level.rawValue)
         writer.write(limitMilliseconds)
-        if let incarnation { writer.write(incarnation) }
         writer.write(deltas)
     }
 }
