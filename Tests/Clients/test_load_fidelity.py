@@ -307,7 +307,8 @@ def test_the_rows_of_distinct_keys_follow_the_partition_number(node, session, ne
     [
         ("cluster: fixed(1)", "v int,", "5..9"),
         ("cluster: fixed(3)", "v int,", "5..9"),
-        ("cluster: fixed(10), population: seq(1..400)", "v int,", "1..9"),
+        ("cluster: fixed(10), population: seq(1..400)", "v int,", "1..1"),
+        ("cluster: fixed(200), population: seq(1..200)", "", "1..1"),
         ("cluster: fixed(3)", "v list<int>,", "5..9"),
     ],
 )
@@ -339,12 +340,11 @@ def test_the_row_layout_can_be_chosen(node, session, new_table, tmp_path, cluste
     assert "layout option has no effect" in stress(node, f"{command} generator=martlet layout=current")
     written = row_count(session, table)
     read = stress(node, command.replace("n=2 ops(insert=1)", "n=50 ops(one=1)"))
-    assert "probably has the row layout" in read and "found no row" not in read
+    assert "has the row layout" in read and "found no row" not in read
     assert "as requested" in stress(node, f"{command} layout=legacy")
     assert row_count(session, table) == written
     assert "row layout" not in stress(node, f"{command} layout=current")
     assert row_count(session, table) > written
-    assert ("is uncertain" in stress(node, command)) == bool(values)
 
 
 def test_colliding_keys_do_not_change_the_row_layout(node, new_table, tmp_path):
@@ -352,7 +352,7 @@ def test_colliding_keys_do_not_change_the_row_layout(node, new_table, tmp_path):
     rest = "columnspec: [{name: c, cluster: fixed(5), population: seq(1..50)}]"
     command = f"user profile={profile(tmp_path, table, rest)} ops(insert=1)"
     stress(node, f"{command} n=400 -pop seq=1..400")
-    assert "row layout" not in stress(node, f"{command} n=100 -pop seq=401..500")
+    assert "has the row layout" not in stress(node, f"{command} n=100 -pop seq=401..500")
 
 
 def test_every_thread_follows_a_rising_ramp(node):

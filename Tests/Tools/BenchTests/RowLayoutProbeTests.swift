@@ -11,12 +11,11 @@ import Testing
         let types: [(name: String, type: CQLType)]
         var specification: String
         var stored: [ProfileRows.Row: ProfileRows.Row] = [:]
-        var queries: String = ""
 
         func plan(_ numbers: ClosedRange<UInt64>) throws -> BenchPlan {
             let range: String = "seq=\(numbers.lowerBound)..\(numbers.upperBound)"
             return try StressPlan(["user", "profile=p", "ops(insert=1)", "n=1", "-pop", range]) { _ in
-                Array("keyspace: k\ntable: t\ncolumnspec: [\(specification)]\n\(queries)".utf8)
+                Array("keyspace: k\ntable: t\ncolumnspec: [\(specification)]\n".utf8)
             }.plan
         }
 
@@ -87,7 +86,7 @@ import Testing
     @Test func collisionsWithDistantNumbersAreNoEvidence() async throws {
         var table: Table = Table(types: [("k", .boolean), ("c", .int)], specification: Self.sequence)
         try table.write(5_000_000_000...5_000_000_400, .current)
-        #expect(try await table.verdict(1...100) == .current)
+        #expect(try await table.verdict(1...100) == .inconclusive)
     }
 
     @Test(arguments: [sequence, sharedKeys], [nil, CQLType.counter, .boolean, .text])
@@ -96,18 +95,15 @@ import Testing
             types: [("k", .bigint), ("c", .int)] + (value.map { [("v", $0)] } ?? []), specification: specification)
         try table.write(1...60, .legacy)
         #expect(try await table.verdict(1...60) == .legacy)
-        #expect(try await table.verdict(1...60, missing: nil) != .legacy)
         if specification == Self.sequence { #expect(try await table.verdict(1...120) == .legacy) }
+        table.stored = [:]
+        #expect(try await table.verdict(1...60, missing: nil) == .current)
     }
 
-    @Test func rowsThatAQueryCanCombineAreNoEvidence() async throws {
-        var table: Table = Table(
-            types: [("k", .bigint), ("c", .int), ("v", .text)],
-            specification: "{name: c, cluster: fixed(5), population: seq(1..5)}")
-        try table.write(1...60, .legacy)
-        #expect(try await table.verdict(1...60) == .legacy)
-        table.queries = "queries: {put: {cql: 'UPDATE t SET v = ? WHERE k = ? AND c = ?', fields: multirow}}"
-        #expect(try await table.verdict(1...60) == .inconclusive)
+    @Test func rareValuesAreEvidenceDespiteCollidingKeys() async throws {
+        var table: Table = Table(types: [("k", .tinyint), ("c", .int), ("v", .text)], specification: Self.sequence)
+        try table.write(1...2, .legacy)
+        #expect(try await table.verdict(1...2) == .legacy)
     }
 
     @Test(arguments: [sequence, sharedKeys]) func anAddedColumnDoesNotHideTheLayout(specification: String) async throws
@@ -127,7 +123,7 @@ import Testing
                 types: [("k", .bigint), ("c", .int)],
                 specification: "{name: c, cluster: fixed(200), population: seq(1..200)}")
             try table.write(1...count, layout, oneRowIn: layout == .legacy ? 1 : 2)
-            #expect(try await table.verdict(1...count) == (layout == .legacy ? .inconclusive : .current))
+            #expect(try await table.verdict(1...count) == (layout == .legacy ? .legacy : .current))
         }
     }
 
@@ -159,11 +155,5 @@ import Testing
         try table.write(1...60, .current)
         table.specification = "{name: c, cluster: fixed(200), population: seq(1..400)}"
         #expect(try await table.verdict(1...60) == .current)
-    }
-
-    @Test func fishersTeaTastingHasItsKnownProbability() {
-        let probability: Double = SuccessRate(successCount: 3, trialCount: 4)
-            .probability(ifNoHigherThan: SuccessRate(successCount: 1, trialCount: 4))
-        #expect(abs(probability - 17.0 / 70) < 1e-12)
     }
 }

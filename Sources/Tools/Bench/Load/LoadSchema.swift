@@ -130,12 +130,6 @@ struct LoadSchema: Sendable {
             switch try await RowLayoutProbe(current: current, legacy: legacy, plan, over: control).verdict() {
             case .legacy: return legacy
             case .current: break
-            case .inconclusive where current.isReadOnly:
-                legacy.layoutWarnings = [
-                    "\(profile.table) probably has the row layout of release 1.8, so this run reads it that way. To "
-                        + "write it that way too, add \(RowLayout.legacy.optionText)."
-                ]
-                return legacy
             case .inconclusive:
                 current.layoutWarnings = [
                     "The row layout of \(profile.table) is uncertain, so this run uses the current one. If release 1.8 "

@@ -6,8 +6,11 @@ struct ProfileRows {
     /// The primary key, then the regular columns.
     typealias Row = [[UInt8]]
 
+    /// Enough partition numbers for a repeat among up to about a million values.
+    private static let trialNumbers: ClosedRange<UInt64> = 1...3_000
+
     let workload: ProfileWorkload
-    let partitionKeyColumnCount: Int
+    private let partitionKeyColumnCount: Int
     let keyColumnCount: Int
     private let values: [MarkerValue]
 
@@ -19,39 +22,30 @@ struct ProfileRows {
         self.values = workload.values(of: columns)
     }
 
-    func row(_ number: UInt64, place: UInt64) -> Row { encode(values[...], number, place) }
+    func row(_ number: UInt64, place: UInt64) -> Row { values.indices.map { value(of: $0, number, place: place) } }
 
     /// Returns one row of a partition, always the same for a `draw`.
-    func sample(_ number: UInt64, draw: Int = 0) -> Row {
-        row(number, place: workload.shape.place(of: number, scattered(~number &+ UInt64(draw) << 48)))
+    func sample(_ number: UInt64, draw: Int) -> Row {
+        row(number, place: workload.shape.place(of: number, scattered(~UInt64(draw))))
     }
 
-    /// Whether a row exists and has the wanted values in these columns.
-    static func matches(_ row: Row, _ wanted: Row, in columns: [Int]) -> Bool {
-        !row.isEmpty && columns.allSatisfy { row[$0] == wanted[$0] }
+    func value(of column: Int, _ number: UInt64, place: UInt64 = 0) -> [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        values[column].write(RequestSeed(row: number, place: place), now: { 0 }, to: &writer)
+        return Array(writer.array().dropFirst(4))
     }
 
-    /// Returns a test of whether a partition number can write a row. This generates all its primary keys.
-    func membership(of number: UInt64, in columns: [Int]) -> (Row) -> Bool {
-        let places: [Row: [UInt64]] = Dictionary(grouping: 0..<workload.shape.rowCount(of: number)) {
-            encode(values.prefix(keyColumnCount), number, $0)
-        }
-        if workload.writesMixedRows {
-            let known: [Set<[UInt8]>] = (0..<keyColumnCount).map { index in Set(places.keys.map { $0[index] }) }
-            return { row in zip(known, row).allSatisfy { $0.contains($1) } }
-        }
-        return { wanted in
-            places[Array(wanted.prefix(keyColumnCount)), default: []].contains {
-                Self.matches(row(number, place: $0), wanted, in: columns)
-            }
-        }
+    /// Whether the partition key has fewer values than its population, so that unrelated numbers write to one partition.
+    var hasCollidingKeys: Bool {
+        distinctCount(of: 0..<partitionKeyColumnCount) < Set(Self.trialNumbers.map(workload.shape.keyIdentity)).count
     }
 
-    private func encode(_ values: ArraySlice<MarkerValue>, _ number: UInt64, _ place: UInt64) -> Row {
-        values.map { value in
-            var writer: ByteWriter = ByteWriter()
-            value.write(RequestSeed(row: number, place: place), now: { 0 }, to: &writer)
-            return Array(writer.array().dropFirst(4))
-        }
+    /// Whether over 1% of its values repeat. A few do even in the default text column.
+    func hasFewValues(_ column: Int) -> Bool {
+        distinctCount(of: column..<column + 1) < Self.trialNumbers.count * 99 / 100
+    }
+
+    private func distinctCount(of columns: Range<Int>) -> Int {
+        Set(Self.trialNumbers.map { number in columns.map { MD5.digest(value(of: $0, number)) } }).count
     }
 }

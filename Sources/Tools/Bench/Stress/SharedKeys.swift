@@ -33,6 +33,8 @@ final class SharedKeys: Sendable {
         return UInt64(lowest)
     }
 
+    func identity(of number: UInt64) -> UInt64 { Self.hash(columns, number) }
+
     private static func hash(_ columns: [StressValues], _ number: UInt64) -> UInt64 {
         columns.reduce(0) { scattered($0 ^ UInt64(bitPattern: $1.identity(of: number))) }
     }

@@ -73,25 +73,10 @@ struct ProfileWorkload {
     /// Whether the legacy layout can have other rows.
     var dependsOnLayout: Bool { hasConsecutiveValues || shape.hasSharedKeys }
 
-    /// Whether the run writes nothing with this profile.
-    var isReadOnly: Bool {
-        !plan.isPreloading && !plan.operations.isEmpty
-            && plan.operations.compactMap { operation(String($0.name.trimmingPrefix(profile.name + "."))) }
-                .allSatisfy(\.answer.isRows)
-    }
-
-    /// Whether a query writes rows that combine the values of several rows of a partition.
-    var writesMixedRows: Bool {
-        profile.queries.contains { $0.isOfAnyRow && !OperationPlan.Answer(of: $0.text).isRows }
-    }
-
-    /// Reads one row: its primary key, then the regular columns that are stored exactly as they are written.
+    /// Reads one row: its primary key, then the regular columns other than counters.
     var rowSelection: String {
         let keys: [String] = names("partition_key") + names("clustering")
-        let others: [String] = columns.filter { column in
-            column.kind == "regular" && column.type != "counter"
-                && !["set<", "list<", "map<"].contains { column.type.contains($0) }
-        }.map { CQLIdentifier.quoted($0.name) }
+        let others: [String] = columns.contains { $0.type == "counter" } ? [] : names("regular")
         return "SELECT \((keys + others).joined(separator: ", ")) FROM \(CQLIdentifier.quoted(profile.table)) WHERE "
             + keys.map { "\($0) = ?" }.joined(separator: " AND ")
     }

@@ -38,6 +38,9 @@ struct PartitionShape: Sendable {
     /// Returns how many partitions of the greatest size `rowCount` rows fill, and at least 1.
     func partitionCount(forRows rowCount: Int) -> Int { max(1, rowCount / Int(max(1, min(1e12, greatestRowCount)))) }
 
+    /// Returns a value that is equal for the numbers that draw the same member of the key's population.
+    func keyIdentity(of row: UInt64) -> UInt64 { sharedKeys?.identity(of: row) ?? row }
+
     /// Returns what a partition's rows are derived from. With a small population, many numbers have the same key.
     func origin(of row: UInt64) -> UInt64 {
         sharedKeys?.lowestNumber(sharingKeyWith: row) ?? row
