@@ -39,10 +39,11 @@ package final class CounterCoordinator: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - deltas: a mutation whose counter cells are deltas (`CounterDeltas`).
+    ///   - incarnation: of the table that it was encoded for.
     /// - Throws: `CoordinationFailure`.
     package func write(
         _ deltas: [UInt8], _ plan: ReplicaPlan, _ level: Consistency, timeoutMilliseconds: UInt32,
-        trace: RequestTrace? = nil
+        incarnation: UInt64? = nil, trace: RequestTrace? = nil
     ) async throws(CoordinationFailure) {
         let rule: AnswerRule = plan.writeRule(level)
         let alive: UInt64 = plan.writable(view.liveness)
@@ -50,7 +51,8 @@ package final class CounterCoordinator: @unchecked Sendable {
             throw .unavailable(level, required: shortage.required, alive: shortage.alive)
         }
         if plan.isLocalReader, !isIncomplete(for: deltas) {
-            return try await lead(deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
+            return try await lead(
+                deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, incarnation: incarnation, trace: trace)
         }
         var refusal = CoordinationFailure.unavailable(level, required: rule.needed, alive: 0)
         let allowed: UInt64 = level.isDatacenterLocal ? rule.members : plan.readers
@@ -66,7 +68,10 @@ package final class CounterCoordinator: @unchecked Sendable {
                 continue
             }
             let limit: UInt32 = timeoutMilliseconds - min(timeoutMilliseconds / 10, 250)
-            CounterRequest(level: level, limitMilliseconds: limit, deltas: deltas).write(to: &link.output)
+            let request: CounterRequest = CounterRequest(
+                level: level, limitMilliseconds: limit, deltas: deltas,
+                incarnation: view.messages.formats >= .backups ? incarnation : nil)
+            request.write(to: &link.output)
             link.end()
             do throws(CoordinationFailure) {
                 return try end(await leader.wait(), level, rule, plan.set.node(at: position))
@@ -127,7 +132,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     /// - Throws: `CoordinationFailure`; `.unavailable` and `.overloaded` only when nothing was counted.
     package func lead(
         _ bytes: [UInt8], _ plan: ReplicaPlan, _ level: Consistency, timeoutMilliseconds: UInt32,
-        trace: RequestTrace? = nil
+        incarnation: UInt64? = nil, trace: RequestTrace? = nil
     ) async throws(CoordinationFailure) {
         let rule: AnswerRule = plan.writeRule(level)
         if let shortage = rule.shortage(alive: plan.writable(view.liveness)) {
@@ -142,6 +147,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         // The range has moved since the coordinator chose this node. It asks another replica.
         guard plan.isLocalReader else { throw .unavailable(level, required: rule.needed, alive: 0) }
         guard let table = replica.store.table(deltas.table) else { throw outcome.failure(.incompatibleSchema) }
+        if let incarnation, incarnation != table.incarnation { throw outcome.failure(.incompatibleSchema) }
         if table.isIncomplete(deltas.token) { throw .unavailable(level, required: rule.needed, alive: 0) }
         trace?.add("Reading and incrementing counter values")
         let (mutation, position, ticket) = try await count(deltas, table, deadline, outcome)

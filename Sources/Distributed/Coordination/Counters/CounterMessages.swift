@@ -5,22 +5,24 @@ import Primitives
 
 /// A counter write on its way to its leader.
 ///
-///     request := format u8 (1) · level u16 · limit u32 · mutation of deltas
+///     request := format u8 (1) · level u16 · limit u32 · mutation of deltas · [incarnation u64]
 ///
 /// `limit` is how many milliseconds the leader has. They end a little before the coordinator stops waiting, so that what the
 /// leader says of its replicas still arrives.
 struct CounterRequest {
     private static let format: UInt8 = 1
-    private static let headByteCount = 7
 
     let level: Consistency
     let limitMilliseconds: UInt32
     let deltas: [UInt8]
+    /// The incarnation of the table that the deltas were encoded for. Release 1.10 ignores it and does not send it.
+    let incarnation: UInt64?
 
-    init(level: Consistency, limitMilliseconds: UInt32, deltas: [UInt8]) {
+    init(level: Consistency, limitMilliseconds: UInt32, deltas: [UInt8], incarnation: UInt64?) {
         self.level = level
         self.limitMilliseconds = limitMilliseconds
         self.deltas = deltas
+        self.incarnation = incarnation
     }
 
     init(_ body: RawSpan) throws(DecodingError) {
@@ -33,7 +35,17 @@ struct CounterRequest {
         }
         self.level = level
         self.limitMilliseconds = try reader.readUInt32()
-        self.deltas = [UInt8](copying: body.extracting(CounterRequest.headByteCount..<body.byteCount))
+        let hasIncarnation: Bool = CounterRequest.endsWithIncarnation(reader.rest)
+        self.deltas = try reader.readArray(reader.remaining - (hasIncarnation ? 8 : 0))
+        self.incarnation = hasIncarnation ? try reader.readUInt64() : nil
+    }
+
+    /// Whether a mutation is complete without the last 8 bytes. The leader refuses a malformed one.
+    private static func endsWithIncarnation(_ bytes: RawSpan) -> Bool {
+        do throws(DecodingError) {
+            try MutationReader.validate(bytes.extracting(0..<max(0, bytes.byteCount - 8)))
+            return true
+        } catch { return false }
     }
 
     func write(to writer: inout ByteWriter) {
@@ -41,6 +53,7 @@ struct CounterRequest {
         writer.write(level.rawValue)
         writer.write(limitMilliseconds)
         writer.write(deltas)
+        if let incarnation { writer.write(incarnation) }
     }
 }
 

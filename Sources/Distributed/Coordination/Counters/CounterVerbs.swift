@@ -65,7 +65,7 @@ package final class CounterVerbs: RequestHandler, @unchecked Sendable {
                 try await node.run(on: shard) { _ in
                     try await coordinator.lead(
                         request.deltas, try view.plan(for: table, token), request.level,
-                        timeoutMilliseconds: request.limitMilliseconds, trace: trace)
+                        timeoutMilliseconds: request.limitMilliseconds, incarnation: request.incarnation, trace: trace)
                 }
             } catch let known as CoordinationFailure {
                 failure = known

@@ -81,7 +81,7 @@ extension ShardWriter {
         do {
             try await coordination.counters.write(
                 deltas, plan, level, timeoutMilliseconds: max(1, deadline.leftMilliseconds(host.time)),
-                trace: trace)
+                incarnation: work.table.definition.incarnation, trace: trace)
         } catch { throw coordination.view.told(error) }
     }
 }

@@ -24,6 +24,23 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true])
+    func aCounterLeaderRefusesDeltasForADroppedTable(isRecreated: Bool) throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'b': 1") { nodes in
+            try await recreate("id int PRIMARY KEY, n counter", nodes)
+            for other in [1, 2] { delay(from: other, to: 0, .milliseconds(1_500), nodes) }
+            if isRecreated {
+                try await recreate("id uuid, c uuid, v int, PRIMARY KEY (id, c)", nodes)
+            } else {
+                try await nodes.query("ALTER TABLE k.t ADD m counter", at: 2)
+            }
+            let isAcknowledged = (try? await nodes.query("UPDATE k.t SET n = n + 1 WHERE id = 1")) != nil
+            #expect(isAcknowledged == !isRecreated)
+            #expect(try await nodes.count(at: 1, .all) == (isRecreated ? 0 : 1))
+            try await nodes.query("SELECT * FROM k.t", at: 1)
+        }
+    }
+
     @Test(arguments: [15, 70])
     func aDecisionOfAStaleDatacenterDoesNotReachARecreatedTable(seconds: Int) throws {
         try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1, 'b': 1") { nodes in
