@@ -93,7 +93,10 @@ package final class PaxosReplica: @unchecked Sendable {
         let (refusedBy, position): (Ballot?, LogPosition) = try await inTurn(token) { () throws(ReplicaError) in
             try checkPlacement(request.placement, request.table, token)
             var stored: PaxosTable.Stored = try await load(request.table, request.key, token)
-            var isOvertaken: Bool { shard.admission.isOvertaken(request.truncation, in: request.table) }
+            var isOvertaken: Bool {
+                guard let target = shard.store.table(request.table) else { return true }
+                return shard.admission.isPaxosValueOvertaken(request.truncation, in: target)
+            }
             if let decision = request.decision, !isOvertaken {
                 let ticket = WriteTicket(.paxos, truncation: request.truncation)
                 _ = try await apply(decision, &stored, request.table, request.key, ticket, isCatchUp: true)

@@ -123,9 +123,17 @@ final class WriteAdmission {
     }
 
     /// Whether a truncation has just begun here that the sender of a Paxos value or a hint did not know of.
-    func isOvertaken(_ known: Int64?, in table: UUID) -> Bool {
+    private func isOvertaken(_ known: Int64?, in table: UUID) -> Bool {
         guard let known, let truncations else { return false }
         return truncations.isOvertaken(known, in: table, now: view?.clock.current ?? time.wallMicroseconds)
+    }
+
+    /// Whether a Paxos value may be made of truncated rows, or of those of a dropped table that had this ID. The commit of
+    /// such a value is discarded, so its proposal must be refused too.
+    func isPaxosValueOvertaken(_ known: Int64?, in table: TableStore) -> Bool {
+        // No replica misses a recreation for good, so this needs no time limit.
+        if let known, known < table.definition.recreatedAtMicroseconds { return true }
+        return isOvertaken(known, in: table.id)
     }
 
     /// Refuses a hint for now if only its sender's clock can tell whether it is older than a truncation in progress.
@@ -143,9 +151,7 @@ final class WriteAdmission {
         guard let madeAt = ticket.madeAt else { return }
         if ticket.origin == .paxos {
             if let cutoff = truncations?.paxosCutoff(of: table.definition), madeAt <= cutoff { throw .obsolete }
-            if isOvertaken(ticket.truncation, in: table.id) { throw .obsolete }
-            // Unlike a truncation, no replica of this table can have missed its creation: the value is for a dropped one.
-            if let known = ticket.truncation, known < table.definition.recreatedAtMicroseconds { throw .obsolete }
+            if isPaxosValueOvertaken(ticket.truncation, in: table) { throw .obsolete }
             return
         }
         guard madeAt >= graceStart(of: table) else { throw .obsolete }

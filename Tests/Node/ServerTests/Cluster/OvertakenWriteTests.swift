@@ -63,6 +63,38 @@ import Testing
         }
     }
 
+    @Test(arguments: [15, 70])
+    func aReplicaThatLearnsOfARecreationLateLosesNoTransaction(seconds: Int) throws {
+        try OperatedCluster.run(["a", "a", "a"], replication: "3") { nodes in
+            let (network, disk) = (nodes.cluster.world.network, nodes[0].machine.disk)
+            try await recreate("id int PRIMARY KEY, v int", nodes)
+            network.split([nodes[0].machine], from: [nodes[1].machine, nodes[2].machine])
+            try await nodes.wait(15)
+            try await recreate("id int PRIMARY KEY, v int", nodes)
+            try await nodes.wait(seconds)
+            // The returning node promises before the third one does, while it records the new table.
+            disk.faults.latency = SimulatedLatency(minimum: .milliseconds(40), maximum: .milliseconds(40))
+            network.healAll()
+            delay(from: 2, to: 1, .milliseconds(700), nodes)
+            let acknowledged = try await insertConcurrently(0..<100, nodes)
+            disk.faults = DiskFaults()
+            try await nodes.wait(15)
+            let stored = try await nodes.count(at: 1, .all)
+            #expect(acknowledged == 100)
+            #expect(stored == 100)
+        }
+    }
+
+    /// Starts a transaction every 100 ms, and returns how many were acknowledged.
+    private func insertConcurrently(_ ids: Range<Int>, _ nodes: OperatedCluster) async throws -> Int {
+        guard let id = ids.first else { return 0 }
+        try await nodes.cluster.clients.sleep(for: .milliseconds(100))
+        async let later = insertConcurrently(ids.dropFirst(), nodes)
+        let text = "INSERT INTO k.t (id, v) VALUES (\(id), 1) IF NOT EXISTS USING TIMEOUT 30s"
+        let isAcknowledged = (try? await nodes.query(text, at: 1, .quorum)) != nil
+        return try await later + (isAcknowledged ? 1 : 0)
+    }
+
     private func transact(_ ids: Range<Int>, _ nodes: OperatedCluster) async throws {
         let client = try await nodes.cluster.clients.connect(to: nodes[0])
         defer { client.close() }
