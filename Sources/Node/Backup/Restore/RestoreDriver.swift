@@ -78,7 +78,7 @@ struct RestoreDriver {
             var trial: ClusterMetadata = metadata
             try merge(staged, into: &trial)
             job.checkpoint = backup
-            metadata.stage(staged, plan: source.archive, for: run.id)
+            try metadata.stage(staged, plan: source.archive, for: run.id)
         }.metadata
         guard let staged = try decided.staged(run.id) else { throw CancellationError() }
         return staged

@@ -9,6 +9,11 @@ import Primitives
 ///     plan/JOB            the `ArchivePlan` of AS OF, as JSON                            until the job ends
 ///     unloaded/NODE/JOB   (table ID 16)*      published tables that the node lacks, until it has marked them
 extension ClusterMetadata {
+    /// A node cannot read a larger value of the metadata.
+    private static let recordByteLimit: Int = 16 << 20
+    /// A node reads at most 48 MiB of metadata. The rest is left for other changes.
+    private static let stagingByteLimit: Int = 40 << 20
+
     /// The tables that storage must keep although the schema does not have them yet.
     package func stagingTables() throws -> [TableDefinition] {
         try stagingJobs.flatMap { try staged($0)?.tables.map(\.forStaging) ?? [] }
@@ -35,12 +40,21 @@ extension ClusterMetadata {
         try backupRecords["plan/\(job)"].map { try ArchivePlan(bytes: $0) }
     }
 
-    mutating func stage(_ staged: RestoredSchema, plan: ArchivePlan?, for job: UUID) {
+    /// - Throws: if the records do not fit. The metadata must then be discarded.
+    mutating func stage(_ staged: RestoredSchema, plan: ArchivePlan?, for job: UUID) throws(BackupError) {
         backupRecords["plan/\(job)"] = plan?.bytes
         var writer: ByteWriter = ByteWriter()
         writer.writeLength(staged.sources.count)
         for table in staged.tables { writer.write(table.id.bytes + staged.source(of: table).bytes) }
         backupRecords["staged/\(job)"] = writer.array() + SchemaCodec.encode(staged.schema)
+        let sizes: [Int] = ["plan", "staged"].compactMap { backupRecords["\($0)/\(job)"]?.count }
+        guard sizes.allSatisfy({ $0 <= ClusterMetadata.recordByteLimit }),
+            MetadataCodec.encode(self).count <= ClusterMetadata.stagingByteLimit
+        else {
+            throw .invalid(
+                "The cluster metadata has no room for the state of this restore (\(sizes.reduce(0, +)) bytes). Restore "
+                    + "fewer tables at a time, or wait for other restores to end.")
+        }
     }
 
     mutating func unstage(_ job: UUID) {

@@ -118,6 +118,24 @@ import Testing
         }
     }
 
+    /// One schema that exceeds the limit of a value, and several that together exceed the limit of a snapshot.
+    @Test(arguments: [(17, 0), (13, 3)]) func stagesOnlyWhatANodeCanReadBack(mebibytes: Int, fitting: Int) throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            var metadata = try #require(test.nodes[0].running?.parts.metadata.current)
+            var keyspace = try #require(metadata.schema.keyspace("k"))
+            keyspace.tables["t"]?.options.comment = String(repeating: "x", count: mebibytes << 20)
+            var staged = RestoredSchema()
+            staged.schema.keyspaces["k"] = keyspace
+            for job in 0..<fitting { try metadata.stage(staged, plan: nil, for: UUID(high: 0, low: UInt64(job))) }
+            _ = try MetadataCodec.decodeMetadata(MetadataCodec.encode(metadata))
+
+            let error = #expect(throws: BackupError.self) {
+                try metadata.stage(staged, plan: nil, for: UUID(high: 1, low: 0))
+            }
+            #expect(error?.kind == .invalid)
+        }
+    }
+
     @Test func failsWhileARangeHasNoLiveReplica() throws {
         try RestoringCluster.run(3, factor: 1) { test in
             try await test.backUp()
