@@ -134,10 +134,7 @@ extension MetadataLog {
         if let wanted {
             let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
             let edit = MetadataEdit(from: before, to: wanted, id: id)
-            let byteCount: Int = MetadataCodec.encode(edit).count
-            guard byteCount <= MetadataEdit.maximumByteCount / 2 else {
-                throw MetadataFailure.tooLarge(byteCount: byteCount)
-            }
+            try sizeLimit.check(edit, from: before, to: wanted)
             if !edit.isEmpty { return edit }
         }
         await confirmNewest(before)
@@ -216,7 +213,10 @@ extension MetadataLog {
             if voter == identity.id {
                 answer = try await vote(IncomingMessage(verb: verb, sender: voter, body: body))
             } else {
-                answer = try await messenger.request(verb, body, to: voter, timeout: settings.voteTimeout)
+                // An accepted edit blocks all others until it is decided, so a large one gets time for 2 Mbit/s.
+                let byteCount: Int = max(body.count, acceptor.accepted?.edit.byteCount ?? 0)
+                let timeout: Duration = settings.voteTimeout + .milliseconds(250 * (byteCount >> 16))
+                answer = try await messenger.request(verb, body, to: voter, timeout: timeout)
             }
             return .answer(try MetadataMessages.decodeAnswer(answer))
         } catch {

@@ -106,6 +106,7 @@ package actor MetadataLog {
     var acceptor = EpochAcceptor(epoch: 1)
     private var recentByteCount = 0
     private var savedEditCount = 0
+    var sizeLimit: MetadataSizeLimit = MetadataSizeLimit()
     var isStopped = false
     private var turns = Turns()
     /// Whether this node has made its cluster at this start.
@@ -216,6 +217,7 @@ package actor MetadataLog {
         try checkFormats(of: after)
         try await store.save(edit)
         savedEditCount += 1
+        sizeLimit.note(decided: edit)
         recent.append(edit)
         recentByteCount += edit.byteCount
         trimRecent()

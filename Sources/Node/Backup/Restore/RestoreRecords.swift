@@ -9,7 +9,7 @@ import Primitives
 ///     plan/JOB            the `ArchivePlan` of AS OF, as JSON                            until the job ends
 ///     unloaded/NODE/JOB   (table ID 16)*      published tables that the node lacks, until it has marked them
 extension ClusterMetadata {
-    /// A node cannot read a larger value of the metadata.
+    /// `MetadataSizeLimit` refuses larger values too, but cannot say what to do about a restore.
     private static let recordByteLimit: Int = 16 << 20
     /// A node reads at most 48 MiB of metadata. The rest is left for other changes.
     private static let stagingByteLimit: Int = 40 << 20
