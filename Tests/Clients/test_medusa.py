@@ -199,6 +199,37 @@ def test_a_recreated_table_must_have_the_primary_key_and_static_columns_of_the_b
     assert "345" in cluster.cql(1, "SELECT v FROM keyed.t WHERE k = 0x00000001")
 
 
+def test_a_key_column_may_have_the_name_of_a_dropped_column(cluster, data, tmp_path):
+    create(cluster, "reused")
+    cluster.cql(
+        1,
+        "USE reused; ALTER TABLE t ADD w int; UPDATE t SET w = 345 WHERE id = 1;"
+        "ALTER TABLE t DROP v USING TIMESTAMP 5; ALTER TABLE t RENAME id TO v",
+    )
+    back_up(cluster, data, tmp_path, "reused")
+    cluster.cql(1, "DROP TABLE reused.t")
+    import_messages(cluster, tmp_path, 0)
+    shown = cluster.cql(1, "ALTER TABLE reused.t ADD x text; SELECT JSON * FROM reused.t WHERE v = 1")
+    assert '{"v": 1, "w": 345, "x": null}' in shown
+
+
+def test_a_snapshot_of_the_first_release_takes_its_types_from_the_named_table(cluster, data):
+    create(cluster, "early")
+    cluster.cql(
+        1,
+        "USE early; CREATE TYPE u (a int); CREATE TYPE w (b frozen<u>); CREATE TABLE n (id int PRIMARY KEY, v w);"
+        "INSERT INTO n (id, v) VALUES (1, {b: {a: 345}})",
+    )
+    nodetool(cluster, "snapshot", "-t", "early", "early")
+    (folder,) = data.glob("snapshots/early/early.n-*")
+    statement = f"CREATE TABLE early.n (id int PRIMARY KEY, v w) WITH ID = {folder.name[-36:]};"
+    (folder / "schema.cql").write_text(statement)
+    cluster.cql(1, "TRUNCATE early.n")
+    nodetool(cluster, "import", "early", "n", folder)
+    nodetool(cluster, "clearsnapshot", "-t", "early")
+    assert "{b: {a: 345}}" in cluster.cql(1, "SELECT v FROM early.n")
+
+
 def test_links_do_not_outlive_a_snapshot_that_was_deleted_by_hand(cluster, data):
     create(cluster, "hand")
     for tag in ("kept", "gone"):

@@ -10,9 +10,10 @@ package enum SnapshotColumns {
     package static func require(of folder: FileFolder, in table: TableDefinition, on disk: any Disk) async throws {
         guard !folder.own.isEmpty, let path = folder.schemaPath else { return }
         let text: String = try await disk.text(of: path)
-        guard let snapshot = try SchemaText(text, path: path).tables.first(where: { $0.id == table.id }) else { return }
-        // The statements of release 1.0 do not give the ids.
+        // The statements of release 1.0 give neither the ids nor the user-defined types.
         let hasIDs: Bool = text.contains(ColumnNumbers.extensionName)
+        let schema: SchemaText = try SchemaText(text, path: path, columnTypes: hasIDs ? [] : table.columns.map(\.type))
+        guard let snapshot = schema.tables.first(where: { $0.id == table.id }) else { return }
         let columns: [ColumnDefinition] = table.statics + table.regulars
         for column in snapshot.statics + snapshot.regulars {
             let isDropped: Bool = table.droppedColumns.contains { $0.name == column.name }

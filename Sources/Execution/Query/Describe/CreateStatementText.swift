@@ -67,6 +67,8 @@ package enum CreateStatementText {
         var table: TableDefinition = table
         // Cells of the others have ids that no column has any more.
         table.droppedColumns.removeAll { !$0.keepsLaterCells }
+        // Another column may have taken the name: a renamed key column, or one that release 1.0 added under a new id.
+        table.droppedColumns = table.droppedColumns.filter { (table.column(named: $0.name)?.id ?? $0.id) == $0.id }
         table.options.extensions[ColumnNumbers.extensionName] = numbers(of: table)
         var types: [UserDefinedType] = []
         for column in table.columns { column.type.addUserTypes(to: &types) }

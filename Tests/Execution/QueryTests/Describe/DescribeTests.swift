@@ -1,4 +1,5 @@
 import CQL
+import Cluster
 import DataModel
 import Testing
 
@@ -60,6 +61,19 @@ import Testing
         let made: [ColumnIndex] = try #require(restored.schema.keyspace("ks")?.tables["t"]).indexes
         #expect(made.map(\.index.name) == table.indexes.map(\.index.name))
         #expect(made.map(\.index.part) == table.indexes.map(\.index.part))
+    }
+
+    @Test func aColumnThatTheFirstReleaseAddedAgainKeepsItsNewIDInASnapshot() throws {
+        var sandbox = try SchemaSandbox("CREATE TABLE t (id int PRIMARY KEY, v int)")
+        sandbox.formats = .first
+        try sandbox.apply("ALTER TABLE t DROP v USING TIMESTAMP 5")
+        try sandbox.apply("ALTER TABLE t ADD v int")
+        let table = try #require(sandbox.schema.keyspace("ks")?.tables["t"])
+        var restored = try SchemaSandbox()
+        for statement in CreateStatementText.whole(table).split(separator: ";\n") {
+            try restored.apply(String(statement))
+        }
+        #expect(restored.schema.keyspace("ks")?.tables["t"]?.columns == table.columns)
     }
 
     /// A table that is created `WITH ID` records which incarnation of that id it is.
