@@ -244,6 +244,7 @@ extension RingOperations {
         }
         _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             var after: ClusterMetadata = try before.assassinating(node)
+            after.retainRegained(since: before)
             after.keepLiveVoters(of: before, isAlive: isAlive)
             return after
         }

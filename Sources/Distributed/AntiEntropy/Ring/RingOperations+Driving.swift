@@ -37,7 +37,7 @@ extension RingOperations {
         let wanted: UInt64 = remaining.isEmpty ? change.stepEpoch : change.beganEpoch
         if passed < wanted { return try await pass(change, in: metadata) }
         if remaining.isEmpty {
-            if try await haveArrived(change, in: metadata) { try await end(change) }
+            if try await haveArrived(change, in: metadata) { try await end(change, in: metadata) }
             return
         }
         if change.isWithoutData { return try await handOver(change, remaining, streamed: nil) }
@@ -146,7 +146,11 @@ extension RingOperations {
         }
     }
 
-    private func end(_ change: RingChange) async throws {
+    private func end(_ change: RingChange, in metadata: ClusterMetadata) async throws {
+        if regainsRepaired[change.id] == nil {
+            regainsRepaired[change.id] = try await repairRegained(by: change, in: metadata)
+        }
+        let repaired: Set<RegainedRanges> = regainsRepaired[change.id] ?? []
         if change.kind == .leave, change.node == local, let words = await parts.takeLeave() {
             note(change, words)
             return try await host.time.sleep(for: settings.interval)
@@ -157,6 +161,7 @@ extension RingOperations {
         let bypassed: Set<NodeID> = bypassed[change.id, default: []].union(down)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = try before.ending(change.id, after: change.stepEpoch, bypassed: bypassed)
+            after.retainRegained(since: before, except: repaired)
             after.keepLiveVoters(of: before, isAlive: self.isAlive)
             return after
         }

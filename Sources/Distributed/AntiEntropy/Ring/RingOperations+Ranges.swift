@@ -52,7 +52,7 @@ extension RingOperations {
         }
     }
 
-    private func repair(_ target: RepairTarget, _ cuts: RepairCuts, in metadata: ClusterMetadata) async throws {
+    func repair(_ target: RepairTarget, _ cuts: RepairCuts, in metadata: ClusterMetadata) async throws {
         try Task.checkCancellation()
         do {
             try await LoopWork<Void, any Error>("repair recovered ranges", on: host.loops[0], of: host) { [parts] in

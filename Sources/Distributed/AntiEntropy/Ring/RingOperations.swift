@@ -104,6 +104,8 @@ package actor RingOperations {
     var handedOverAt: [UUID: UInt64] = [:]
     /// Since when the end of each change waits for writes to arrive.
     var arrivalsSince: [UUID: UInt64] = [:]
+    /// The regained ranges that were repaired for each change that is about to end.
+    var regainsRepaired: [UUID: Set<RegainedRanges>] = [:]
     /// The nodes that were down at some time while each change streamed, in the view of this node or of a receiver.
     var bypassed: [UUID: Set<NodeID>] = [:]
     /// The changes that this process began and has driven ever since. Only for these is `bypassed` complete.
@@ -218,6 +220,7 @@ package actor RingOperations {
         for id in passed.keys where metadata.change(id) == nil { passed[id] = nil }
         for id in handedOverAt.keys where metadata.change(id) == nil { handedOverAt[id] = nil }
         for id in arrivalsSince.keys where metadata.change(id) == nil { arrivalsSince[id] = nil }
+        for id in regainsRepaired.keys where metadata.change(id) == nil { regainsRepaired[id] = nil }
         let own: RingChange? = metadata.change(of: local)
         if own == nil || own?.isAborting == true { await parts.stay() }
         for change in metadata.changes where change.driver == local { drive(change.id) }

@@ -80,6 +80,25 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func regainedRowsReachAllReplicasOrStayRetained(isOneDown: Bool) throws {
+        try withRetainedRows(["a", "a", "a"], replication: "'a': 3") { nodes, _ in
+            if isOneDown { try await nodes.kill(3) }
+            try await nodes.alter("'a': 3, 'old': 1")
+            try await nodes.settle()
+            if isOneDown {
+                await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
+                    try await nodes.ring { try await $0.cleanup(nil) }
+                }
+                try await nodes.restart(3)
+                try await nodes.ring(at: 1) { try await $0.rebuild(from: nil, keyspaces: ["k"]) }
+            }
+            try await nodes.ring { try await $0.cleanup(nil) }
+            #expect(try await nodes.count(.localOne) == OperatedCluster.rowCount)
+            try await nodes.kill(0)
+            #expect(try await nodes.count(at: 2, .quorum) == OperatedCluster.rowCount)
+        }
+    }
+
     @Test func aRebuildNamesAFormerOwnerThatIsDown() throws {
         try withRetainedRows(["a"], replication: "'a': 1") { nodes, _ in
             try await nodes.kill(0)
