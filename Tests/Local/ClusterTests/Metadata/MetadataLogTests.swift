@@ -65,6 +65,21 @@ import Testing
         #expect(log.current?.voters == [id])
     }
 
+    @Test func aRecoveryFromMoreLossesReachesALaterEpoch() throws {
+        let gaps: [UInt64] = try [2, 3].map { lostCount in
+            let harness = MetadataHarness(seed: 1, machineCount: lostCount + 1)
+            for index in 0...lostCount { harness.startLater(index) }
+            try harness.world.run(for: .seconds(10))
+            let lost = Set(harness.ids.dropFirst().compactMap(\.self))
+            for index in 1...lostCount { harness.crash(index) }
+            let log = try #require(harness.logs[0])
+            let before = try #require(log.current)
+            try harness.run { try await log.recoverVoters(without: lost, formats: .newest) }
+            return try #require(log.current).epoch - before.epoch
+        }
+        #expect(gaps[1] >= gaps[0] + 1_000_000)
+    }
+
     @Test func aQuestionThatIsLostHoldsUpTheNextOneForAMomentOnly() throws {
         let harness = MetadataHarness(seed: 2, machineCount: 3)
         harness.settings.fetchTimeout = .seconds(60)
