@@ -67,8 +67,8 @@ package struct FileObjectStore: ObjectStore {
                 try await host.disk.remove(root + key)
                 try await host.disk.syncDirectory(path(folder))
             }
-            // Removal fails at the first folder that is not empty.
-            while !folder.isEmpty, (try? await host.disk.remove(path(folder))) != nil { folder.removeLast() }
+            // Removal fails at the first folder that is not empty and, with the slash, at a symbolic link.
+            while !folder.isEmpty, (try? await host.disk.remove(path(folder) + "/")) != nil { folder.removeLast() }
         }
     }
 

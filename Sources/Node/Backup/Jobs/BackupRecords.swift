@@ -94,7 +94,8 @@ extension ClusterMetadata {
         }
         (job.driver, job.term, job.state) = (node, job.term + 1, .running)
         store(job)
-        if job.request.kind == .expire { try changeTotals { $0.generation = seen.id } }
+        // A later term must not bring the generation back: other destinations may have expired objects of it since.
+        if job.request.kind == .expire, job.term == 1 { try changeTotals { $0.generation = seen.id } }
     }
 
     /// Ends a job. Every job ends here, however it does.

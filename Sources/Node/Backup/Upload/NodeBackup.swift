@@ -31,9 +31,12 @@ struct NodeBackup {
 
     func perform() async throws -> JSONValue {
         let order: BackupOrder = try BackupOrder(json: task.input)
-        let catalog: BackupCatalog = try await readCatalog(order.catalog)
-        let began: Int64 = context.now
-        var waiting: [Captured] = try await capture(catalog, order).reversed()
+        let began: Int64
+        var waiting: [Captured]
+        (began, waiting) = try await keepingTombstones { () -> (Int64, [Captured]) in
+            let catalog: BackupCatalog = try await readCatalog(order.catalog)
+            return (context.now, try await capture(catalog, order).reversed())
+        }
         let ended: Int64 = context.now
         let uploader: FileUploader = try await FileUploader(task, earlier: order.earlier)
         for file in waiting.flatMap(\.files) { uploader.expect(file) }
@@ -62,6 +65,15 @@ struct NodeBackup {
             warnings: warnings, tables: tables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json
+    }
+
+    /// A faster replica may have captured rows whose deletion it had missed. If a repair then let this node purge the
+    /// tombstones before its own capture, a restore would bring the rows back.
+    private func keepingTombstones<Value>(_ body: () async throws -> Value) async throws -> Value {
+        let tables: [UUID] = BackupCatalog(of: try context.current(), scope: task.job.request.scope).tables.map(\.id)
+        for table in tables { context.watermarks.holds.begin(table) }
+        defer { for table in tables { context.watermarks.holds.end(table) } }
+        return try await body()
     }
 
     /// Reading what the driver wrote also proves that both see the same destination.
