@@ -250,3 +250,11 @@ def test_a_schedule_keeps_the_backups_of_a_dropped_one_with_its_name(root, url):
     eventually(lambda: [job for job in jobs(root, url, "succeeded") if job.kind == "expire"])
     root.execute("DROP BACKUP SCHEDULE again")
     assert first in [backup.id for backup in root.execute(f"SHOW BACKUPS IN '{url}'")]
+
+
+def test_dropping_a_backup_keeps_the_others_behind_a_symbolic_link(node, root, url, tmp_path):
+    first, second = [root.execute(f"BACKUP TABLE k.t TO '{url}'").one().id for _ in range(2)]
+    (manifests,) = (node.folder / "backups" / tmp_path.name / "manifests").iterdir()
+    manifests.symlink_to(manifests.rename(tmp_path / "moved"))
+    root.execute(f"DROP BACKUP '{first}' IN '{url}'")
+    assert root.execute(f"VERIFY BACKUP '{second}' IN '{url}'").one().message == "The backup is intact."

@@ -1,0 +1,71 @@
+import Administration
+import CQL
+import DataModel
+import Environment
+import NodeCore
+import Primitives
+import SimulatedHost
+import Simulation
+import Testing
+
+@testable import Backup
+
+@Suite struct BackupRaceTests {
+    @Test(arguments: [false, true]) func aDelayedDeletionHitsNoLaterBackup(resumesOtherRemoval: Bool) throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            let other = try BackupURL("s3://bucket/other")
+            let old = try await test.outcome(test.submit(.backup, .cluster) { $0.destination = other }).backup
+            test.objects.intercept = { $0.key.hasPrefix("other/") ? .beforeEffect : nil }
+            _ = try await test.submit(.expire, .cluster) { ($0.destination, $0.backup) = (other, old) }
+            try await test.nodes.wait(2)
+            let first = try await test.outcome(test.submit(.backup, .cluster)).backup
+            let deleted = test.bucket.keys.filter { $0.hasPrefix("data/") }
+            #expect(try await test.outcome(test.submit(.expire, .cluster) { $0.backup = first }).failure == nil)
+            if resumesOtherRemoval {
+                test.nodes[0].kill()
+                try await test.nodes.restart(0)
+                try await test.nodes.wait(3)
+            }
+            try await test.backUp()
+            // The store carries out requests that had timed out and were repeated.
+            for key in deleted { test.bucket[key] = nil }
+            #expect(try await test.outcome(test.submit(.verify, .cluster)).message == "The backup is intact.")
+        }
+    }
+
+    @Test(arguments: [false, true]) func aPurgeBetweenTwoCapturesBringsNoRowBack(isRepaired: Bool) throws {
+        try RestoringCluster.run(3) { test in
+            let admin = ArchivedCluster(nodes: test.nodes, url: try BackupURL("s3://bucket"))
+            try await test.write(
+                "ALTER TABLE k.t WITH gc_grace_seconds = 10 "
+                    + "AND tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '10'}")
+            try await test.flush()
+            try await test.nodes.kill(2)
+            try await test.nodes.query("DELETE FROM k.t WHERE id = 5", at: 0, .quorum)
+            try await test.nodes.wait(300)
+            try await test.nodes.restart(2)
+            try await test.nodes.wait(5)
+            // Two nodes read the catalog only at their third try, which is slow.
+            var failureCount = 0
+            test.objects.intercept = { request in
+                guard request.operation == .get, request.machine != test.nodes[2].machine.name, failureCount < 4 else {
+                    return nil
+                }
+                failureCount += 1
+                if failureCount == 4 { test.objects.faults.delay = .seconds(25)...(.seconds(25)) }
+                return .beforeEffect
+            }
+            let job = try await test.submit(.backup, .cluster)
+            try await test.nodes.wait(2)
+            test.objects.faults = SimulatedObjects.Faults()
+            if isRepaired { try await admin.operate("/repair", at: 0) }
+            try await test.nodes.wait(5)
+            try await test.flush()
+            for node in 0..<2 { try await admin.operate("/compact", ["keyspace": "k"], at: node) }
+            #expect(try await test.outcome(job).failure == nil)
+            #expect(try await test.restore(RestoringCluster.table) { $0.target = RestoringCluster.copy }.failure == nil)
+            #expect(try await test.select("SELECT c FROM k.t WHERE id = 5").isEmpty)
+            #expect(try await test.select("SELECT c FROM k.copy WHERE id = 5").isEmpty)
+        }
+    }
+}
