@@ -44,7 +44,7 @@ package struct FileObjectStore: ObjectStore {
 
     package func list(_ folder: String) async throws(ObjectStoreError) -> [StoredObject] {
         var pending: [String] = [folder.isEmpty ? "" : String(decoding: folder.utf8.dropLast(), as: UTF8.self)]
-        if !folder.isEmpty { _ = try names(in: pending[0]) }
+        if !folder.isEmpty { try await requireNoBrokenLink(in: try names(in: pending[0])) }
         var objects: [StoredObject] = []
         while let key = pending.popLast() {
             try await Self.onDisk { () throws(DiskError) in
@@ -110,6 +110,28 @@ package struct FileObjectStore: ObjectStore {
             throw .refused("\(key.debugDescription) is not a valid object key below \(root).")
         }
         return names
+    }
+
+    /// A folder behind a broken symbolic link is not empty. Expiry would remove the files of the backups in it.
+    private func requireNoBrokenLink(in names: [String]) async throws(ObjectStoreError) {
+        let broken: String? = try await Self.onDisk { () throws(DiskError) -> String? in
+            for index in names.indices {
+                let folder: String = path(names[...index])
+                switch try await host.disk.kind(of: folder) {
+                case .directory: continue
+                case .file: return nil
+                case nil: break
+                }
+                let siblings: [String]? = try await Self.unlessMissing { () throws(DiskError) in
+                    try await host.disk.list(path(names[..<index]))
+                }
+                guard siblings?.contains(names[index]) == true else { return nil }
+                // Another node may have just created it.
+                return try await host.disk.kind(of: folder) == nil ? folder : nil
+            }
+            return nil
+        }
+        if let broken { throw .unavailable("\(broken) is a broken symbolic link. Restore its target, or remove it.") }
     }
 
     private func path(_ names: ArraySlice<String>) -> String {
