@@ -1,3 +1,5 @@
+import DataModel
+
 /// Refuses edits that nodes could store but not read back, since those nodes would no longer start.
 struct MetadataSizeLimit {
     /// An upper bound for the snapshot of an epoch, which spares most edits from encoding one.

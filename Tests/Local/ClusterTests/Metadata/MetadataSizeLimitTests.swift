@@ -1,3 +1,5 @@
+import Environment
+import SimulatedHost
 import Testing
 
 @testable import Cluster
