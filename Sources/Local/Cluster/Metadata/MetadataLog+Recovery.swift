@@ -51,7 +51,9 @@ extension MetadataLog {
         }
         after.lostNodes.formUnion(lost.filter { before.member($0).map { $0.state != .left } ?? false })
         // A lost node may have made a recovery of its own, from fewer losses, of which no survivor has heard.
-        after.skip(epochs: MetadataLog.recoveryEpochGap * UInt64(max(1, after.lostNodes.count)))
+        // The smallest loss skips one gap, as release 1.10 does for every loss.
+        let tolerated: Int = before.voters.count - before.majority
+        after.skip(epochs: MetadataLog.recoveryEpochGap * UInt64(max(1, after.lostNodes.count - tolerated)))
         after.voters = after.chosenVoters
         if !lost.isDisjoint(with: after.voters) { after.voters = [after.survivors(lost).first ?? identity.id] }
         try await adopt(after)
