@@ -260,4 +260,6 @@ def test_dropping_a_backup_keeps_the_others_behind_a_symbolic_link(node, root, u
     assert root.execute(f"VERIFY BACKUP '{second}' IN '{url}'").one().message == "The backup is intact."
     (tmp_path / "moved").rename(tmp_path / "unmounted")
     with pytest.raises(Exception, match="broken symbolic link"):
-        root.execute(f"SHOW BACKUPS IN '{url}'")
+        root.execute(f"DROP BACKUP '{second}' IN '{url}'")
+    (tmp_path / "unmounted").rename(tmp_path / "moved")
+    assert root.execute(f"VERIFY BACKUP '{second}' IN '{url}'").one().message == "The backup is intact."

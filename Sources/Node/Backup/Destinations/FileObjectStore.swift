@@ -131,7 +131,7 @@ package struct FileObjectStore: ObjectStore {
             }
             return nil
         }
-        if let broken { throw .unavailable("\(broken) is a broken symbolic link. Restore its target, or remove it.") }
+        if let broken { throw .refused("\(broken) is a broken symbolic link. Restore its target, or remove it.") }
     }
 
     private func path(_ names: ArraySlice<String>) -> String {
