@@ -157,6 +157,8 @@ package struct TableImport: Sendable {
             // The new table uses the user-defined types that the keyspace already had.
             try await SnapshotColumns.require(of: folder, in: table, on: disk)
             try SnapshotColumns.requireFieldOrder(of: found, in: table)
+            // A concurrent import that also creates the table drops its re-added columns for a moment.
+            if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
             try await target.begin(table.id)
         }
         begun[name] = table.id
