@@ -230,6 +230,25 @@ def test_a_snapshot_of_the_first_release_takes_its_types_from_the_named_table(cl
     assert "{b: {a: 345}}" in cluster.cql(1, "SELECT v FROM early.n")
 
 
+def test_a_limited_read_of_an_imported_table_takes_one_state_despite_dropped_cells(tmp_path):
+    pair = MartletCluster(tmp_path / "pair").up("--nodes", 2, "--set", "shards=1")
+    try:
+        create(pair, "short")
+        rows = "".join(f"UPDATE w SET {name} = 1 WHERE k = 1 AND c = {c};" for c, name in enumerate("vzzzzv"))
+        table = "CREATE TABLE w (k int, c int, v int, z int, PRIMARY KEY (k, c));"
+        pair.cql(1, f"USE short; {table} {rows} ALTER TABLE w DROP z")
+        for number in (1, 2):
+            address = ["-h", f"127.0.0.{number}", "-p", str(pair.admin_port())]
+            subprocess.run([binary(), "nodetool", *address, "snapshot", "-t", "s", "short"], timeout=170, check=True)
+        pair.cql(1, "DROP TABLE short.w")
+        nodetool(pair, "import", *pair.folder.glob("node*/data/snapshots/s"))
+        # The coordinator that is no replica must start again: a request for the rest could see half of a batch.
+        query = "TRACING ON; SELECT v FROM short.w WHERE k = 1 LIMIT 2"
+        assert "Short read" in pair.cql(1, query) + pair.cql(2, query)
+    finally:
+        pair.destroy()
+
+
 def test_links_do_not_outlive_a_snapshot_that_was_deleted_by_hand(cluster, data):
     create(cluster, "hand")
     for tag in ("kept", "gone"):

@@ -179,10 +179,16 @@ final class ReplicaReading: @unchecked Sendable {
         }
     }
 
+    /// A table that was created from a snapshot does not list all its dropped columns, but their ids stay reserved.
+    private var mayHaveDroppedCells: Bool {
+        !table.definition.droppedColumns.isEmpty
+            || Int(table.definition.nextColumnID) > table.statics.count + table.regulars.count + 1
+    }
+
     /// Whether a page of one partition ends at a replica's row limit, with fewer live rows than are wanted.
     private func isShort(_ page: MergedPage, of request: PageRequest, wanted: Int) throws -> Bool {
         guard case .one = request.command.partitions, page.covered?.clustering != nil,
-            page.pages.count > 1 || !table.definition.droppedColumns.isEmpty,
+            page.pages.count > 1 || mayHaveDroppedCells,
             page.pages.contains(where: { $0.liveRowCount >= request.rowLimit })
         else { return false }
         return try rowCounts(page).live < wanted
