@@ -82,10 +82,12 @@ final class NodeTasks: @unchecked Sendable {
         let meter: TransferMeter = TransferMeter(bytesPerSecond: job.request.bytesPerSecond, time: host.time)
         previous?.cancel()
         let work: any BackgroundWork = host.background.run("backup task", on: host.loops[0]) { [self] in
-            await previous?.wait()
             var status: TaskStatus = TaskStatus(hasEnded: true)
             do {
-                let repository: BackupRepository = try await context.destinations.open(job.request.destination)
+                let repository: BackupRepository = try await context.keepingTombstones(for: job) {
+                    await previous?.wait()
+                    return try await context.destinations.open(job.request.destination)
+                }
                 status.result = try await job.request.kind.perform(
                     NodeTask(context: context, job: job, input: request.input, repository: repository, meter: meter))
             } catch { status.failure = BackupError(error) }

@@ -33,7 +33,7 @@ struct NodeBackup {
         let order: BackupOrder = try BackupOrder(json: task.input)
         let began: Int64
         var waiting: [Captured]
-        (began, waiting) = try await keepingTombstones { () -> (Int64, [Captured]) in
+        (began, waiting) = try await context.keepingTombstones(for: task.job) { () -> (Int64, [Captured]) in
             let catalog: BackupCatalog = try await readCatalog(order.catalog)
             return (context.now, try await capture(catalog, order).reversed())
         }
@@ -65,15 +65,6 @@ struct NodeBackup {
             warnings: warnings, tables: tables)
         let key: String = uploader.layout.part(of: task.job.id, unique: context.newID())
         return try await task.repository.put(key, document: part).json
-    }
-
-    /// A faster replica may have captured rows whose deletion it had missed. If a repair then let this node purge the
-    /// tombstones before its own capture, a restore would bring the rows back.
-    private func keepingTombstones<Value>(_ body: () async throws -> Value) async throws -> Value {
-        let tables: [UUID] = BackupCatalog(of: try context.current(), scope: task.job.request.scope).tables.map(\.id)
-        for table in tables { context.watermarks.holds.begin(table) }
-        defer { for table in tables { context.watermarks.holds.end(table) } }
-        return try await body()
     }
 
     /// Reading what the driver wrote also proves that both see the same destination.
@@ -127,5 +118,17 @@ struct NodeBackup {
             throw .unavailable("The table \(table.keyspace).\(table.name) is being altered or dropped.")
         }
         return metadata
+    }
+}
+
+extension BackupContext {
+    /// A faster replica may have captured rows whose deletion it had missed. If a repair then let this node purge the
+    /// tombstones before its own capture, a restore would bring the rows back.
+    func keepingTombstones<Value>(for job: BackupJob, _ body: () async throws -> Value) async throws -> Value {
+        guard job.request.kind == .backup else { return try await body() }
+        let tables: [UUID] = BackupCatalog(of: try current(), scope: job.request.scope).tables.map(\.id)
+        for table in tables { watermarks.holds.begin(table) }
+        defer { for table in tables { watermarks.holds.end(table) } }
+        return try await body()
     }
 }

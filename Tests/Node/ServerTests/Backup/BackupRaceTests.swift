@@ -1,7 +1,10 @@
 import Administration
+import AntiEntropy
 import CQL
+import Cluster
 import DataModel
 import Environment
+import Logging
 import NodeCore
 import Primitives
 import SimulatedHost
@@ -10,7 +13,43 @@ import Testing
 
 @testable import Backup
 
+private struct StalledObjectService: ObjectService {
+    let time: any TimeSource
+
+    func open(bucket: String, settings: [String: String]) async throws(ObjectStoreError) -> any ObjectStore {
+        try? await time.sleep(for: .seconds(60))
+        throw .cancelled
+    }
+}
+
 @Suite struct BackupRaceTests {
+    @Test func tombstonesStayWhileTheDestinationIsOpened() throws {
+        try RestoringCluster.run(1, factor: 1) { test in
+            let job = try await test.submit(.backup, .cluster) { $0.bytesPerSecond = 5 }
+            try await test.nodes.wait(2)
+            let held: [Bool] = try await test.nodes[0].carryOut { node in
+                let (parts, host) = (node.parts, node.parts.host)
+                let stalled = Host(
+                    time: host.time, entropy: host.entropy, disk: host.disk, network: host.network,
+                    background: host.background, loops: host.loops, objects: StalledObjectService(time: host.time))
+                let context = BackupContext(
+                    metadata: parts.metadata, engine: parts.engine, coordination: parts.coordination,
+                    watermarks: parts.repair.watermarks,
+                    destinations: .init(allowed: [try BackupURL("s3://bucket")], s3Settings: [:], host: stalled),
+                    staging: parts.backups.staging, log: Logger(label: "backup"))
+                let table = try #require(try context.current().schema.table("k", "t")).id
+                let tasks = NodeTasks(context)
+                let request = TaskRequest(job: job, term: 1, serial: 1, epoch: 0, input: .boolean(true))
+                _ = try await tasks.answer(request, from: context.local)
+                try await host.time.sleep(for: .seconds(1))
+                let wasHeld = context.watermarks.holds.isHeld(table, nowSeconds: 0)
+                await tasks.stop()
+                return [wasHeld, context.watermarks.holds.isHeld(table, nowSeconds: 0)]
+            }
+            #expect(held == [true, false])
+        }
+    }
+
     @Test(arguments: [false, true]) func aDelayedDeletionHitsNoLaterBackup(resumesOtherRemoval: Bool) throws {
         try RestoringCluster.run(1, factor: 1) { test in
             let other = try BackupURL("s3://bucket/other")
