@@ -60,8 +60,9 @@ package enum MetadataFailure: Error, Equatable, Sendable, CustomStringConvertibl
             "This node has left the ring, or its bootstrap was aborted, and will not rejoin the ring; empty its data "
                 + "directory to join as a new node"
         case .tooLarge(let byteCount):
-            "The metadata change is too large (\(byteCount) bytes). The limits are 16 MiB for a definition, 24 MiB for a "
-                + "change and 47 MiB for the schema and roles together. Make it smaller, or drop unused tables"
+            "The metadata change is too large (\(byteCount) bytes). The limits are about 1,000 bytes for a qualified "
+                + "name, 16 MiB for a definition, 24 MiB for a change and 47 MiB for the schema and roles together. "
+                + "Make it smaller, or drop unused tables"
         case .notKept(let reason, isDecided: true):
             "The change was committed and will take effect, but this node could not store it yet: \(reason)"
         case .notKept(let reason, isDecided: false):

@@ -135,7 +135,11 @@ extension MetadataLog {
             let id = UUID.version4(high: host.entropy.next(), low: host.entropy.next())
             let edit = MetadataEdit(from: before, to: wanted, id: id)
             try sizeLimit.check(edit, from: before, to: wanted)
-            if !edit.isEmpty { return edit }
+            if !edit.isEmpty {
+                // A decided edit that no node can apply would block all later ones. A sole voter decides by applying it.
+                if before.voters != [identity.id] { _ = try before.applying(edit) }
+                return edit
+            }
         }
         await confirmNewest(before)
         return nil

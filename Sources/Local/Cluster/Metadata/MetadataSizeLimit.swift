@@ -17,6 +17,7 @@ struct MetadataSizeLimit {
     ) throws(MetadataFailure) {
         let byteCount: Int = MetadataCodec.encode(edit).count
         guard byteCount <= MetadataEdit.maximumByteCount / 2,
+            edit.changes.allSatisfy({ $0.key.utf8.count <= MetadataEntries.maximumKeyByteCount }),
             edit.changes.allSatisfy({ $0.value?.count ?? 0 <= MetadataEntries.maximumValueByteCount })
         else { throw .tooLarge(byteCount: byteCount) }
         let reserve: Int = after.schema.epoch == before.schema.epoch ? 0 : Self.reserveByteCount
