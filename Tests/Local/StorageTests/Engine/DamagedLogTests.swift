@@ -32,6 +32,7 @@ import Testing
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host)
             if isFilling {
+                try await test.engine.setWritesRecords(true)
                 let shard = test.engine.shards[0]
                 try await test.engine.markIncomplete(
                     TokenRanges([shard.tokens]), tables: Array(shard.tableIDs), isGained: true, reason: "it is new")
@@ -88,7 +89,7 @@ import Testing
     }
 
     @Test func aLossIsRecordedInRangesThatAreStillBeingFilled() throws {
-        let (world, _, host) = try world(isFilling: true) { disk, path in disk.vanish(path) }
+        let (world, _, host) = try world(isFilling: true) { disk, path in disk.flipBit(1, ofByte: 4_500, in: path) }
         try world.run(on: host.loops[0]) {
             let test = try await EngineUnderTest.open(DamagedLogTests.options, host: host, logLoss: .mended)
             try await host.time.sleep(for: .seconds(1))
