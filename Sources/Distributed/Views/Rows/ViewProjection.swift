@@ -91,6 +91,14 @@ final class ViewProjection: Sendable {
         return updates
     }
 
+    /// Whether a row got its key by a later expiry at an equal timestamp. If it had that key before, the tombstone from
+    /// then shadows the update.
+    func mayBeShadowed(from old: DecodedRow, to new: DecodedRow) -> Bool {
+        guard let column = definition.keyColumnID, let before = old.cell(of: column), let after = new.cell(of: column)
+        else { return false }
+        return after.ttl > 0 && before.timestamp == after.timestamp && before.value != after.value
+    }
+
     /// Hides a view row without shadowing its values, which are needed if the base row returns to this key.
     private func removal(of before: ViewRow, by new: DecodedRow, now: Int64) -> ViewRow {
         var row: DecodedRow = DecodedRow()

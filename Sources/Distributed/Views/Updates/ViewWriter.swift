@@ -155,6 +155,9 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 #if PLANTS
                 if Plant.isOn(.loseViewUpdate), row.key.token.value % 3 == 0 { continue }
                 #endif
+                if projection.mayBeShadowed(from: row.old, to: row.new) {
+                    requestCheck(base, "a view key changed without a newer timestamp")
+                }
                 do {
                     updates += try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
                 } catch { throw .storage(.decoding(error)) }

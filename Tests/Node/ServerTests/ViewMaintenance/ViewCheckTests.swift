@@ -40,6 +40,17 @@ import Testing
         }
     }
 
+    @Test func aKeyThatReturnsAtOneTimestampReachesTheView() throws {
+        try run { nodes in
+            try await nodes.wait(60)
+            for (value, ttl) in [(1, 1_000), (2, 2_000), (1, 3_000)] {
+                try await nodes.query("UPDATE k.t USING TIMESTAMP 5 AND TTL \(ttl) SET v = \(value) WHERE id = 1")
+            }
+            try await nodes.wait(30)
+            try await nodes.expectViewMatches(rowCount: 1)
+        }
+    }
+
     @Test func baseReplicasThatDifferAreRepairedAlthoughTheirPartnersMirrorThem() throws {
         try run { nodes in
             try await nodes.spread(all, .all)
