@@ -12,10 +12,15 @@ import Storage
 package struct SimpleBatch: Sendable {
     package fileprivate(set) var statements: [PreparedStatement] = []
     fileprivate(set) var works: [PartitionWork] = []
-    /// The places of the works, by bits of their tables and tokens.
+    /// The places of the works, by bits of their tables and tokens. Most batches have only the first, which is left out.
     private var places: [UInt64: Int] = [:]
+    private var firstName: UInt64?
+    private let statementCount: Int
+
+    private static let reservedByteLimit: Int = 16 << 10
 
     fileprivate init(statementCount: Int) {
+        self.statementCount = statementCount
         statements.reserveCapacity(statementCount)
     }
 
@@ -23,12 +28,16 @@ package struct SimpleBatch: Sendable {
     fileprivate mutating func add(_ buffers: FastBuffers, _ table: CompiledTable, _ token: Token) -> Bool {
         let mutation: UnsafeRawBufferPointer = buffers.mutation.unsafeBytes
         let name: UInt64 = token.ordinal ^ table.definition.id.low ^ table.definition.id.high
-        var place: Int? = works.indices.last
-        if place.map({ works[$0].token != token || works[$0].table !== table }) ?? true { place = places[name] }
-        guard let place else {
-            places[name] = works.count
-            works.append(
-                PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: [UInt8](mutation)))
+        guard let place = name == firstName ? 0 : places[name] else {
+            var bytes: [UInt8] = []
+            if works.isEmpty {
+                firstName = name
+                bytes.reserveCapacity(min(mutation.count * statementCount, SimpleBatch.reservedByteLimit))
+            } else {
+                places[name] = works.count
+            }
+            bytes.append(contentsOf: mutation)
+            works.append(PartitionWork(table: table, key: buffers.key.array(), token: token, mutation: bytes))
             return true
         }
         return works[place].mutation?.joinRow(mutation, keyByteCount: buffers.key.count) ?? false
@@ -68,10 +77,16 @@ extension ShardExecutor {
         var batch = SimpleBatch(statementCount: request.statementCount)
         var cursor: BatchCursor = request.statements(version: version)
         let bytes = unsafe RawSpan(_unsafeBytes: body)
+        var last: (id: StatementID, statement: FastStatement)?
         while let entry = cursor.next(in: bytes) {
-            guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)),
-                let statement = fastStatement(id), !statement.isRead, context.login?.permits(statement.prepared) ?? true
-            else { return nil }
+            guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)) else { return nil }
+            if last?.id != id {
+                guard let next = fastStatement(id), !next.isRead, context.login?.permits(next.prepared) ?? true else {
+                    return nil
+                }
+                last = (id, next)
+            }
+            guard let statement = last?.statement else { return nil }
             part.body = UnsafeRawBufferPointer(rebasing: body[entry.valuesOffset..<cursor.offset])
             (part.parameters.valuesOffset, part.parameters.valueCount) = (0, entry.valueCount)
             if isGuarded, mayViolateGuardrails(statement, part, context.login) { return nil }
