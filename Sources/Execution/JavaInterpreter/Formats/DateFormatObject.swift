@@ -5,6 +5,11 @@ final class DateFormatObject: JavaObject {
     private enum Item {
         case literal(UInt16)
         case field(Unicode.Scalar, width: Int)
+
+        var isNumeric: Bool {
+            guard case .field(let letter, let width) = self else { return false }
+            return !letter.isAny(of: "XZ") && DateFormatObject.names(letter, width: width) == nil
+        }
     }
 
     static let constructors: [Native] = [
@@ -131,15 +136,18 @@ final class DateFormatObject: JavaObject {
                 if letter == "y", width <= 2 { throw Unsupported("Parsing a two-digit year") }
                 while text.scalar(index).isAny(of: " \t") { index += 1 }
                 var length: Int = .max
-                if position + 1 < items.count, case .field = items[position + 1] { length = width }
+                if position + 1 < items.count, items[position + 1].isNumeric { length = width }
                 guard let value = read(letter, width: width, maximumLength: length, text, &index) else { return nil }
+                if letter == "D" { fields["d"] = nil } else if letter == "d" { fields["D"] = nil }
                 fields[letter == "X" ? "Z" : letter] = value
             }
         }
         func value(_ letter: Unicode.Scalar) -> Int { fields[letter] ?? 0 }
-        let month: Int = value("M") + 11
+        let month: Int = (fields["D"] == nil ? value("M") : 1) + 11
         let first = CivilDate(year: value("y") - 1 + month / 12, month: month % 12 + 1, day: 1)
-        let days: Int = first.daysSinceEpoch - 1 + (fields["d"] ?? fields["D"] ?? 1)
+        // A weekday without a day is the first such day of the month. Day 0 is a Thursday.
+        let firstWeekday: Int? = (fields["E"] ?? fields["u"]).map { (($0 - 4 - first.daysSinceEpoch) % 7 + 7) % 7 + 1 }
+        let days: Int = first.daysSinceEpoch - 1 + (fields["d"] ?? fields["D"] ?? firstWeekday ?? 1)
         let clockHour: Int = value("h") == 12 ? 0 : value("h")
         let hours: Int = days * 24 + (fields["H"] ?? clockHour + 12 * value("a"))
         let minutes: Int = hours * 60 + value("m") - value("Z")
@@ -152,6 +160,12 @@ final class DateFormatObject: JavaObject {
         if letter == "X", text.scalar(index) == "Z" {
             index += 1
             return 0
+        }
+        if letter == "Z", case let name = Text(text[index...].prefix(3)).caseFolded.string,
+            name == "gmt" || name == "utc"
+        {
+            index += 3
+            guard name == "gmt", text.scalar(index).isAny(of: "+-") else { return 0 }
         }
         if letter.isAny(of: "XZ") { return DateFormatObject.offset(text, &index) }
         guard let names = DateFormatObject.names(letter, width: width) else {
@@ -167,11 +181,12 @@ final class DateFormatObject: JavaObject {
         return nil
     }
 
-    /// Reads `+h`, `+hhmm` or `+hh:mm` as minutes.
+    /// Reads `+h`, `+hmm`, `+hhmm` or `+hh:mm` as minutes.
     private static func offset(_ text: Text, _ index: inout Int) -> Int? {
         let sign: Unicode.Scalar = text.scalar(index)
         index += 1
-        guard sign.isAny(of: "+-"), let hours = text.number(at: &index, maximumLength: 2), hours < 24 else {
+        let hourLength: Int = text.dropFirst(index).prefix(4).prefix { $0.scalar.isDigit }.count == 3 ? 1 : 2
+        guard sign.isAny(of: "+-"), let hours = text.number(at: &index, maximumLength: hourLength), hours < 24 else {
             return nil
         }
         if text.scalar(index) == ":" { index += 1 }

@@ -37,6 +37,8 @@ final class PatternObject: JavaObject {
         try machine.spend(10 + registerCount)
         var registers = [Int](repeating: -1, count: registerCount)
         for first in stride(from: start, through: isWhole ? start : text.count, by: 1) {
+            // The search does not step into a surrogate pair.
+            if first > start, text.codePoint(at: first - 1) > 0xFFFF { continue }
             guard try run(text, at: first, isWhole: isWhole, &registers, on: machine) else { continue }
             return groupRegisters.map {
                 registers[$0] >= 0 && registers[$0] <= registers[$0 + 1] ? registers[$0]..<registers[$0 + 1] : nil
@@ -68,7 +70,7 @@ final class PatternObject: JavaObject {
                 trail.append((~register, registers[register]))
                 registers[register] = position
             case .jumpIfEmpty(let register, let target): if registers[register] == position { distance = target }
-            case .anchor(let kind): if !PatternObject.holds(kind, text, position) { distance = nil }
+            case .anchor(let kind): if try !PatternObject.holds(kind, text, position, on: machine) { distance = nil }
             }
             counter = distance.map { counter + $0 } ?? -1
             while counter < 0 {
@@ -79,8 +81,9 @@ final class PatternObject: JavaObject {
         return true
     }
 
-    private static func holds(_ anchor: Unicode.Scalar, _ text: Text, _ position: Int) -> Bool {
-        func isWord(_ scalar: Unicode.Scalar) -> Bool { scalar == "_" || scalar.isDigit || scalar.isLetter }
+    private static func holds(_ anchor: Unicode.Scalar, _ text: Text, _ position: Int, on machine: Machine) throws
+        -> Bool
+    {
         switch anchor {
         case "^": return position == 0
         case "z": return position == text.count
@@ -88,8 +91,23 @@ final class PatternObject: JavaObject {
             if position == text.count { return true }
             if text.has([13, 10], at: text.count - 2) { return position == text.count - 2 }
             return position == text.count - 1 && !CharacterClass.dot.contains(Int(text[position]))
-        default: return (isWord(text.scalar(position - 1)) != isWord(text.scalar(position))) == (anchor == "b")
+        default:
+            return try (isWord(text, position - 1, on: machine) != isWord(text, position, on: machine))
+                == (anchor == "b")
         }
+    }
+
+    /// Whether the character at an index is part of a word. A combining mark belongs to the character before it.
+    private static func isWord(_ text: Text, _ index: Int, on machine: Machine) throws -> Bool {
+        guard text.indices.contains(index), text.scalar(index) != "_" else { return text.scalar(index) == "_" }
+        for base in (0...index).reversed() {
+            let start: Int = base > 0 && text.codePoint(at: base - 1) > 0xFFFF ? base - 1 : base
+            guard let scalar = Unicode.Scalar(UInt32(text.codePoint(at: start))) else { return false }
+            let category: Unicode.GeneralCategory = scalar.properties.generalCategory
+            guard category == .nonspacingMark else { return category == .decimalNumber || scalar.isLetter }
+            try machine.spend(4)
+        }
+        return false
     }
 }
 

@@ -41,13 +41,18 @@ enum CollectionMethods {
             try call.elements(0).allSatisfy { try call.collection().contains($0, on: call.machine) }.value
         },
         Native("boolean remove(Object)") { call in
+            if let view = try call.collection() as? MapView, view.part == .keys, view.map.isModifiable {
+                return (try view.map.remove(call[0], on: call.machine) != nil).value
+            }
             if let set = try call.collection() as? MapObject {
                 return (try set.remove(call[0], on: call.machine) != nil).value
             }
             return try remove(call, onlyFirst: true) { try call.machine.areEqual(call[0], $0) }
         },
         Native("boolean retainAll|removeAll(Collection<?>)") { call in
-            let other: CollectionObject = try call.collection(0)
+            var other: CollectionObject = try call.collection(0)
+            // It may be a sublist of the receiver, which the first removal would invalidate.
+            if other.type == .list { other = ListObject(.list, try call.elements(0)) }
             return try remove(call, onlyFirst: false) {
                 try other.contains($0, on: call.machine) == call.variant.isTrue
             }
