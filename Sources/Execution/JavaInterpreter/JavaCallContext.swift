@@ -1,10 +1,11 @@
 /// All that a call learns from outside, besides its arguments.
 package struct JavaCallContext: Sendable {
     let nowMilliseconds: Int64
-    let randomSeed: UInt64
+    /// As wide as a UUID, so that random UUIDs collide no more often than in Java.
+    let randomSeed: UInt128
     let limits: JavaLimits
 
-    package init(nowMilliseconds: Int64 = 0, randomSeed: UInt64 = 0, limits: JavaLimits = JavaLimits()) {
+    package init(nowMilliseconds: Int64 = 0, randomSeed: UInt128 = 0, limits: JavaLimits = JavaLimits()) {
         self.nowMilliseconds = nowMilliseconds
         self.randomSeed = randomSeed
         self.limits = limits
@@ -20,6 +21,8 @@ package struct JavaLimits: Sendable {
     /// The height of an expression tree, which a chain such as `a + b + c` adds to.
     static let expressionDepth: Int = 200
     static let variableCount: Int = 512
+    /// The steps of compiling a new body.
+    package static let compilationStepCount: Int = 20_000_000
     /// The nesting of collections that are compared, hashed or printed.
     static let valueDepth: Int = 48
 

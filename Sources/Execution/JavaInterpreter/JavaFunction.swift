@@ -8,19 +8,27 @@ package final class JavaFunction: Sendable {
     package let readsClock: Bool
     /// Whether a call needs `JavaCallContext.randomSeed`.
     package let usesRandomness: Bool
+    /// The estimated work of compiling it.
+    package let compilationStepCount: Int
     let signature: FunctionSignature
     let slotCount: Int
     private let body: Action
 
-    /// - Parameter userTypes: all of the keyspace, because a body can name them in strings.
+    /// - Parameters:
+    ///   - userTypes: all of the keyspace, because a body can name them in strings.
+    ///   - stepLimit: the work of compiling above which the body is refused.
     package init(
         body: String, parameterNames: [String], parameterTypes: [CQLType], returnType: CQLType,
-        calledOnNullInput: Bool, keyspace: String, userTypes: [UserDefinedType]
+        calledOnNullInput: Bool, keyspace: String, userTypes: [UserDefinedType],
+        stepLimit: Int = JavaLimits.compilationStepCount
     ) throws(JavaCompileError) {
         let signature = FunctionSignature(
             parameterNames: parameterNames, parameterTypes: parameterTypes, returnType: returnType,
             calledOnNullInput: calledOnNullInput, keyspace: keyspace, userTypes: userTypes)
-        let scope = Scope()
+        let scope: Scope = Scope(stepLimit: stepLimit)
+        // Lexing and parsing take linear time.
+        scope.charge(40 * body.utf16.count)
+        for codec in signature.parameters + [signature.result] { scope.charge(10 * codec.nodeCount) }
         do {
             for (name, codec) in zip(parameterNames, signature.parameters) {
                 guard Lexer.isIdentifier(name) else {
@@ -30,10 +38,12 @@ package final class JavaFunction: Sendable {
             }
             self.body = try StatementCompiler(scope: scope, returnType: signature.result.javaType)
                 .body(Parser(body).body())
+            try scope.checkSteps()
         } catch {
             throw error as? JavaCompileError ?? scope.error("\(error)")
         }
         self.signature = signature
+        self.compilationStepCount = scope.stepCount
         self.slotCount = scope.slotCount
         self.readsClock = scope.readsClock
         self.usesRandomness = scope.usesRandomness

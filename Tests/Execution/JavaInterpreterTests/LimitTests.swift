@@ -51,6 +51,30 @@ import Testing
         #expect([outcome(longest), outcome(longest + " ")] == ["null", "refused"])
     }
 
+    private static let blanks: String = (0..<500).map { "int v\($0);" }.joined()
+    private static let nested: [String] = ["Long", "String"].map {
+        String(repeating: "List<", count: 50) + $0 + String(repeating: ">", count: 50)
+    }
+
+    @Test(arguments: [
+        (blanks, "z=z&&z;"), ("\(nested[0]) a = null; \(nested[1]) b = null; Object o;", "o=z?a:b;"),
+        ("final String s = \"\(String(repeating: "a", count: 20_000))\";", "z=s==s;"),
+    ])
+    func theWorkOfCompilingIsLimited(declarations: String, statement: String) throws {
+        func body(_ count: Int) -> String {
+            "boolean z = true; \(declarations) \(String(repeating: statement, count: count)) return null;"
+        }
+        #expect(outcome(body(2)) == "null")
+        let error = try #require(throws: JavaCompileError.self) { try function(body(3_000)) }
+        #expect(error.message.contains("steps to compile"))
+    }
+
+    @Test func aLongOrdinaryBodyCompiles() {
+        let line: String = #"if (m.containsKey("a") && i < 9) b.append(m.get("a").get(i++));"#
+        let start: String = "var m = new HashMap<String, List<Long>>(); var b = new StringBuilder(); int i = 0;"
+        #expect(outcome(start + String(repeating: line, count: 1_000) + "return null;") == "null")
+    }
+
     @Test func theDeepestBodiesFitIntoASmallStack() {
         var (attributes, thread) = (pthread_attr_t(), pthread_t())
         var result: UnsafeMutableRawPointer?

@@ -79,6 +79,8 @@ import Testing
         #expect(outcome(clock, context: JavaCallContext(nowMilliseconds: 77)) == "77")
         #expect(outcome(dice) == outcome(dice))
         #expect(outcome(dice) != outcome(dice, context: JavaCallContext(randomSeed: 1)))
+        let identifier: String = "return UUID.randomUUID().toString();"
+        #expect(outcome(identifier) != outcome(identifier, context: JavaCallContext(randomSeed: 1 << 64)))
     }
 
     @Test func anAggregationKeepsItsStateAndDropsItsGarbage() throws {

@@ -18,6 +18,7 @@ extension ExpressionCompiler {
         default: return outcomes(try compile(expression))
         }
         scope.flow = result.whenTrue.merged(with: result.whenFalse)
+        try charge(for: result.operand)
         return result
     }
 

@@ -62,6 +62,8 @@ extension ExpressionCompiler {
         -> Overload
     {
         let types: [JavaType] = arguments.map { $0.type }
+        scope.charge(methods.count * types.reduce(100 + type.comparisonStepCount) { $0 + $1.comparisonStepCount })
+        try scope.checkSteps()
         let applicable: [Overload] = Overload.applicable(methods, on: type, to: types)
         guard let best = applicable.first(where: { applicable.allSatisfy($0.isAsSpecific) }) else {
             let reason: String = applicable.isEmpty ? "is undefined, or is not supported" : "is ambiguous"

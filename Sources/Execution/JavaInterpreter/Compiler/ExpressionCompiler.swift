@@ -26,8 +26,16 @@ final class ExpressionCompiler {
         case .call(let name): result = try call(name, expression.operands)
         default: result = try combine(expression.kind, compile(all: expression.operands[...]))
         }
+        try charge(for: result)
         scope.position = outer
         return result
+    }
+
+    /// Counts an operand, and what the enclosing code will do with its type and its constant.
+    @inline(never)
+    func charge(for operand: Operand) throws {
+        scope.charge(operand.type.comparisonStepCount + operand.terms.count + (operand.text?.count ?? 0) / 4)
+        try scope.visit()
     }
 
     func compile(all expressions: ArraySlice<Expression>) throws -> [Operand] {
@@ -199,6 +207,7 @@ final class ExpressionCompiler {
             throw scope.error("The left-hand side of an assignment must be a variable")
         }
         guard let variable = scope.variable(name) else { throw scope.error("\(name) cannot be resolved to a variable") }
+        scope.charge(variable.type.comparisonStepCount)
         let slot: Int = variable.slot
         let value: Code = try newValue(
             expression, operation, old: operation == nil ? .slot(slot, variable.type) : read(name)

@@ -47,6 +47,34 @@ final class Scope {
     let machine: Machine = Machine(slotCount: 0, context: JavaCallContext(), signature: nil)
     private var declarationCount: Int = 0
     private var internedSlots: [Text: Int] = [:]
+    private let stepLimit: Int
+    private var chargedStepCount: Int = 0
+    /// The size of the largest flow so far.
+    private var peakFlowCount: Int = 0
+
+    init(stepLimit: Int) {
+        self.stepLimit = stepLimit
+    }
+
+    /// The estimated work so far, in the steps of `JavaLimits`.
+    var stepCount: Int { chargedStepCount + machine.stepCount }
+
+    /// Counts work. It is checked at the next statement or expression.
+    func charge(_ count: Int) { chargedStepCount += count }
+
+    /// Counts statements, expressions or jumps. Each can look up a variable and merge flows.
+    func visit(count: Int = 1) throws {
+        peakFlowCount = max(peakFlowCount, flow.possiblyUnassigned.count + flow.possiblyAssignedFinals.count)
+        charge(count * (20 + variables.count / 2 + 4 * peakFlowCount))
+        try checkSteps()
+    }
+
+    @inline(never)
+    func checkSteps() throws {
+        guard stepCount <= stepLimit else {
+            throw error("The body takes more than \(stepLimit) steps to compile; simplify or split it")
+        }
+    }
 
     @inline(never)
     func error(_ message: String) -> JavaCompileError { position.error(message) }

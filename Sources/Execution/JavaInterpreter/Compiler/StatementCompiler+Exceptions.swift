@@ -33,6 +33,7 @@ extension StatementCompiler {
         )
         (scope.flow, isReachable) = (entry, true)
         let cleanup: Action = try compile(finally)
+        try scope.visit(count: crossing.count)
         for index in crossing {
             jumps[index].flow.possiblyUnassigned.formIntersection(scope.flow.possiblyUnassigned)
             jumps[index].flow.possiblyAssignedFinals.formUnion(scope.flow.possiblyAssignedFinals)
@@ -62,6 +63,7 @@ extension StatementCompiler {
         for clause in catches {
             scope.position = clause.body.position
             let types: [JavaClass] = try clause.types.map(exceptionClass)
+            scope.charge(4 * types.count * thrown.count)
             for type in types {
                 let isPossible: Bool =
                     !type.isChecked || JavaClass.exception.descends(from: type)

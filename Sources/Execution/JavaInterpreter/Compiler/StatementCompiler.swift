@@ -60,6 +60,7 @@ final class StatementCompiler {
     func compile(_ statement: Statement) throws -> Action {
         scope.position = statement.position
         guard isReachable else { throw scope.error("Unreachable code") }
+        try scope.visit()
         var variableCount: Int = scope.variables.count
         defer { scope.close(keeping: variableCount) }
         let stepCount: Int = statement.stepCount
@@ -108,6 +109,7 @@ final class StatementCompiler {
 
     /// Merges the paths of the jumps that arrive at the current point.
     func land(_ completion: Completion) {
+        scope.charge(4 * jumps.count)
         for jump in jumps where jump.completion == completion { merge(jump.flow) }
         jumps.removeAll { $0.completion == completion }
     }

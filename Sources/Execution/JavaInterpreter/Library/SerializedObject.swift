@@ -7,10 +7,11 @@ final class SerializedObject: JavaObject {
         Native("new(long, long)") {
             try $0.new(SerializedObject(.uuid, ValueCodec.bytes($0[0], .long) + ValueCodec.bytes($0[1], .long)))
         },
-        Native("static Self randomUUID()", .usesRandomness) {
-            try $0.new(
-                SerializedObject(
-                    .uuid, UUID.version4(high: $0.machine.random.next(), low: $0.machine.random.next()).bytes))
+        Native("static Self randomUUID()", .usesRandomness) { call in
+            // The generator has only the low half of the seed.
+            let high: UInt64 = call.machine.random.next() ^ UInt64(call.machine.context.randomSeed >> 64)
+            return try call.new(
+                SerializedObject(.uuid, UUID.version4(high: high, low: call.machine.random.next()).bytes))
         },
         Native("static Self nameUUIDFromBytes(byte[])") { call in
             try call.spend(100 + call.array(0).count)

@@ -27,14 +27,14 @@ final class Machine {
         self.slots = [Value](repeating: .null, count: slotCount)
         self.context = context
         self.signature = signature
-        self.random = SplitMix64(state: context.randomSeed)
+        self.random = SplitMix64(state: UInt64(truncatingIfNeeded: context.randomSeed))
         self.remainingStepCount = context.limits.stepCount
     }
 
     /// Prepares another call with the same heap.
     func restart(_ context: JavaCallContext) {
         self.context = context
-        random = SplitMix64(state: context.randomSeed)
+        random = SplitMix64(state: UInt64(truncatingIfNeeded: context.randomSeed))
         remainingStepCount = context.limits.stepCount
     }
 

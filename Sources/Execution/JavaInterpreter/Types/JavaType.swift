@@ -55,6 +55,19 @@ enum JavaType: Equatable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// The most steps that comparing or joining it with another type takes: each level compares those below it again.
+    var comparisonStepCount: Int {
+        let levelCount: Int = depth
+        return size * (8 + levelCount * levelCount)
+    }
+
+    private var depth: Int {
+        switch self {
+        case .array(let inner), .wildcard(let inner), .inferred(let inner): 1 + inner.depth
+        default: arguments.reduce(1) { max($0, 1 + $1.depth) }
+        }
+    }
+
     var erased: JavaType {
         switch self {
         case .instance(let type, _): .instance(type, [])

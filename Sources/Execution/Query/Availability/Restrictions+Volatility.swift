@@ -10,17 +10,61 @@ extension Restrictions {
         }
         return expressions.contains(where: \.isVolatile)
     }
+
+    /// Whether evaluating it twice may name other partitions or rows.
+    var hasVolatileKeys: Bool {
+        var isVolatile: Bool = false
+        _ = mappingKeys { value in
+            if value.isVolatile { isVolatile = true }
+            return value
+        }
+        return isVolatile
+    }
+
+    /// Replaces each expression that restricts a column of the primary key.
+    func mappingKeys(_ change: (Expression) throws -> Expression) rethrows -> Restrictions {
+        var copy: Restrictions = self
+        copy.partitionKey = try partitionKey.map { try $0.mapping(change) }
+        copy.clustering = try clustering.map { try $0.mapping(change) }
+        if let tail = clusteringTuples { copy.clusteringTuples?.parts = try tail.parts.map { try $0.mapping(change) } }
+        if let lower = clusteringRange?.lower { copy.clusteringRange?.lower?.values = try lower.values.map(change) }
+        if let upper = clusteringRange?.upper { copy.clusteringRange?.upper?.values = try upper.values.map(change) }
+        return copy
+    }
+}
+
+extension KeyRestriction {
+    fileprivate func mapping(_ change: (Expression) throws -> Expression) rethrows -> KeyRestriction {
+        switch self {
+        case .equal(let value): .equal(try change(value))
+        case .isIn(.expressions(let values)): .isIn(.expressions(try values.map(change)))
+        case .isIn(.list(let value, let element)): .isIn(.list(try change(value), element: element))
+        }
+    }
+}
+
+extension ClusteringPart {
+    fileprivate func mapping(_ change: (Expression) throws -> Expression) rethrows -> ClusteringPart {
+        switch self {
+        case .column(let restriction): return .column(try restriction.mapping(change))
+        case .tuples(var tuples):
+            tuples.choices = try tuples.choices.map { try $0.map(change) }
+            tuples.list = try tuples.list.map(change)
+            return .tuples(tuples)
+        }
+    }
 }
 
 extension Expression {
-    /// The functions that read the clock or draw random numbers are those without arguments.
+    /// The native functions that read the clock or draw random numbers are those without arguments.
     var isVolatile: Bool {
         switch self {
         case .constant, .marker: false
         case .list(let parts, _), .set(let parts, _, _), .tuple(let parts), .vector(let parts, _):
             parts.contains(where: \.isVolatile)
         case .map(let entries, _, _): entries.contains { $0.key.isVolatile || $0.value.isVolatile }
-        case .call(_, let arguments): arguments.isEmpty || arguments.contains(where: \.isVolatile)
+        case .call(let function, let arguments):
+            function.user?.isVolatile == true || arguments.isEmpty || arguments.contains(where: \.isVolatile)
         case .documentField(let document, _): document.isVolatile
         }
     }

@@ -14,6 +14,8 @@ final class RowGroup {
     private var functionValue: [UInt8]?
     /// The outputs with the values of the group's first row; empty as long as there is none.
     private var first: [CompiledSelector] = []
+    /// Nil while its user-defined aggregates are small.
+    private var share: AggregateMemory.Share?
 
     init(_ plan: SelectPlan, _ bindings: Bindings) {
         self.plan = plan
@@ -24,6 +26,7 @@ final class RowGroup {
         states = plan.aggregates.map { $0.function.makeState(bindings) }
         isOpen = false
         first = []
+        share = nil
     }
 
     /// Whether a row with this key belongs to another group than the one before it; it begins one then.
@@ -59,6 +62,7 @@ final class RowGroup {
                 }
             }
         }
+        var (memory, heldByteCount): (AggregateMemory?, Int) = (nil, 0)
         for (index, use) in plan.aggregates.enumerated() {
             guard let argument = use.argument else {
                 try states[index].add(nil)
@@ -68,9 +72,16 @@ final class RowGroup {
                 // A count keeps nothing, and a small value is not worth the cast.
                 let isCounted: Bool = value.count > 1_024 && !(states[index] is CountState)
                 try states[index].add(isCounted ? budget.keep(value) : value)
-                if plan.callsUserFunctions, let state = states[index] as? UserAggregateState { try budget.add(state) }
+                if plan.callsUserFunctions, let state = states[index] as? UserAggregateState {
+                    let byteCount: Int = state.heldByteCount
+                    try budget.add(stateByteCount: byteCount)
+                    (memory, heldByteCount) = (state.memory, heldByteCount + byteCount)
+                }
             }
         }
+        guard let memory else { return }
+        share = heldByteCount > AggregateMemory.exemptByteCount ? share ?? AggregateMemory.Share(of: memory) : nil
+        try share?.resize(to: heldByteCount)
     }
 
     /// Adds rows to a group that is open, and whose aggregates are all `count(*)`.

@@ -79,9 +79,9 @@ final class ShardWriter: @unchecked Sendable {
             if case .equal(.documentField(let document, let field))? = plan.restrictions.partitionKey.first {
                 bindings.document = try field.parse(document, bindings)
             }
-            let step = ModificationExecution(plan: plan, bindings: bindings, times: times)
+            let step = ModificationExecution(plan: try plan.withStableKeys(bindings), bindings: bindings, times: times)
             bound(step)
-            let keys: [[UInt8]] = try plan.restrictions.partitionKeys(plan.table, bindings)
+            let keys: [[UInt8]] = try step.plan.restrictions.partitionKeys(plan.table, bindings)
             // With an empty IN there would be no partition in which to evaluate the condition.
             if keys.count != 1, plan.condition.isPresent {
                 throw CQLError.invalid(

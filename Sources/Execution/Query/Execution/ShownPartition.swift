@@ -73,7 +73,7 @@ struct ShownPartition {
             let isHidden: Bool =
                 column.kind == .static ? !statics.contains { $0 === column } : column.kind == .regular && !showsRegulars
             let value: [UInt8]? = isHidden ? nil : try position.array(column)
-            values.append(work.showsMasks ? try column.masked(value, work.steps.first?.bindings) : value)
+            values.append(work.showsMasks ? try column.masked(value, work.steps[0].bindings) : value)
         }
         return values
     }

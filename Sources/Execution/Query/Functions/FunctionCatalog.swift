@@ -8,6 +8,8 @@ import Environment
 /// keyspace changes. Prepared statements and masks compare identities to see whether they are outdated.
 package struct FunctionCatalog: Sendable {
     private let isEnabled: Bool
+    /// Later catalogs inherit it.
+    let aggregateMemory: AggregateMemory = AggregateMemory()
     private var byName: [QualifiedName: [UserFunction]] = [:]
 
     /// An empty catalog.
@@ -17,7 +19,8 @@ package struct FunctionCatalog: Sendable {
 
     /// The catalog of the next schema.
     func following(_ schema: Schema) -> FunctionCatalog {
-        var next: FunctionCatalog = FunctionCatalog(isEnabled: isEnabled)
+        var next: FunctionCatalog = self
+        next.byName = [:]
         for keyspace in schema.keyspaces.values {
             for definition in keyspace.sortedFunctions {
                 let used: [UserFunction] = definition.dependencies.compactMap { next.function($0, in: keyspace.name) }

@@ -24,6 +24,7 @@ final class FunctionResolver: Sendable {
 
     init(_ catalog: FunctionCatalog) { self.catalog = catalog }
 
+    var aggregateMemory: AggregateMemory { catalog.aggregateMemory }
     var uses: FunctionUses { recorded.withLock { $0 } }
 
     /// - Parameter keyspace: that of the statement's table, for a name without one.

@@ -43,8 +43,8 @@ extension MaskingFunctions {
 
 extension CompiledColumn {
     /// A value as those see it who see masks.
-    func masked(_ value: [UInt8]?, _ bindings: Bindings?) throws(CQLError) -> [UInt8]? {
+    func masked(_ value: [UInt8]?, _ bindings: Bindings) throws(CQLError) -> [UInt8]? {
         guard let mask else { return value }
-        return try mask.call([value], bindings ?? Bindings(values: [], nowMicroseconds: 0, timeUUIDs: nil))
+        return try mask.call([value], bindings)
     }
 }

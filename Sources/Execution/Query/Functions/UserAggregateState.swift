@@ -5,28 +5,34 @@ import Primitives
 
 /// The state of a user-defined aggregate over one group. Its result is the input of the final function.
 final class UserAggregateState: AggregateState {
+    let memory: AggregateMemory
     private let stateFunction: UserFunction
     private let aggregation: JavaAggregation
     private let bindings: Bindings
 
-    private init(_ stateFunction: UserFunction, _ aggregation: JavaAggregation, _ bindings: Bindings) {
+    private init(
+        _ stateFunction: UserFunction, _ aggregation: JavaAggregation, _ bindings: Bindings, _ memory: AggregateMemory
+    ) {
+        self.memory = memory
         self.stateFunction = stateFunction
         self.aggregation = aggregation
         self.bindings = bindings
     }
 
     /// The aggregate without its final function.
-    static func function(of aggregate: UserFunction) throws(CQLError) -> AggregateFunction {
+    static func function(of aggregate: UserFunction, _ memory: AggregateMemory, _ work: WorkMeter) throws(CQLError)
+        -> AggregateFunction
+    {
         guard let definition = aggregate.definition.aggregate, let stateFunction = aggregate.dependencies.first,
             aggregate.dependencies.count == aggregate.definition.dependencies.count
         else { throw .invalid(message: "A function of the aggregate \(aggregate.name) doesn't exist") }
-        let program: JavaFunction = try stateFunction.program()
+        let program: JavaFunction = try stateFunction.program(work)
         return AggregateFunction(
             aggregate.name, returns: definition.stateType,
             forRequest: { bindings in
                 UserAggregateState(
                     stateFunction, JavaAggregation(stateFunction: program, initialState: definition.initialState),
-                    bindings)
+                    bindings, memory)
             })
     }
 

@@ -37,6 +37,9 @@ final class UserFunction: Sendable {
     /// With its keyspace.
     var name: String { "\(keyspace).\(definition.signature.name)" }
 
+    /// Whether the same arguments may give another result. True until the body is compiled.
+    var isVolatile: Bool { compiled.load().map { $0.readsClock || $0.usesRandomness } ?? true }
+
     /// For overload resolution and selectors. Sets and maps in its results are in the order of their Java collections.
     var callable: ScalarFunction {
         ScalarFunction(self) { [self] arguments, bindings throws(CQLError) in try call(arguments, bindings) }
@@ -52,9 +55,20 @@ final class UserFunction: Sendable {
         }
     }
 
-    /// - Throws: if functions are disabled, or the body does not compile.
-    func program() throws(CQLError) -> JavaFunction {
+    /// Refuses a new function whose body does not compile within the limit.
+    func checkBody() throws(CQLError) { _ = try compile(stepLimit: JavaLimits.compilationStepCount) }
+
+    /// The compiled body. The first use is charged for compiling it; if that exceeds the meter, a retry finds it compiled.
+    func program(_ work: WorkMeter) throws(CQLError) -> JavaFunction {
         if let program = compiled.load() { return program }
+        // A stored function stays callable, whichever release accepted it.
+        let program: JavaFunction = try compile(stepLimit: .max)
+        try work.add(min(program.compilationStepCount, JavaLimits.compilationStepCount) * UserFunction.unitsPerStep)
+        return program
+    }
+
+    /// - Throws: if functions are disabled, or the body does not compile.
+    private func compile(stepLimit: Int) throws(CQLError) -> JavaFunction {
         guard isEnabled else { throw UserFunction.disabled }
         guard let scalar = definition.scalar else { throw .invalid(message: "\(name) isn't a scalar function") }
         guard scalar.language == "java" else {
@@ -68,7 +82,7 @@ final class UserFunction: Sendable {
                     body: scalar.body, parameterNames: scalar.argumentNames,
                     parameterTypes: definition.signature.argumentTypes, returnType: definition.returnType,
                     calledOnNullInput: scalar.isCalledOnNullInput, keyspace: keyspace,
-                    userTypes: userTypes.values.sorted { $0.name < $1.name }))
+                    userTypes: userTypes.values.sorted { $0.name < $1.name }, stepLimit: stepLimit))
         } catch { throw .invalid(message: error.description) }
     }
 
@@ -76,10 +90,10 @@ final class UserFunction: Sendable {
     func metered<Value>(
         _ bindings: borrowing Bindings, _ run: (JavaFunction, JavaCallContext, inout Int) throws(JavaFailure) -> Value
     ) throws(CQLError) -> Value {
-        let program: JavaFunction = try program()
+        let program: JavaFunction = try program(bindings.work)
         let context: JavaCallContext = JavaCallContext(
             nowMilliseconds: bindings.nowMicroseconds / 1_000,
-            randomSeed: program.usesRandomness ? bindings.timeUUIDs?.random().low ?? 0 : 0)
+            randomSeed: program.usesRandomness ? try randomSeed(bindings) : 0)
         var stepCount: Int = 0
         let outcome: Result<Value, CQLError>
         do throws(JavaFailure) {
@@ -93,6 +107,11 @@ final class UserFunction: Sendable {
         .functionFailure(
             message: message, keyspace: keyspace, function: definition.signature.name,
             argumentTypes: definition.signature.typeNames)
+    }
+
+    private func randomSeed(_ bindings: borrowing Bindings) throws(CQLError) -> UInt128 {
+        guard let source = bindings.timeUUIDs else { throw failure("Random numbers are not available in a constant") }
+        return source.randomSeed()
     }
 
     private func call(_ arguments: [[UInt8]?], _ bindings: borrowing Bindings) throws(CQLError) -> [UInt8]? {

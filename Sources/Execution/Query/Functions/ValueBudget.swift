@@ -14,8 +14,8 @@ struct ValueBudget {
     }
 
     /// Counts the memory of one of a group's user-defined aggregates.
-    mutating func add(_ state: UserAggregateState) throws(CQLError) {
-        byteCount += state.heldByteCount
+    mutating func add(stateByteCount: Int) throws(CQLError) {
+        byteCount += stateByteCount
         guard byteCount > SelectRun.maximumByteCount else { return }
         throw .invalid(
             message: "The aggregates of the statement need more than \(SelectRun.maximumByteCount) bytes of memory; "

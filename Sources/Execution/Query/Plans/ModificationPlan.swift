@@ -96,6 +96,7 @@ package final class ModificationPlan: Sendable {
     package let namesRows: Bool
     /// What the hot path needs, when the statement is simple enough for it.
     package let fast: FastWrite?
+    private let hasVolatileKeys: Bool
 
     package init(
         kind: Kind, table: CompiledTable, restrictions: Restrictions, changes: [ColumnChange], timestamp: Expression?,
@@ -114,9 +115,32 @@ package final class ModificationPlan: Sendable {
         self.timeToLive = timeToLive
         self.condition = condition
         self.namesRows = namesRows
+        self.hasVolatileKeys = restrictions.hasVolatileKeys
         self.fast = FastWrite(
             kind: kind, table: table, restrictions: restrictions, changes: regularChanges, statics: staticChanges,
             timestamp: timestamp, timeToLive: timeToLive, condition: condition, namesRows: namesRows)
+    }
+
+    private init(_ plan: ModificationPlan, evaluated restrictions: Restrictions) {
+        self.kind = plan.kind
+        self.table = plan.table
+        self.restrictions = restrictions
+        self.staticChanges = plan.staticChanges
+        self.regularChanges = plan.regularChanges
+        self.timestamp = plan.timestamp
+        self.timeToLive = plan.timeToLive
+        self.condition = plan.condition
+        self.namesRows = plan.namesRows
+        self.hasVolatileKeys = false
+        self.fast = nil
+    }
+
+    /// The plan of one execution. A key such as `now()` gets one value, so that the same row is read, checked and written.
+    func withStableKeys(_ bindings: Bindings) throws -> ModificationPlan {
+        guard hasVolatileKeys else { return self }
+        return ModificationPlan(
+            self,
+            evaluated: try restrictions.mappingKeys { $0.isVolatile ? .constant(try $0.evaluate(bindings).bytes) : $0 })
     }
 
     /// Whether rows must be read before they can be written.

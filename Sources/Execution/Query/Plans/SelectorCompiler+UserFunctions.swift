@@ -28,7 +28,9 @@ extension SelectorCompiler {
         if let user = function.user, user.definition.isAggregate {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }
             let tuple: ScalarFunction = .construction(of: .tuple(function.argumentTypes), partCount: parts.count)
-            selector = try aggregate(UserAggregateState.function(of: user), .call(tuple, parts), named: shown).selector
+            let state: AggregateFunction = try UserAggregateState.function(
+                of: user, binder.markers.functions.aggregateMemory, binder.markers.work)
+            selector = try aggregate(state, .call(tuple, parts), named: shown).selector
             if user.dependencies.count > 1 { selector = .call(user.dependencies[1].callable, [selector]) }
         } else if function.user == nil, let native {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }

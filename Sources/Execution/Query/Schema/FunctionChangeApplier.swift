@@ -31,7 +31,8 @@ struct FunctionChangeApplier {
         let function: FunctionDefinition = FunctionDefinition(
             signature: try keyspace.signature(name, statement.arguments.map(\.type)),
             returnType: try keyspace.functionType(statement.returnType, role: "Return type"), kind: .scalar(scalar))
-        _ = try UserFunction(function, in: keyspace, isEnabled: context.areFunctionsEnabled).program()
+        try checkResource(of: function, in: keyspace)
+        try UserFunction(function, in: keyspace, isEnabled: context.areFunctionsEnabled).checkBody()
         guard let existing = keyspace[function: function.signature] else { return try storing(function, in: keyspace) }
         if existing.isAggregate { throw .invalid(message: "Function '\(name)' cannot replace an aggregate") }
         if statement.ifNotExists { return applier.noChange(keyspace.name) }
@@ -56,6 +57,7 @@ struct FunctionChangeApplier {
             ifNotExists: statement.ifNotExists)
         let name: String = statement.aggregate.name
         let function: FunctionDefinition = try aggregate(statement, in: keyspace)
+        try checkResource(of: function, in: keyspace)
         guard let existing = keyspace[function: function.signature] else { return try storing(function, in: keyspace) }
         guard existing.isAggregate else { throw .invalid(message: "Aggregate '\(name)' cannot replace a function") }
         if statement.ifNotExists { return applier.noChange(keyspace.name) }
@@ -164,8 +166,8 @@ struct FunctionChangeApplier {
         return value
     }
 
-    /// Adds or replaces a function, provided that it and its permissions can be read back from the metadata.
-    private func storing(_ function: FunctionDefinition, in keyspace: KeyspaceDefinition) throws(CQLError) -> Outcome {
+    /// Refuses a signature whose permissions cannot be read back from the metadata. That also bounds its parameters.
+    private func checkResource(of function: FunctionDefinition, in keyspace: KeyspaceDefinition) throws(CQLError) {
         let resource: AccessResource = function.signature.resource(in: keyspace.name)
         let limit: Int = FunctionChangeApplier.maximumResourceByteCount
         guard resource.path.utf8.count <= limit, AccessResource(path: resource.path[...]) == resource else {
@@ -173,6 +175,10 @@ struct FunctionChangeApplier {
                 message: "The keyspace, name and argument types of a function must fit in \(limit) bytes, and the "
                     + "names of the types cannot contain '^'")
         }
+    }
+
+    /// Adds or replaces a function, provided that it can be read back from the metadata.
+    private func storing(_ function: FunctionDefinition, in keyspace: KeyspaceDefinition) throws(CQLError) -> Outcome {
         let encoded: [UInt8] = SchemaCodec.encode(function)
         guard (try? SchemaCodec.decodeFunction(encoded.span.bytes, types: keyspace.types)) == function else {
             throw .invalid(

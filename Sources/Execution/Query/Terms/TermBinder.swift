@@ -255,6 +255,9 @@ package struct TermBinder {
             name, among: overloads, others: name.name == "token" ? [.token(of: table)] : [], arguments,
             receiver: receiver)
         if chosen.user?.definition.isAggregate == true { throw TermBinder.misplacedAggregate }
+        // Plans ask whether it is volatile. A disabled function fails only when it is called.
+        _ = try? chosen.user?.program(markers.work)
+        try markers.work.add(0)  // too much work is still an error
         return chosen.user?.normalizing ?? chosen
     }
 

@@ -40,6 +40,8 @@ package final class TimeUUIDSource: Sendable {
         }
     }
 
+    func randomSeed() -> UInt128 { UInt128(entropy.next()) << 64 | UInt128(entropy.next()) }
+
     /// A random identifier, which has nothing to do with time.
     package func random() -> UUID {
         UUID.version4(high: entropy.next(), low: entropy.next())

@@ -121,6 +121,53 @@ import Testing
         #expect(SchemaDifference(from: catalog.schema, to: before).events == [other, updated])
     }
 
+    @Test(arguments: ["c = pick(4)", "c = abs(pick(4))", "c = spread(uuid())"])
+    func aConditionIsCheckedOnTheRowThatIsWritten(key: String) throws {
+        try define("pick(n int)", "return new Random().nextInt(n);")
+        try define("spread(u uuid)", "return u.hashCode() & 3;")
+        for row in 0..<4 { try node.run("INSERT INTO t (k, c, v) VALUES (1, \(row), 5)") }
+        for _ in 0..<20 { try node.run("UPDATE t SET v = 0 WHERE k = 1 AND \(key) IF v = null") }
+        #expect(try node.row("SELECT sum(v) FROM t") == "20")
+    }
+
+    @Test func aConstraintIsCheckedOnTheKeyThatIsWritten() throws {
+        try define("pick(n int)", "return new Random().nextInt(n);")
+        try node.run("CREATE TABLE u (k int CHECK k < 1 PRIMARY KEY)")
+        for _ in 0..<40 { _ = node.message("INSERT INTO u (k) VALUES (pick(2))") }
+        #expect(try node.rows("SELECT k FROM u") == ["0"])
+    }
+
+    @Test func aRandomFunctionDoesNotRunWithoutASeed() throws {
+        try define("pick()", "return new Random().nextInt();")
+        let function: UserFunction = catalog.functions.overloads(of: QualifiedName(keyspace: "ks", name: "pick"))[0]
+        #expect(throws: CQLError.self) { try Query.Expression.call(function.callable, []).evaluateConstant() }
+    }
+
+    @Test func onlyTheFirstUseIsChargedForCompiling() throws {
+        let function: UserFunction = catalog.functions.overloads(of: QualifiedName(keyspace: "ks", name: "f"))[0]
+        let work: WorkMeter = WorkMeter()
+        for isCharged in [true, false] {
+            _ = try function.program(work)
+            #expect((work.reset() > 0) == isCharged)
+        }
+    }
+
+    @Test func largeAggregatesShareTheMemoryOfTheNode() throws {
+        let others: AggregateMemory.Share = AggregateMemory.Share(of: catalog.functions.aggregateMemory)
+        try define("hold(s int, n int)", "byte[] held = new byte[n]; return 1;")
+        try node.run("CREATE AGGREGATE a(int) SFUNC hold STYPE int")
+        try others.resize(to: AggregateMemory.byteLimit - 3_000_000)
+        let error: CQLError? = #expect(throws: CQLError.self) { try node.run("SELECT a(4000000) FROM t") }
+        #expect(error?.code == 0x1001)
+        for _ in 0..<3 { try node.run("SELECT a(2000000) FROM t") }
+        try node.run("INSERT INTO t (k, c, v) VALUES (2, 1, 2000000)")
+        try node.run("INSERT INTO t (k, c, v) VALUES (2, 2, -1)")
+        #expect(node.message("SELECT a(v) FROM t WHERE k = 2")?.contains("NegativeArraySize") == true)
+        try others.resize(to: AggregateMemory.byteLimit)
+        try node.run("SELECT a(1000) FROM t")
+        try others.resize(to: 0)
+    }
+
     private static let loop = "int n = 0; for (int i = 0; i < 40000; i++) n ^= i; return x;"
 
     @Test(arguments: ["slow(c) FROM t", "a() FROM t", "c FROM t WHERE v < slow(9) ALLOW FILTERING"])
