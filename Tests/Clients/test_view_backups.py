@@ -70,6 +70,19 @@ def test_the_snapshot_of_a_view_can_be_dumped_and_is_not_imported(node, session)
     wait_for_values(session, "w", {"saved"})
 
 
+def test_an_imported_row_appears_in_a_view_that_still_has_its_tombstone(node, session):
+    keyspace, nodetool = session.keyspace, ("nodetool", "-p", node.admin_port)
+    session.execute("ALTER TABLE t WITH tombstone_gc = {'mode': 'immediate'}")
+    run(*nodetool, "snapshot", "-t", "undeleted", keyspace)
+    session.execute("DELETE FROM t WHERE p = 1")
+    time.sleep(2)  # tombstones are dated in seconds
+    for command in ("flush", "compact", "checkviews"):
+        run(*nodetool, command, keyspace)
+    run(*nodetool, "import", next(node.folder.glob(f"**/snapshots/undeleted/{keyspace}.t-*")))
+    wait_for_values(session, "t", {"saved"})
+    wait_for_values(session, "w", {"saved"})
+
+
 def test_a_restore_creates_and_builds_the_views_of_its_tables(node, session):
     keyspace, url = session.keyspace, f"file://{node.folder}/backups"
     with pytest.raises(InvalidRequest, match="is a materialized view"):

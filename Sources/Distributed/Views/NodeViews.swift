@@ -50,7 +50,13 @@ package final class NodeViews: @unchecked Sendable {
     package func start(_ schema: Schema) async throws {
         checker.register()
         for (index, writer) in writers.enumerated() {
-            try await node.replica.run(on: index) { _ in writer.start(schema) }
+            try await node.replica.run(on: index) { [requests] replica in
+                writer.start(schema)
+                // A hint can arrive after the check that followed its outage, and the update that undoes it can be lost.
+                replica.onHintApplied = { [weak writer] table in
+                    if writer?.projections.isEmpty == false { requests.add(table, "hints were delivered") }
+                }
+            }
         }
     }
 
@@ -89,6 +95,9 @@ package final class NodeViews: @unchecked Sendable {
 
     /// Takes the tables that have corrupt or missing SSTables now.
     package func noteCorrupt(tables: [UUID]) { requests.noteCorrupt(tables) }
+
+    /// Has a table's views checked: they may still have tombstones for imported rows which the table has purged.
+    package func noteImport(into table: UUID) { requests.add(table, "rows were imported") }
 
     /// Ordered by keyspace and name.
     package func statuses() async -> [ViewStatus] {

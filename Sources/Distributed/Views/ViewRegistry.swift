@@ -17,8 +17,10 @@ final class ViewRegistry: @unchecked Sendable {
         var checks: CheckSchedule
         /// The truncation stamps of the base table and the view, as last seen.
         var truncations: [Int64]?
+        let oversizedKeys: OversizedKeyWarning
 
-        init(_ projection: ViewProjection, checks: CheckSchedule) {
+        init(_ projection: ViewProjection, checks: CheckSchedule, log: Logger) {
+            oversizedKeys = OversizedKeyWarning(log)
             self.projection = projection
             self.checks = checks
             build = BuildProgress(projection.view)
@@ -59,7 +61,7 @@ final class ViewRegistry: @unchecked Sendable {
         let before: [Entry] = entries
         entries = ViewProjection.all(in: next.schema).map { projection in
             guard let entry = before.first(where: { $0.build.belongs(to: projection.view) }) else {
-                return Entry(projection, checks: CheckSchedule(generation: node.parts.generation, at: now))
+                return Entry(projection, checks: CheckSchedule(generation: node.parts.generation, at: now), log: log)
             }
             entry.projection = projection
             return entry

@@ -63,6 +63,8 @@ public final class ReplicaShard: @unchecked Sendable {
     package var repairWatermark: (@Sendable (UUID, Token) -> Int64)?
     /// Set at start.
     package var views: (any ViewMaintenance)?
+    /// Told the table of each hint once it has been applied or found to be shadowed. Set at start.
+    package var onHintApplied: ((UUID) -> Void)?
     /// Wakes the writes that wait for a schema.
     private let schema = AppliedEpoch()
     private let durability = DurabilityQueue()
@@ -192,14 +194,19 @@ public final class ReplicaShard: @unchecked Sendable {
         if ticket.origin == .hint || ticket.origin == .batchLog && ticket.schemaEpoch != nil {
             let rest: [UInt8]? = await unshadowedPart(of: mutation, in: table)
             try admission.check(mutation.span.bytes, table, ticket)
-            guard let rest else { return }
+            guard let rest else { return noteApplied(ticket, to: id) }
             mutation = rest
         }
         let position: LogPosition = try await applyWithPatience(mutation, to: table, ticket)
+        noteApplied(ticket, to: id)
         trace?.addWrite(to: table)
         do throws(StorageError) {
             try await waitUntilDurable(position)
         } catch { throw .storage(error) }
+    }
+
+    private func noteApplied(_ ticket: WriteTicket, to table: UUID) {
+        if ticket.origin == .hint { onHintApplied?(table) }
     }
 
     /// What is to be stored of a hint or a replayed batch; nil if nothing is.

@@ -9,7 +9,7 @@ package struct BuildProgress: Equatable, Sendable {
     let name: String
     /// Nil once all base rows have been sent.
     var position: ScanPosition? = ScanPosition()
-    /// The placement by which the last page was sent.
+    /// The placement by which the last page was sent; nil again once a check has completed.
     var placementEpoch: UInt64?
     /// Whether some view replicas may lack rows, so that only a check can complete the build.
     var needsCheck: Bool = false

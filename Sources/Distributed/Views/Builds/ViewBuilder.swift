@@ -74,7 +74,7 @@ final class ViewBuilder: @unchecked Sendable {
             try Task.checkCancellation()
             let (writer, projection): (ViewWriter, ViewProjection) = (registry.writers[step.shard], entry.projection)
             let (page, isSent): (LocalPage, Bool) = try await node.replica.run(on: step.shard) { replica in
-                try await ViewBuilder.send(step.command, projection, from: replica, writer)
+                try await ViewBuilder.send(step.command, projection, from: replica, writer, entry.oversizedKeys)
             }
             throttle.charge(page.cost)
             // A small table does not queue behind the builds of large ones.
@@ -92,14 +92,18 @@ final class ViewBuilder: @unchecked Sendable {
 
     /// Returns the page, and whether all its view rows were acknowledged. Called on the shard's loop.
     private static func send(
-        _ command: ReadCommand, _ projection: ViewProjection, from replica: ReplicaShard, _ writer: ViewWriter
+        _ command: ReadCommand, _ projection: ViewProjection, from replica: ReplicaShard, _ writer: ViewWriter,
+        _ oversizedKeys: OversizedKeyWarning
     ) async throws -> (LocalPage, Bool) {
         let base: UUID = projection.base.id
         let ticket: WriteTicket = writer.ticket(for: base)
         let page: LocalPage = try await LocalPage(command, of: base, on: replica)
         var batches: [ViewBatch] = []
         try await page.decode { key, row in
-            guard let update = try projection.project(row, at: key), !update.row.isEmpty else { return }
+            guard let update = try projection.project(row, at: key) else {
+                return try oversizedKeys.noteAbsent(row, at: key, from: projection, now: replica.host.time.wallSeconds)
+            }
+            if update.row.isEmpty { return }
             let mutations: [[UInt8]] = update.mutations(byteLimit: replica.store.log.mutationLimit)
             batches.append(ViewBatch(base: base, baseToken: key.token, ticket: ticket, mutations: mutations))
         }

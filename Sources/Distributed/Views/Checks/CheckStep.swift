@@ -20,6 +20,7 @@ struct CheckStep: Sendable {
     private let throttle: ScanThrottle
     private let scope: ViewScope
     private let content: VisibleContent
+    private let oversizedKeys: OversizedKeyWarning
     private var node: NodeCoordination { registry.node }
 
     private static let duration: Duration = .seconds(5)
@@ -33,6 +34,7 @@ struct CheckStep: Sendable {
         (self.request, self.registry, self.throttle) = (request, registry, throttle)
         scope = try registry.scope(of: request.view, without: request.excluded)
         content = VisibleContent(scope.projection, now: request.nowSeconds)
+        oversizedKeys = try registry.entry(request.view).oversizedKeys
         try requireSameRing()
     }
 
@@ -75,7 +77,12 @@ struct CheckStep: Sendable {
         let page: LocalPage = try await LocalPage(command, of: scope.table(side), on: replica)
         var (sums, suspects): (LeafSums, [Suspect]) = (LeafSums(), [])
         try await page.decode { key, row in
-            guard let digest = try content.digest(of: row, at: key, side) else { return }
+            guard let digest = try content.digest(of: row, at: key, side) else {
+                if side == .base {
+                    try oversizedKeys.noteAbsent(row, at: key, from: scope.projection, now: content.now)
+                }
+                return
+            }
             if let leaves {
                 guard leaves.contains(digest.leaf) else { return }
                 let baseKey: RowKey? = side == .base ? key : try content.baseKey(of: row, at: key)

@@ -79,6 +79,11 @@ struct RowFixer: Sendable {
     private func write(_ update: ViewRow, _ ticket: WriteTicket, on shard: ShardCoordination) async throws {
         let store: ShardStore = shard.replica.store
         for mutation in update.mutations(byteLimit: store.log.mutationLimit) {
+            guard mutation.count <= store.log.mutationLimit else {
+                throw ViewFailure(
+                    "a value and its view key, at token \(update.key.token.value), exceed half of commitlog_segment_size; "
+                        + "raise that setting or shorten the value")
+            }
             let (plan, end): (ReplicaPlan, WriteOutcome) = (try plan(update.key.token, on: shard), WriteOutcome())
             shard.writes.write(
                 mutation.span.bytes, to: store.table(update.table), plan, positions: plan.everybody, ticket: ticket,

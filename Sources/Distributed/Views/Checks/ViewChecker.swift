@@ -19,6 +19,8 @@ final class ViewChecker: @unchecked Sendable {
     private var running: Set<UUID> = []
     private var restsUntil: [UUID: Duration] = [:]
     private var ring: (epoch: UInt64, lost: [NodeID])?
+    /// Whether each member took writes, as last seen.
+    private var writable: [NodeID: Bool] = [:]
 
     private static let runLimit: Int = 8
     /// After a check, its leader rests for as long as it took, within these bounds.
@@ -50,16 +52,31 @@ final class ViewChecker: @unchecked Sendable {
         let present: (epoch: UInt64, lost: [NodeID]) = (registry.topology.epoch, registry.lostNodes)
         let hasRingChanged: Bool = ring.map { $0 != present } ?? false
         ring = present
+        let (hasReturned, hasLeft): (Bool, Bool) = takeMemberChanges()
         let times: TruncationTimes = registry.node.parts.truncations
         for entry in registry.entries {
             let tables: [UUID] = [entry.projection.base.id, entry.id]
             let stamps: [Int64] = tables.flatMap { [times.begun($0), times.finished($0)] }
             if let known = entry.truncations, known != stamps { entry.checks.request("a table was truncated", at: now) }
+            // Its old view rows can spread by repair, while its base replica removes them from one partner only.
+            // Members are not watched while there are no views, so the change may be older than a new entry.
+            if hasReturned, entry.truncations != nil { entry.checks.request("a node is back after an outage", at: now) }
             entry.truncations = stamps
+            // It may not have finished its part of the build, and no longer reports that.
+            if hasLeft, entry.build.placementEpoch != nil {
+                entry.build.needsCheck = true
+                entry.checks.request("a node has left", at: now)
+            }
             if hasRingChanged { entry.checks.request("the ring has changed", at: now) }
             for reason in tables.compactMap({ reasons[$0] }) { entry.checks.request(reason, at: now) }
             entry.checks.advance(to: now, period: period)
         }
+    }
+
+    private func takeMemberChanges() -> (hasReturned: Bool, hasLeft: Bool) {
+        let before: [NodeID: Bool] = writable
+        writable = registry.members.reduce(into: [:]) { $0[$1] = registry.node.parts.liveness.takesWrites($1) }
+        return (writable.contains { $0.value && before[$0.key] == false }, before.keys.contains { writable[$0] == nil })
     }
 
     func askLeaders() {
@@ -85,7 +102,7 @@ final class ViewChecker: @unchecked Sendable {
             writer.write(entry.checks.begin(at: registry.now))
         case .endCheck(let end):
             if entry.checks.end(end, at: registry.now, wallMicroseconds: registry.host.time.wallMicroseconds) {
-                entry.build.needsCheck = false
+                (entry.build.needsCheck, entry.build.placementEpoch) = (false, nil)
             }
         }
         return writer.array()

@@ -13,6 +13,7 @@ import Query
 import Storage
 import Synchronization
 import TableFiles
+import Views
 
 /// Taking in files: those of a snapshot of this cluster as they are, and those of Cassandra, or of tables that are not
 /// named, row by row.
@@ -282,7 +283,7 @@ final class LiveImportTarget: ImportTarget {
 
     func end() async {
         await ImportHold.end(begun.withLock { $0.map(\.hold) })
-        begun.withLock { $0 = [] }
+        for table in begun.withLock({ exchange(&$0, with: []) }) { parts.views.noteImport(into: table.ingest.tableID) }
     }
 
     /// Dates rows at the start of the import, so that replicas refuse them after any later truncation. That has removed
@@ -356,6 +357,7 @@ protocol ImportParts: Sendable {
     var repair: NodeRepair { get }
     var ring: RingOperations { get }
     var group: ShardGroup { get }
+    var views: NodeViews { get }
 }
 
 extension Node.Parts: ImportParts {}

@@ -1,3 +1,4 @@
+import AntiEntropy
 import Backup
 import DataModel
 import Simulation
@@ -57,6 +58,44 @@ import Testing
             for _ in 0..<120 where try await !nodes.viewStatus().build.isBuilt { try await nodes.wait(1) }
             #expect(try await nodes.viewStatus().checkedAtMicroseconds != nil)
             try await nodes.expectViewMatches(rowCount: 600)
+        }
+    }
+
+    @Test func aViewIsCompleteOnceItCountsAsBuiltAlthoughTheLastBuildingNodeLeft() throws {
+        try OperatedCluster.run(["a", "a"], replication: "1", settings: ["view_check_throughput": "64KiB/s"]) { nodes in
+            let setting = [("name", "view_build_throughput"), ("value", "1KiB/s")]
+            try await nodes[1].command(.post, "/settings", setting, from: nodes.cluster.clients)
+            try await nodes.query("CREATE TABLE k.wide (p int, id int, PRIMARY KEY (p, id))")
+            let ids = (0..<300).map(String.init)
+            for key in 0..<6 {
+                let inserts = ids.map { "INSERT INTO k.wide (p, id) VALUES (\(key), \($0));" }.joined()
+                try await nodes.query("BEGIN UNLOGGED BATCH \(inserts) APPLY BATCH")
+            }
+            try await nodes.query(
+                "CREATE MATERIALIZED VIEW k.by_id AS SELECT * FROM k.wide WHERE p IS NOT NULL AND id IS NOT NULL "
+                    + "PRIMARY KEY (id, p)")
+            try await nodes.wait(2)
+            try #require(try await nodes.viewStatus().build.isBuilt)
+            _ = try await nodes.ring(at: 1) { try await $0.end(of: try await $0.decommission(isForced: true)) }
+            try await nodes.wait(1)
+            try #require(try await nodes.count("k.by_id", .one) < 1_800)
+            #expect(try await nodes.cluster.execute(built) == [])
+            try await nodes.wait(200)
+            #expect(try await nodes.cluster.execute(built) == ["'by_id'"])
+            #expect(try await nodes.count("k.by_id", .one) == 1_800)
+        }
+    }
+
+    @Test(arguments: [65_535, 65_536]) func rowsWithOversizedKeysAreLoggedOnce(byteCount: Int) throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            let (value, isOversized) = (String(repeating: "x", count: byteCount), byteCount > 65_535)
+            try await nodes.query("DROP TABLE k.t", "CREATE TABLE k.t (id int PRIMARY KEY, v text)")
+            for id in 0..<2 { try await nodes.query("INSERT INTO k.t (id, v) VALUES (\(id), '\(value)')") }
+            try await nodes.query("INSERT INTO k.t (id) VALUES (2)")
+            try await nodes.createView()
+            #expect(try await nodes.checkView() == 0)
+            #expect(try await nodes.count("k.by_v", .one) == (isOversized ? 0 : 2))
+            #expect(nodes[0].logLines.count { $0.contains("too long for its primary key") } == (isOversized ? 1 : 0))
         }
     }
 

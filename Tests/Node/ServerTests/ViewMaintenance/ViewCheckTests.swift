@@ -4,6 +4,7 @@ import Environment
 import Glibc
 import NodeCore
 import Primitives
+import SimulatedHost
 import Simulation
 import Testing
 
@@ -74,7 +75,8 @@ import Testing
         }
     }
 
-    @Test(arguments: ["restart", "join", "healing", "period"]) func aCheckStartsByItself(cause: String) throws {
+    @Test(arguments: ["restart", "join", "healing", "split", "period"])
+    func aCheckStartsByItself(cause: String) throws {
         try run(settings: ["continuous_repair_window": "1m"]) { nodes in
             try await nodes.spread(all, .all)
             try await nodes.loseRows(of: "by_v", on: [0, 1, 2])
@@ -84,6 +86,10 @@ import Testing
             case "restart": try await nodes.restart(2)
             case "join": try await nodes[3].start()
             case "healing": try await nodes.loseFiles(of: 1)
+            case "split":
+                nodes.cluster.world.network.split([nodes[2].machine], from: [nodes[0].machine, nodes[1].machine])
+                try await nodes.wait(30)
+                nodes.cluster.world.network.healAll()
             default:
                 let setting = [("name", "continuous_repair"), ("value", "true")]
                 try await nodes[1].command(.post, "/settings", setting, from: nodes.cluster.clients)
@@ -91,6 +97,38 @@ import Testing
             try await nodes.wait(25)
             try await nodes.expectViewMatches()
             #expect(try await nodes.viewStatus(at: 1).checkState == "idle")
+        }
+    }
+
+    @Test func aHintThatArrivesAfterACheckLeavesNoDeletedRowInTheView() throws {
+        let settings = ["hinted_handoff_enabled": "true", "max_hint_window": "30s"]
+        try OperatedCluster.run(["a", "a"], replication: "1", settings: settings) { nodes in
+            try await nodes.createView()
+            try await nodes[0].command(.post, "/hints/pause", from: nodes.cluster.clients)
+            try await nodes.kill(1)
+            // Writes to the base partitions of the node that is down fail.
+            for id in 0..<40 { try? await nodes.query("INSERT INTO k.t (id, v) VALUES (\(id), \(id + 100))") }
+            try await nodes.wait(60)
+            for id in 0..<40 { try? await nodes.query("DELETE FROM k.t WHERE id = \(id)") }
+            try await nodes.restart(1)
+            try await nodes.wait(30)
+            try await nodes[0].command(.post, "/hints/resume", from: nodes.cluster.clients)
+            try await nodes.wait(30)
+            #expect(try await nodes.viewStatus().fixedRowCount > 0)
+            try await nodes.expectViewMatches(rowCount: 0)
+        }
+    }
+
+    @Test func aCheckNamesTheLimitThatAValueExceedsWithItsViewKey() throws {
+        try OperatedCluster.run(["a"], replication: "1", settings: ["commitlog_segment_size": "1MiB"]) { nodes in
+            try await nodes.query("DROP TABLE k.t", "CREATE TABLE k.t (id int PRIMARY KEY, v text, x text)")
+            for (column, count) in [("v", 60_000), ("x", 500_000)] {
+                try await nodes.query(
+                    "UPDATE k.t SET \(column) = '\(String(repeating: "x", count: count))' WHERE id = 1")
+            }
+            try await nodes.createView()
+            let failure = await #expect(throws: (any Error).self) { try await nodes.checkView() }
+            #expect(String(describing: failure).contains("commitlog_segment_size"))
         }
     }
 
