@@ -293,6 +293,8 @@ package struct TableImport: Sendable {
             (batch, byteCount) = ([], 0)
         }
         if !batch.isEmpty { try await target.write(batch, of: table.id) }
+        // Such a table stores each of its rows as a static row.
+        if table.isStaticCompact { counts.rows += counts.staticRows }
         outcome.counts.add(counts)
     }
 }

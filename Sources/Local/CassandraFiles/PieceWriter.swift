@@ -11,6 +11,7 @@ package struct PartitionPiece: Sendable {
 package struct PieceCounts: Sendable, Equatable {
     package var partitions = 0
     package var rows = 0
+    package var staticRows: Int = 0
     /// Deletions of partitions, ranges, rows, columns and cells.
     package var tombstones = 0
 
@@ -19,6 +20,7 @@ package struct PieceCounts: Sendable, Equatable {
     package mutating func add(_ other: PieceCounts) {
         partitions += other.partitions
         rows += other.rows
+        staticRows += other.staticRows
         tombstones += other.tombstones
     }
 }
@@ -73,6 +75,7 @@ package struct PieceWriter: ~Copyable {
     /// Adds the static row, which comes before all others.
     package mutating func staticRow(_ body: RawSpan) throws(DecodingError) {
         guard !hasRows else { throw .invalid(offset: 0, what: "a static row after another row") }
+        counts.staticRows += 1
         let isOld: Bool = try count(body)
         guard let start = mutation?.beginStaticRow(&writer) else { return }
         if isOld { try writeRenewed(body) } else { writer.write(body) }

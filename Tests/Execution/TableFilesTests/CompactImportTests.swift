@@ -1,3 +1,4 @@
+import CassandraFiles
 import DataModel
 import TableFiles
 import Testing
@@ -51,6 +52,13 @@ import Testing
         let expected = try Samples.lines("nb/expected/\(name).jsonl")
         #expect(rows.count == expected.count)
         for (row, line) in zip(rows, expected) { SampleTests.compare(row, line, contents.table) }
+    }
+
+    @Test(arguments: [true, false]) func theRowsOfTheStaticFormAreCounted(isAllowed: Bool) async throws {
+        let disk: MemoryDisk = MemoryDisk(file.files(schema: commented))
+        let work: TableImport = TableImport(
+            to: MemoryCluster(allowsCompactTables: isAllowed), from: disk, nowSeconds: SampleTests.now)
+        #expect(try await work.run(FolderSearch.folders(["/in"], on: disk)).map(\.counts.rows) == [1])
     }
 
     @Test func statementsInACommentDefineTheTable() async throws {
