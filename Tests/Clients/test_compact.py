@@ -30,6 +30,33 @@ def test_the_driver_and_copy_see_the_declared_columns(node, session, tmp_path, n
     assert target.read_text() == "1,2,3\n"
 
 
+DENSE = "PRIMARY KEY (k, a, b, c)) WITH COMPACT STORAGE"
+STATIC = "PRIMARY KEY (k, a, b))"
+
+
+@pytest.mark.parametrize(
+    ("name", "rest", "valid", "invalid"),
+    [
+        ("short_dense", f"c int, v int, {DENSE}", '1,2,,,5 1,2,"",,6 1,2,x,4,7', "1,,,,5 1,2,,4,5 ,2,,,5"),
+        ("short_bare", f"c int, {DENSE}", "1,2,, 1,2,x, 1,2,x,4", "1,,,"),
+        ("short_counter", f"c int, v counter, {DENSE}", "1,2,,,5 1,2,x,,6 1,2,x,4,7", "1,,x,,5"),
+        ("short_static", f"s int STATIC, v int, {STATIC}", "1,,,4, 2,2,x,4,5", "1,,,4,5 1,2,,4, 1,,,,"),
+        ("short_static_counter", f"s counter STATIC, v counter, {STATIC}", "1,,,4,", "1,,,4,0"),
+        ("short_checked", f"c int CHECK c > 0, {DENSE}", "1,2,x,4", "1,2,x,"),
+        ("short_ordinary", "v int, PRIMARY KEY (k, a, b))", "1,2,x,4", "1,2,,4"),
+    ],
+)
+def test_copy_imports_null_clustering_values_where_a_table_has_them(
+    node, session, tmp_path, name, rest, valid, invalid
+):
+    session.execute(f"CREATE TABLE tests.{name} (k int, a int, b text, {rest}")
+    (tmp_path / "in").write_text("\n".join(valid.split() + invalid.split()))
+    statements = f"COPY tests.{name} FROM 'in' WITH ERRFILE = 'failed'; COPY tests.{name} TO 'out'"
+    subprocess.run([binary(), "cql", f"127.0.0.1:{node.port}", "-e", statements], cwd=tmp_path, check=False, timeout=60)
+    assert (tmp_path / "out").read_text().split() == valid.split()
+    assert (tmp_path / "failed").read_text().split() == invalid.split()
+
+
 def test_the_data_points_of_kairosdb(session):
     table = "tests.data_points"
     session.execute(

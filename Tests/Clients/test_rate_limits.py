@@ -1,11 +1,13 @@
-"""Which reads count toward the rate limit of a role."""
+"""Which reads count toward the rate limit of a role, and how COPY adapts to it."""
+
+import subprocess
 
 import pytest
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.protocol import OverloadedErrorMessage
 
 import connections
-from martlet_node import MartletNode
+from martlet_node import MartletNode, binary
 
 SETTINGS = {"authenticator": "PasswordAuthenticator", "initial_password": "first", "role_requests_per_second": 1}
 SCHEMA = [
@@ -43,3 +45,15 @@ def test_reads_of_system_tables_count_if_they_call_a_function(node):
         ):
             with pytest.raises(OverloadedErrorMessage, match="role_requests_per_second"):
                 ann.execute(statement)
+
+
+def test_copy_waits_for_the_limit_and_adds_to_each_counter_once(node, tmp_path):
+    with connections.connected(node, auth_provider=PlainTextAuthProvider("cassandra", "first")) as root:
+        for statement in (*SCHEMA, "CREATE TABLE k.c (id int PRIMARY KEY, n counter)", "GRANT ALL ON k.c TO ann"):
+            root.execute(statement)
+    rows = ["1,5", "2,6", "3,7"]
+    (tmp_path / "in").write_text("\n".join(rows))
+    statements = "COPY k.c FROM 'in' WITH MAXBATCHSIZE = 2 AND MAXATTEMPTS = 1; COPY k.c TO 'out' WITH PAGESIZE = 2"
+    shell = [binary(), "cql", f"127.0.0.1:{node.port}", "-u", "ann", "-p", "second", "-e", statements]
+    subprocess.run(shell, cwd=tmp_path, check=True, timeout=60)
+    assert sorted((tmp_path / "out").read_text().split()) == rows

@@ -35,15 +35,19 @@ struct CopyExport: Sendable {
                 + "use %Y %y %m %d %H %I %p %M %S %f %z %Z %F %T or %s")
     }
 
+    private func readPage(_ sent: QueryOptions, _ backoff: RateLimitBackoff) async throws -> QueryResult {
+        try await backoff.run { try await client.query(table.selection(options), options: sent) }
+    }
+
     private func write(to output: inout CopyOutput, in session: isolated ShellSession) async throws {
         var progress = CopyProgress(
             options, session.host.time, isShown: path != nil && session.terminal.isOutputTerminal)
         if path != nil { session.say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].") }
         let values = CopyValues(options)
-        let selection: String = table.selection(options)
+        let backoff: RateLimitBackoff = RateLimitBackoff(session.host.time)
         var sent: QueryOptions = session.queryOptions
         sent.pageSize = options.pageSize
-        var page: QueryResult = try await client.query(selection, options: sent)
+        var page: QueryResult = try await readPage(sent, backoff)
         try checkTimeFormat(for: page.rows.columns.map(\.type))
         var writer = CSVWriter(options.dialect)
         let names: [String] = table.columns.map(\.name)
@@ -56,8 +60,7 @@ struct CopyExport: Sendable {
             sent.pagingState = state
             let wanted: QueryOptions = sent
             // The server reads the next page while this one is written.
-            async let following: QueryResult? =
-                state == nil ? nil : client.query(selection, options: wanted)
+            async let following: QueryResult? = state == nil ? nil : readPage(wanted, backoff)
             for row in page.rows {
                 var fields: [CSVField] = []
                 for (index, column) in row.columns.enumerated() {

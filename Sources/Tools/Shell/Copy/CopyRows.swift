@@ -15,6 +15,14 @@ struct CopyRow: Sendable {
     let values: [BoundValue]
     /// Whether a non-frozen list has elements. Writing the row twice with one timestamp would duplicate them.
     let hasListElements: Bool
+    /// Nil if the row has its whole key.
+    let partial: PartialInsertion?
+
+    /// The values for the markers of the statement that writes the row.
+    var sentValues: [BoundValue] {
+        guard let partial else { return values }
+        return values.indices.filter { !partial.omittedMarkers.contains($0) }.map { values[$0] }
+    }
 
     var byteCount: Int {
         values.reduce(0) { sum, value in
@@ -27,15 +35,20 @@ struct CopyRow: Sendable {
 struct CopyRows {
     private let values: CopyValues
     private let options: CopyOptions
+    private let partials: [PartialInsertion]
     let fieldCount: Int
     let isCounter: Bool
     let partitionKeyIndexes: [Int]
     /// For each marker, the field it takes, its type, and its column.
     private(set) var markers: [(index: Int, type: CQLType, column: CopyColumn)] = []
 
-    init(table: CopyTable, columns: [CopyColumn], statement: PreparedStatement, options: CopyOptions) {
+    init(
+        table: CopyTable, columns: [CopyColumn], statement: PreparedStatement, partials: [PartialInsertion],
+        options: CopyOptions
+    ) {
         self.values = CopyValues(options)
         self.options = options
+        self.partials = partials
         self.fieldCount = table.columns.count
         self.isCounter = columns.contains { $0.isCounter }
         self.partitionKeyIndexes = statement.markers.partitionKeyIndexes.map { Int($0) }
@@ -55,6 +68,7 @@ struct CopyRows {
         var bound: [BoundValue] = []
         bound.reserveCapacity(markers.count + 1)
         var hasListElements: Bool = false
+        var hasNullKey: Bool = false
         for marker in markers {
             let bytes: [UInt8]?
             do {
@@ -67,21 +81,37 @@ struct CopyRows {
             if let bytes {
                 if marker.column.isNonFrozenList, bytes != CollectionValue.list([]) { hasListElements = true }
                 bound.append(.bytes(bytes))
-            } else if marker.column.isCounter {
-                bound.append(.bytes([UInt8](repeating: 0, count: 8)))
-            } else if marker.column.kind == .plain {
-                bound.append(.null)
             } else {
-                throw CopyValues.Fault(
-                    message: "Cannot insert null value for primary key column '\(marker.column.name)'. If you want to "
-                        + "insert empty strings, consider using the WITH NULL=<marker> option for COPY.")
+                if marker.column.kind != .plain { hasNullKey = true }
+                bound.append(.null)
             }
         }
-        if !isCounter {
+        let partial: PartialInsertion? = hasNullKey ? try partialInsertion(of: bound) : nil
+        if isCounter {
+            for index in markers.indices where markers[index].column.isCounter && bound[index] == .null {
+                bound[index] = .bytes([UInt8](repeating: 0, count: 8))
+            }
+        } else {
             let bytes: [UInt8] = withUnsafeBytes(of: timestamp.bigEndian) { [UInt8]($0) }
             bound.append(.bytes(bytes))
         }
-        return CopyRow(fields: fields, values: bound, hasListElements: hasListElements)
+        return CopyRow(fields: fields, values: bound, hasListElements: hasListElements, partial: partial)
+    }
+
+    /// The statement that leaves out all nulls in the key of a row, and none of its values.
+    private func partialInsertion(of bound: [BoundValue]) throws(CopyValues.Fault) -> PartialInsertion {
+        let nulls: [Int] = markers.indices.filter { bound[$0] == .null }
+        let nullKeys: [Int] = nulls.filter { markers[$0].column.kind != .plain }
+        // A partition key alone is not a row. Writing it would delete the static values.
+        let isRow: Bool = zip(markers, bound).contains { $0.column.kind != .partitionKey && $1 != .null }
+        for partial in partials where isRow {
+            if partial.omittedMarkers.isSuperset(of: nullKeys), partial.omittedMarkers.isSubset(of: nulls) {
+                return partial
+            }
+        }
+        throw CopyValues.Fault(
+            message: "Cannot insert null value for primary key column '\(markers[nullKeys[0]].column.name)'. If you "
+                + "want to insert empty strings, consider using the WITH NULL=<marker> option for COPY.")
     }
 
     /// Whether a line is a valid row, or begins a row with a line break in quotes.

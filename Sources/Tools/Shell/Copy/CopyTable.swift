@@ -20,6 +20,7 @@ struct CopyColumn: Comparable, Sendable {
     let isCounter: Bool
     /// Only the schema says this: the protocol has one type for frozen and non-frozen lists.
     var isNonFrozenList: Bool = false
+    var isStatic: Bool = false
 
     /// Compares bytes: names that are only canonically equivalent are different names.
     func isNamed(_ other: String) -> Bool { name.utf8.elementsEqual(other.utf8) }

@@ -62,7 +62,7 @@ extension ShellSession {
         let columns: [CopyColumn] = declared.map {
             CopyColumn(
                 name: $0.name, kind: CopyColumn.Kind($0.kind), position: $0.position, isCounter: $0.type == "counter",
-                isNonFrozenList: $0.type.hasPrefix("list<"))
+                isNonFrozenList: $0.type.hasPrefix("list<"), isStatic: $0.kind == "static")
         }
         return columns.sorted()
     }

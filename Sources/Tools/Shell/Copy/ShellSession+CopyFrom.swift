@@ -35,6 +35,7 @@ private struct RowWriting: Sendable {
     let isCounter: Bool
     let attemptLimit: Int
     let time: any TimeSource
+    let backoff: RateLimitBackoff
     /// Once it is made, what has been sent is awaited, and nothing is sent again.
     let stop: StopRequest
 
@@ -42,7 +43,7 @@ private struct RowWriting: Sendable {
     func write(_ rows: [CopyRow]) async -> [(fields: [CSVField], error: any Error)] {
         if rows.count > 1 {
             let entries: [Driver.BatchStatement] = rows.map {
-                Driver.BatchStatement(statement, bound: $0.values)
+                Driver.BatchStatement($0.partial?.statement ?? statement, bound: $0.sentValues)
             }
             let error: (any Error)? = await error(writing: rows) {
                 _ = try await client.batch(entries, type: isCounter ? .counter : .unlogged, options: options)
@@ -57,7 +58,8 @@ private struct RowWriting: Sendable {
         for (index, row) in rows.enumerated() {
             let error: (any Error)? = await error(writing: [row]) {
                 _ = try await client.execute(
-                    statement, values: row.values.map { BoundBytes(value: $0) }, options: options)
+                    row.partial?.statement ?? statement, values: row.sentValues.map { BoundBytes(value: $0) },
+                    options: options)
             }
             guard let error else { continue }
             // Each further row could wait for a whole request timeout.
@@ -72,7 +74,7 @@ private struct RowWriting: Sendable {
         var count = 1
         while true {
             do {
-                try await attempt()
+                try await backoff.run(until: { stop.isMade }, attempt)
                 return nil
             } catch {
                 guard count < attemptLimit, !stop.isMade, isWorthAnotherAttempt(error) else { return error }
@@ -95,7 +97,7 @@ private struct RowWriting: Sendable {
 
     private func isWorthAnotherAttempt(_ error: any Error) -> Bool {
         switch error {
-        case CQLError.overloaded: true
+        case CQLError.overloaded: !RateLimitBackoff.isRefusal(error)
         case CQLError.writeTimeout, CQLError.unavailable, ClientError.timedOut: !isCounter
         default: false
         }
@@ -161,7 +163,10 @@ extension ShellSession {
         let columns: [CopyColumn] = table.columns.filter { !options.skippedColumns.contains(where: $0.isNamed) }
             .sorted()
         let statement: PreparedStatement = try await client.prepare(table.insertion(options, columns))
-        return (statement, CopyRows(table: table, columns: columns, statement: statement, options: options))
+        let partials: [PartialInsertion] = try await PartialInsertion.all(of: table, columns, options, client)
+        let source: CopyRows = CopyRows(
+            table: table, columns: columns, statement: statement, partials: partials, options: options)
+        return (statement, source)
     }
 
     func copy(
@@ -178,7 +183,8 @@ extension ShellSession {
         var counts = CopyCounts(options, header: options.hasHeader ? names : nil)
         let writing = RowWriting(
             client: client, statement: statement, options: copyQueryOptions, isCounter: source.isCounter,
-            attemptLimit: options.attemptLimit, time: host.time, stop: StopRequest())
+            attemptLimit: options.attemptLimit, time: host.time, backoff: RateLimitBackoff(host.time),
+            stop: StopRequest())
         var errorFile: CopyErrorFile = await CopyErrorFile(
             path: expanded(options.errorPath ?? "import_\(table.keyspace)_\(table.name).err"), inputPaths: input.paths,
             disk: host.disk)

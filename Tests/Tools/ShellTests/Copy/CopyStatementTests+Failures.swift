@@ -202,6 +202,24 @@ extension CopyStatementTests {
         #expect(try run.files.read("e") == Array("2,[7]\n".utf8))
     }
 
+    @Test(arguments: [(20, 1), (Int.max, 0)])
+    func aRateLimitIsAwaitedUnlessItAdmitsNothing(refusalCount: Int, importedCount: Int) throws {
+        let count: Atomic<Int> = Atomic(0)
+        let run = try run(
+            ["COPY ks.t FROM '/a' WITH MAXATTEMPTS = 1;"], files: ["/a": "1,a\n"],
+            refusal: .overloaded(message: "Rate limit role_requests_per_second exceeded"),
+            refusing: { _ in count.add(1, ordering: .relaxed).oldValue < refusalCount })
+        #expect(run.output.contains("\(importedCount) rows imported"))
+    }
+
+    @Test func anInterruptionEndsTheWaitForARateLimit() throws {
+        let run = try run(
+            ["COPY ks.t FROM '/a' WITH ERRFILE = 'e';"], files: ["/a": "1,a\n"], interruptedAt: 8,
+            refusal: .overloaded(message: "Rate limit role_requests_per_second exceeded"), refusing: { _ in true })
+        #expect(run.log.executed.withLock { $0.count } == 8)
+        #expect(try run.files.read("e") == Array("1,a\n".utf8))
+    }
+
     @Test func thePathOfStandardOutputGetsOnlyRows() throws {
         #expect(try run(["COPY ks.t TO '/dev/stdout';"], rows: [[[0, 0, 0, 1], nil]]).output == "1,\n")
     }

@@ -1,0 +1,55 @@
+import CQL
+import Environment
+import Synchronization
+
+/// Retries the requests of one COPY that a rate limit refuses. No part of them was applied, so that is safe for counters
+/// and lists too.
+final class RateLimitBackoff: Sendable {
+    private static let firstPause: Duration = .milliseconds(25)
+    /// Less than the one second of requests that a node saves up, so that waiting wastes none of the limit.
+    private static let longestPause: Duration = .milliseconds(800)
+    /// How long all requests may be refused. A single one may wait longer, because they compete with each other.
+    private static let patienceNanoseconds: UInt64 = 120_000_000_000
+
+    private let time: any TimeSource
+    /// The time of the first refusal after the last success.
+    private let refusedSinceNanoseconds: Mutex<UInt64?> = Mutex(nil)
+
+    init(_ time: any TimeSource) {
+        self.time = time
+    }
+
+    /// The protocol has one error code for all kinds of overload, so only the message tells them apart.
+    static func isRefusal(_ error: any Error) -> Bool {
+        if case CQLError.overloaded(let message) = error { message.hasPrefix("Rate limit ") } else { false }
+    }
+
+    /// - Parameter isStopped: whether to throw the last refusal instead of sending the request again.
+    func run<Answer>(
+        until isStopped: () -> Bool = { false }, _ request: () async throws -> Answer
+    ) async throws -> Answer {
+        var pause: Duration = RateLimitBackoff.firstPause
+        while true {
+            do {
+                let answer: Answer = try await request()
+                refusedSinceNanoseconds.withLock { $0 = nil }
+                return answer
+            } catch {
+                guard RateLimitBackoff.isRefusal(error), noteRefusal() else { throw error }
+                try await time.sleep(for: pause)
+                if isStopped() { throw error }
+                pause = min(pause * 2, RateLimitBackoff.longestPause)
+            }
+        }
+    }
+
+    /// - Returns: whether to keep trying.
+    private func noteRefusal() -> Bool {
+        let now: UInt64 = time.monotonicNanoseconds
+        return refusedSinceNanoseconds.withLock { since in
+            let first: UInt64 = since ?? now
+            since = first
+            return now < first + RateLimitBackoff.patienceNanoseconds
+        }
+    }
+}
