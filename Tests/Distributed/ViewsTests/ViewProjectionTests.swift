@@ -64,11 +64,17 @@ import Testing
         for _ in 0..<1_500 {
             let writes = (0...random.below(9)).map { _ in Self.randomWrite(&random) }
             var (stored, view) = (DecodedRow(), [[UInt8]: DecodedRow]())
-            for _ in 0..<3 {
+            for replica in 0..<3 {
                 stored = DecodedRow()
-                for write in writes.shuffled(using: &random) {
+                // Read repair can bring the first updates of another replica without its later ones.
+                let count = isKeyed && replica < 2 ? random.below(writes.count + 1) : writes.count
+                for write in writes.shuffled(using: &random).prefix(count) {
                     let next = try Self.merge(stored, write)
-                    for update in try projection.updates(from: stored, to: next, at: Self.key, now: 100) {
+                    var updates = try projection.updates(from: stored, to: next, at: Self.key, now: 100)
+                    let late = try projection.removal(
+                        ofLate: Self.bytes(write), from: stored, to: next, at: Self.key, now: 100)
+                    if let late { updates.append(late) }
+                    for update in updates {
                         view[update.key.partition] = try Self.merge(view[update.key.partition] ?? .init(), update.row)
                     }
                     stored = next

@@ -27,7 +27,7 @@ extension TableOptions {
         return (try? reader.readInt64()) ?? .min
     }
 
-    var purgesImmediately: Bool { tombstoneGC["mode"] == "immediate" }
+    package var purgesImmediately: Bool { tombstoneGC["mode"] == "immediate" }
 
     /// Records the grace period that these options replace, if it was shorter. The mode `immediate` had none.
     package mutating func noteFormerGrace(of former: TableOptions, atMicroseconds now: Int64) {

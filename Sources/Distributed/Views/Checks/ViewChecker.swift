@@ -116,7 +116,9 @@ final class ViewChecker: @unchecked Sendable {
         }
         registry.host.background.run("check a view", on: registry.host.loops[0]) { [self] in
             await check(view)
-            let rest: Duration = min(max(registry.now - start, ViewChecker.shortestRest), ViewChecker.longestRest)
+            // Long enough for every other view to get a turn.
+            let shortest: Duration = ViewChecker.shortestRest * max(1, registry.entries.count / ViewChecker.runLimit)
+            let rest: Duration = min(max(registry.now - start, shortest), ViewChecker.longestRest)
             restsUntil[view] = registry.now + rest
             running.remove(view)
         }

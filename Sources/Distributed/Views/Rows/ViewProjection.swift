@@ -91,6 +91,19 @@ final class ViewProjection: Sendable {
         return updates
     }
 
+    /// Hides the key of a write that arrives after a newer one. Read repair may have copied that key from the partner of a
+    /// replica that saw the writes in order.
+    func removal(
+        ofLate written: [UInt8], from old: DecodedRow, to new: DecodedRow, at key: RowKey, now: Int64
+    ) throws(DecodingError) -> ViewRow? {
+        guard let column = definition.keyColumnID, !written.isEmpty, !old.isEmpty,
+            old.cell(of: column) == new.cell(of: column), let late = try project(DecodedRow(written), at: key),
+            try late.key != project(new, at: key)?.key
+        else { return nil }
+        let update: ViewRow = removal(of: late, by: new, now: now)
+        return update.row.isEmpty ? nil : update
+    }
+
     /// Whether a row got its key by a later expiry at an equal timestamp. If it had that key before, the tombstone from
     /// then shadows the update.
     func mayBeShadowed(from old: DecodedRow, to new: DecodedRow) -> Bool {

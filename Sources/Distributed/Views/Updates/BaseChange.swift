@@ -9,6 +9,8 @@ struct BaseChange: Sendable {
         let key: RowKey
         let old: DecodedRow
         let new: DecodedRow
+        /// The mutation's own version of the row; empty if it has none.
+        let written: [UInt8]
     }
 
     let token: Token
@@ -82,10 +84,11 @@ struct BaseChange: Sendable {
     func transition(of row: RowScan.Row) throws(DecodingError) -> Transition {
         let clustering: [UInt8] = row.key.clustering
         let shadow: Deletion = row.shadow.merged(with: ranges.covering(clustering.span.bytes))
-        let merged: [UInt8] = try BaseChange.merge(row.body, rows[clustering] ?? [], shadow: shadow)
+        let written: [UInt8] = rows[clustering] ?? []
+        let merged: [UInt8] = try BaseChange.merge(row.body, written, shadow: shadow)
         return Transition(
-            key: row.key, old: try DecodedRow(row.body, shadow: row.shadow), new: try DecodedRow(merged, shadow: shadow)
-        )
+            key: row.key, old: try DecodedRow(row.body, shadow: row.shadow),
+            new: try DecodedRow(merged, shadow: shadow), written: written)
     }
 
     /// Either row, and the result, may be empty.

@@ -1,3 +1,4 @@
+import Coordination
 import DataModel
 import Primitives
 import Storage
@@ -13,9 +14,9 @@ struct StaleValues {
 
     init(_ projection: ViewProjection, table: TableStore, now: Int64) {
         let options: TableOptions = projection.base.options
-        let mode: String? = options.tombstoneGC["mode"]
+        let floor: Int64 = min(options.graceFloorMicroseconds / 1_000_000, now) + 1
         (self.table, self.now) = (table, now)
-        cutoff = mode == "repair" || mode == "immediate" ? now + 1 : now - Int64(options.gcGraceSeconds)
+        cutoff = options.purgesImmediately ? now + 1 : max(now - Int64(options.gcGraceSeconds), floor)
     }
 
     /// Whether an update is known, without a disk read, to reveal no such values.

@@ -160,6 +160,9 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 }
                 do {
                     updates += try projection.updates(from: row.old, to: row.new, at: row.key, now: now)
+                    let late: ViewRow? = try projection.removal(
+                        ofLate: row.written, from: row.old, to: row.new, at: row.key, now: now)
+                    if let late { updates.append(late) }
                 } catch { throw .storage(.decoding(error)) }
             }
         }

@@ -64,7 +64,7 @@ import Testing
         }
     }
 
-    @Test func aPurgedValueDoesNotReturnWithItsRow() throws {
+    @Test(arguments: [2, 1_000]) func aPurgedValueDoesNotReturnWithItsRow(laterGrace: Int) throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             try await createWideView(nodes, baseOptions: "WITH gc_grace_seconds = 2")
             try await nodes.query(
@@ -74,6 +74,7 @@ import Testing
             for path in ["/flush", "/compact"] {
                 try await nodes[0].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
             }
+            try await nodes.query("ALTER TABLE k.wide WITH gc_grace_seconds = \(laterGrace)")
             try await nodes.query("INSERT INTO k.wide (p, id, v) VALUES (1, 1, 1)")
             #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == ["null"])
         }
