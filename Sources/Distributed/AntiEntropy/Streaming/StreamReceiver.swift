@@ -122,10 +122,11 @@ package final class StreamReceiver: Sendable {
     /// Fetches whatever one node has of a table, even if that node has lost data in the ranges itself. The watermarks of the
     /// source are returned, not inherited.
     ///
+    /// - Parameter willTakeIncomplete: nil to take no rows from an incomplete source, and only learn what it lacks.
     /// - Throws: as `pull` does. A source of an older release refuses when it is incomplete.
     package func salvage(
         _ table: UUID, _ ranges: TokenRanges, from source: NodeID, title: String,
-        willTakeIncomplete: @escaping IncompleteSourceHook = {}
+        willTakeIncomplete: IncompleteSourceHook? = {}
     ) async throws -> SalvagedRanges {
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
         var past = StreamedPast()
@@ -135,7 +136,8 @@ package final class StreamReceiver: Sendable {
             control.note(source) { $0.tableTotal += 1 }
             let unit = FetchedUnit(table: table, source: source, ranges: ranges)
             past = try await LoopWork("salvage ranges", on: host.loops[0], of: host) { [self] in
-                try await fetch(unit, control, host.loops[0], willTakeIncomplete: willTakeIncomplete)
+                try await fetch(
+                    unit, control, host.loops[0], ifIncomplete: willTakeIncomplete.map { .take($0) } ?? .skip)
             }.value()
             try await adopt(past.truncation, of: table)
             // Otherwise the caller would go on to its next source after a cleanup.
@@ -245,7 +247,7 @@ package final class StreamReceiver: Sendable {
             var pasts: [StreamedPast] = []
             for source in part.sources {
                 let unit = FetchedUnit(table: table, source: source, ranges: ranges)
-                pasts.append(try await fetch(unit, control, loop, willTakeIncomplete: nil))
+                pasts.append(try await fetch(unit, control, loop, ifIncomplete: .fail))
             }
             watermarks?.inherit(table, ranges, from: pasts.map(\.watermarks))
             // Before `system.paxos` is fetched, whose decisions may be older than the truncation.
@@ -258,7 +260,7 @@ package final class StreamReceiver: Sendable {
 
     /// Fetches one table from one source, unless an earlier attempt at the same pull has done so.
     private func fetch(
-        _ wanted: FetchedUnit, _ control: PullControl, _ loop: any Loop, willTakeIncomplete: IncompleteSourceHook?
+        _ wanted: FetchedUnit, _ control: PullControl, _ loop: any Loop, ifIncomplete: TablePull.IncompleteSource
     ) async throws -> StreamedPast {
         var unit: FetchedUnit = wanted
         if let known = state.withLock({ $0.fetched(wanted, for: control.id) }) {
@@ -270,7 +272,7 @@ package final class StreamReceiver: Sendable {
             let pull = TablePull(
                 engine: engine, peer: peer, pull: control.id, title: control.title, table: unit.table,
                 ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
-                willTakeIncomplete: willTakeIncomplete)
+                ifIncomplete: ifIncomplete)
             unit.past = try await pull.run() ?? StreamedPast()
         }
         control.noteFetched(unit)

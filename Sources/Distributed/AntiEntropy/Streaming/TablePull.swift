@@ -28,10 +28,19 @@ struct TablePull: Sendable {
     let epoch: @Sendable () -> UInt64
     let loop: any Loop
     let truncations: TruncationTimes?
-    /// Called before rows of an incomplete source become live; nil if such a source is to refuse instead.
-    let willTakeIncomplete: IncompleteSourceHook?
+    let ifIncomplete: IncompleteSource
 
-    private var acceptsIncomplete: Bool { willTakeIncomplete != nil }
+    /// What happens if the source has lost data in the ranges itself.
+    enum IncompleteSource: Sendable {
+        case fail
+        /// Reports what the source lacks, and takes none of its rows.
+        case skip
+        case take(IncompleteSourceHook)
+    }
+
+    private var acceptsIncomplete: Bool {
+        if case .fail = ifIncomplete { false } else { true }
+    }
 
     /// Sessions in a row that ended before anything came.
     private static let idleSessionLimit = 10
@@ -49,7 +58,13 @@ struct TablePull: Sendable {
                     await ingest.abort()
                     return nil
                 }
-                if !past.lacking.isEmpty { try await willTakeIncomplete?() }
+                if !past.lacking.isEmpty {
+                    guard case .take(let willTake) = ifIncomplete else {
+                        await ingest.abort()
+                        return past
+                    }
+                    try await willTake()
+                }
                 switch try await ingest.commit() {
                 case .live: return past
                 case .gone, .truncated: continue
@@ -102,6 +117,10 @@ struct TablePull: Sendable {
             do {
                 idleCount += 1
                 guard let opened = try await open(&session, isFirst: past == nil) else { return nil }
+                if case .skip = ifIncomplete, !opened.lacking.isEmpty {
+                    await close(session)
+                    return StreamedPast(opened)
+                }
                 let offered: Set<UUID> = Set(opened.files.map(\.fingerprint))
                 if let known = past, !finished.isSubset(of: offered) || known.truncation != opened.truncation {
                     finished.formIntersection(offered)

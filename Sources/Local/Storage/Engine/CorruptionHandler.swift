@@ -44,7 +44,7 @@ final class CorruptionHandler: @unchecked Sendable {
     func setAside(_ entry: ShardManifest.File, of table: TableStore, _ reason: StorageError) {
         table.damaged[entry.generation] = DamagedFile(
             entry: entry, path: shard.directory.folder + "/" + SSTableName.file(entry.generation), reason: reason,
-            isReadable: false)
+            isReadable: false, isTainted: entry.deletions == .tainted)
         tellOfDamage(entry.generation, of: table)
     }
 
@@ -189,6 +189,7 @@ final class CorruptionHandler: @unchecked Sendable {
         } else {
             lost = try await recover(damaged, of: table)
         }
+        if lost.isEmpty, table.damaged[generation]?.isTainted == true { try await keepTaint(of: damaged, in: table) }
         guard table.damaged[generation] != nil else { return TokenRanges.none }
         if let known = table.damaged[generation]?.lost { return known }
         table.damaged[generation]?.lost = lost
@@ -198,10 +199,16 @@ final class CorruptionHandler: @unchecked Sendable {
         return lost
     }
 
-    /// Has an SSTable examined again if it could not be opened and now can, and returns whether that is so.
-    func forgetLoss(ifReturned generation: UInt64, of table: TableStore) async throws(StorageError) -> Bool {
+    /// Keeps the tokens of an SSTable that has returned incomplete: deleted rows may have been fetched in its place.
+    private func keepTaint(of file: DamagedFile, in table: TableStore) async throws(StorageError) {
+        try await markIncomplete(
+            TokenRanges([file.entry.tokens]), of: [table], isGained: false, reason: "its healing was interrupted")
+    }
+
+    /// Has an SSTable examined again if it could not be opened and now can.
+    func forgetLoss(ifReturned generation: UInt64, of table: TableStore) async throws(StorageError) {
         guard let damaged = table.damaged[generation], !damaged.isReadable, damaged.entry.byteCount > 0 else {
-            return false
+            return
         }
         do throws(StorageError) {
             let file: LiveSSTable = try await LiveSSTable.open(
@@ -209,10 +216,9 @@ final class CorruptionHandler: @unchecked Sendable {
             await file.table.close()
         } catch {
             guard case .damaged = error else { throw error }
-            return false
+            return
         }
         table.damaged[generation]?.lost = nil
-        return true
     }
 
     /// Looks once more at a file that could not be opened, and serves what is found of it.
@@ -245,6 +251,12 @@ final class CorruptionHandler: @unchecked Sendable {
             return lost
         }
         guard now.entry.discarded.isEmpty else {
+            do throws(StorageError) {
+                if now.isTainted { try await keepTaint(of: now, in: table) }
+            } catch {
+                await file.table.close()
+                throw error
+            }
             try await DeferredCleanup(table: table, shard: shard)
                 .finish(LiveSSTable(file.table, entry: now.entry), lost: lost)
             return TokenRanges.none

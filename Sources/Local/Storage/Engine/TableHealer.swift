@@ -31,6 +31,7 @@ struct TableHealer {
         guard shard.isOpen else { throw .overloaded }
         var losses: [UInt64: TokenRanges] = [:]
         for generation in table.damaged.keys.sorted() {
+            try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
             losses[generation] = try await shard.maintenance.corruption.examine(generation, of: table)
         }
         let lost = TokenRanges(losses.values.flatMap(\.runs))
@@ -231,6 +232,7 @@ struct TableHealer {
         mend: @Sendable (SetAsideFile) async throws(StorageError) -> LossFate
     ) async throws(StorageError) -> ScrubOutcome.Finding? {
         try await lookForDamage(in: generation)
+        try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
         let lost: TokenRanges = try await shard.maintenance.corruption.examine(generation, of: table)
         guard let damaged = shard.maintenance.corruption.described(generation, of: table) else {
             // Self-healing rewrites the SSTables that it holds, if that is needed.
@@ -242,9 +244,9 @@ struct TableHealer {
         case .mended, .waits, .accepted: return found
         case .nothingLost, .lost, .lostWithDeletions: break
         }
-        if !lost.isEmpty, try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table) {
-            return try await scrub(generation, mend: mend)
-        }
+        // The SSTable may have returned during the attempt to heal it.
+        try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
+        if let now = table.damaged[generation], now.lost != lost { return try await scrub(generation, mend: mend) }
         if found.fate == .lost, mayUncover(lost, hiddenBy: generation) { found.fate = .lostWithDeletions }
         let written: Written? = try await renew(generation, without: lost)
         found.savedPartitionCount = written?.partitionCount ?? 0

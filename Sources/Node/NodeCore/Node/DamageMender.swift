@@ -59,11 +59,18 @@ package final class DamageMender: Sendable {
 
     /// What the fetches of one attempt have come to.
     private struct Attempt {
+        let mode: Mode
         var answers: [NodeID: SalvagedRanges] = [:]
         var lost = TokenRanges.none
         var unstreamed: TokenRanges = .none
         var tokensToRepair: [ClosedRange<Token>] = []
         var obstacle: (any Error)?
+    }
+
+    /// What the sources of one fetch have answered, and the first failure among them.
+    private struct Streams {
+        var fetched: [NodeID: SalvagedRanges] = [:]
+        var failure: (any Error)?
     }
 
     private struct State {
@@ -214,7 +221,7 @@ package final class DamageMender: Sendable {
                 throw found
             }
         }
-        let attempt = Mutex(Attempt())
+        let attempt = Mutex(Attempt(mode: mode))
         do {
             try await parts.engine.mend(file) { [self] (lost, sources) throws(StorageError) in
                 var progress: Attempt = attempt.withLock { $0 }
@@ -292,26 +299,29 @@ package final class DamageMender: Sendable {
             attempt.obstacle = error
             return nil
         }
-        var fetched: [NodeID: SalvagedRanges] = [:]
-        var failure: (any Error)?
-        for (node, all) in plan.sources where parts.gossip.liveness.isAlive(node) {
-            let earlier: TokenRanges? = attempt.answers[node]?.lacking
-            let tokens: TokenRanges = sources == .allReplicas ? all : TokenRanges(HealingPlan.complete(all, earlier))
-            if tokens.isEmpty { continue }
-            if state.withLock({ $0.isStopped }) { return nil }
-            do {
-                var answer: SalvagedRanges = try await parts.receiver.salvage(
-                    file.table, tokens, from: node, title: DamageMender.streamTitle
-                ) { [engine = parts.engine] in try await engine.noteIncompleteSource(for: file) }
-                if !answer.lacking.isEmpty { state.withLock { _ = $0.tainted.insert(Site(file)) } }
-                answer.lacking = answer.lacking.union(earlier ?? TokenRanges.none)
-                fetched[node] = answer
-            } catch {
-                if Task.isCancelled || error as? StreamFailure == .cancelled { return nil }
-                failure = failure ?? error
-            }
+        let wanted: [(node: NodeID, tokens: TokenRanges)] = plan.sources.map { node, all in
+            if sources == .allReplicas { return (node, all) }
+            return (node, TokenRanges(HealingPlan.complete(all, attempt.answers[node]?.lacking)))
         }
-        let destroyed: TokenRanges = await destroyedTokens(of: file.table, fetched)
+        var streams: Streams = Streams()
+        let takesAll: Bool = attempt.mode == .acceptingLoss || sources == .completeReplicas
+        guard await stream(wanted, of: file, takesIncomplete: takesAll, into: &streams) else { return nil }
+        var destroyed: TokenRanges = await destroyedTokens(of: file.table, streams.fetched)
+        // An incomplete replica may send deleted rows, and only an attempt that succeeds removes them again.
+        let expected: HealingPlan.Obstacle? = obstacle(
+            plan, streams.fetched.mapValues(\.lacking), file.table, destroyed)
+        if !takesAll, expected == nil || attempt.mode == .scrub && expected == .onlyReplica {
+            let skipped: [(node: NodeID, tokens: TokenRanges)] = wanted.filter {
+                streams.fetched[$0.node]?.lacking.isEmpty == false
+            }
+            guard await stream(skipped, of: file, takesIncomplete: true, into: &streams) else { return nil }
+            destroyed = await destroyedTokens(of: file.table, streams.fetched)
+        }
+        for (node, earlier) in attempt.answers {
+            let lacking: TokenRanges = streams.fetched[node]?.lacking ?? TokenRanges.none
+            streams.fetched[node]?.lacking = lacking.union(earlier.lacking)
+        }
+        let (fetched, failure): ([NodeID: SalvagedRanges], (any Error)?) = (streams.fetched, streams.failure)
         // A source that has given tokens up meanwhile may have cleaned them up before it was asked.
         guard let later = try? self.plan(file.table, lost), later.hasSameSources(as: plan) else {
             attempt.obstacle = Interruption(description: "the ring changed while the data was being fetched")
@@ -324,9 +334,7 @@ package final class DamageMender: Sendable {
             attempt.obstacle = obstacle(plan, fetched.mapValues(\.lacking), file.table, destroyed).map { failure ?? $0 }
         } else if let failure {
             attempt.obstacle = failure
-        } else if plan.sources.contains(where: { node, all in
-            fetched[node] == nil && !HealingPlan.complete(all, attempt.answers[node]?.lacking).isEmpty
-        }) {
+        } else if wanted.contains(where: { fetched[$0.node] == nil && !$0.tokens.isEmpty }) {
             attempt.obstacle = Interruption(description: "a replica went down while the data was being fetched")
         }
         let runs: [HealingProof.Run]? = table(file.table).map {
@@ -335,6 +343,33 @@ package final class DamageMender: Sendable {
                 nowSeconds: parts.host.time.wallSeconds)
         }
         return HealingProof(runs: runs ?? [], hadIncompleteSource: state.withLock { $0.tainted.contains(Site(file)) })
+    }
+
+    /// Streams from the sources that are up; returns false if that was cancelled.
+    ///
+    /// - Parameter takesIncomplete: whether an incomplete source sends its rows, or only says what it lacks.
+    private func stream(
+        _ wanted: [(node: NodeID, tokens: TokenRanges)], of file: SetAsideFile, takesIncomplete: Bool,
+        into streams: inout Streams
+    ) async -> Bool {
+        let taint: IncompleteSourceHook = { [self] in
+            state.withLock { _ = $0.tainted.insert(Site(file)) }
+            try await parts.engine.noteIncompleteSource(for: file)
+        }
+        for (node, tokens) in wanted where !tokens.isEmpty {
+            streams.fetched[node] = nil
+            guard parts.gossip.liveness.isAlive(node) else { continue }
+            if state.withLock({ $0.isStopped }) { return false }
+            do {
+                streams.fetched[node] = try await parts.receiver.salvage(
+                    file.table, tokens, from: node, title: DamageMender.streamTitle,
+                    willTakeIncomplete: takesIncomplete ? taint : nil)
+            } catch {
+                if Task.isCancelled || error as? StreamFailure == .cancelled { return false }
+                streams.failure = streams.failure ?? error
+            }
+        }
+        return true
     }
 
     // MARK: Sources

@@ -154,7 +154,9 @@ package final class NodeRepair: Sendable {
         do throws(ReplicationError) {
             let placement: Placement = try known.topology.placement(
                 forKeyspace: table.keyspace, replication: table.replication)
-            let isAlone: Bool = placement.ranges.contains { $0.replicas.natural == [local] }
+            // A ring change can leave the node alone in some ranges. The others must not pass for complete.
+            let owned: [ReplicaSet] = placement.distinctSets.filter { $0.containsNatural(local) }
+            let isAlone: Bool = !owned.isEmpty && owned.allSatisfy { $0.natural.count == 1 && !$0.omitsDead }
             return isAlone ? .final : .mended
         } catch {
             return .final

@@ -158,6 +158,28 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false])
+    func anSSTableThatReturnsDoesNotVouchForRowsOfAnIncompleteReplica(returnsWhileRunning: Bool) throws {
+        let node: RestartedEngine = RestartedEngine()
+        let disk: SimulatedDisk = node.machine.disk
+        try node.run { test in try await test.write(0..<10) }
+        let path: String = node.sstables[0]
+        let bytes: [UInt8] = try #require(disk.contents(of: path))
+        disk.vanish(path)
+        try node.run { test in
+            try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.setAside.first))
+        }
+        if !returnsWhileRunning { disk.plant(bytes, at: path) }
+        try node.run { test in
+            try await test.host.time.sleep(for: .seconds(10))
+            if returnsWhileRunning { disk.plant(bytes, at: path) }
+            _ = try await test.engine.scrub(table: EngineChange.table) { _ in .waits("a replica is down") }
+            #expect(test.engine.health.incompleteTables == ["ks.t"])
+            try await SelfHealingTests.heal(test, repairedAt: nil)
+            #expect(try await test.liveKeys() == Array(0..<10))
+        }
+    }
+
     @Test func aShardFolderThatComesBackIsIncomplete() throws {
         let node = RestartedEngine()
         let disk: SimulatedDisk = node.machine.disk

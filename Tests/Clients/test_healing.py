@@ -1,0 +1,140 @@
+"""Self-healing when SSTables return, and while the ring changes."""
+
+import os
+import re
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from cassandra import ConsistencyLevel
+
+from martlet_cluster import MartletCluster, nodetool
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[MartletCluster]:
+    made = MartletCluster(tmp_path / "cluster")
+    yield made
+    made.destroy()
+
+
+def start(cluster: MartletCluster, nodes: int, factor: int, *settings: str) -> None:
+    common = ("shards=1", "commitlog_segment_size=1MiB", "continuous_repair=false", "hinted_handoff_enabled=false")
+    cluster.up("--nodes", nodes, *[word for setting in common + settings for word in ("--set", setting)])
+    cluster.cql(
+        1,
+        f"CREATE KEYSPACE k WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': {factor}}};"
+        "CREATE TABLE k.t (id text PRIMARY KEY) WITH gc_grace_seconds = 0 AND compression = {'enabled': false}"
+        " AND compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': false}"
+        " AND tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': 1}",
+    )
+
+
+def sstables(cluster: MartletCluster, number: int, key: str) -> set[Path]:
+    """Flushes the table and returns the SSTables that have a key."""
+    nodetool(cluster, "flush", "k", number=number)
+    files = cluster.folder.glob(f"node{number}/data/shards-*/0/*.sst")
+    return {file for file in files if key.encode() in file.read_bytes()}
+
+
+def until(condition: Callable[[], object]) -> None:
+    end = time.monotonic() + 90
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.3)
+
+
+def wait_for(cluster: MartletCluster, number: int, words: str) -> None:
+    until(lambda: words in nodetool(cluster, "verify", "--status", number=number))
+
+
+def keys(cluster: MartletCluster) -> list[str]:
+    return re.findall("survivor|deleted", cluster.cql(1, "CONSISTENCY ALL; SELECT id FROM k.t"))
+
+
+@pytest.mark.parametrize("tries_to_heal", [False, True])
+def test_a_failed_healing_leaves_no_deleted_rows(cluster: MartletCluster, tmp_path: Path, tries_to_heal: bool) -> None:
+    start(cluster, 2, 2)
+    cluster.cql(1, "CONSISTENCY ALL; INSERT INTO k.t (id) VALUES ('deleted'); INSERT INTO k.t (id) VALUES ('survivor')")
+    rows = sstables(cluster, 2, "deleted")
+    cluster.cql(1, "CONSISTENCY ALL; DELETE FROM k.t WHERE id = 'deleted'")
+    (tombstone,) = sstables(cluster, 2, "deleted") - rows
+
+    def purge() -> bool:
+        nodetool(cluster, "repair", "k")
+        nodetool(cluster, "compact", "k")
+        return not sstables(cluster, 1, "deleted")
+
+    until(purge)
+    (compacted,) = sstables(cluster, 1, "survivor")
+    cluster.run("stop", 1, 2)
+    tombstone.unlink()
+    compacted.rename(tmp_path / "away")
+    if tries_to_heal:
+        cluster.run("start", 1, 2)
+        wait_for(cluster, 1, "all replicas have lost data")
+        cluster.run("stop", 1, 2)
+    (tmp_path / "away").rename(compacted)
+    cluster.run("start", 1, 2)
+    for number in (1, 2):
+        wait_for(cluster, number, "Corrupt SSTables: 0")
+    assert keys(cluster) == ["survivor"]
+
+
+@pytest.mark.parametrize("restarts", [True, False])
+def test_healing_keeps_an_sstable_that_was_put_back(cluster: MartletCluster, tmp_path: Path, restarts: bool) -> None:
+    start(cluster, 2, 2)
+    cluster.run("stop", 2)
+    cluster.cql(1, "CONSISTENCY ONE; INSERT INTO k.t (id) VALUES ('survivor')")
+    (path,) = sstables(cluster, 1, "survivor")
+    cluster.run("stop", 1)
+    path.rename(tmp_path / "away")
+    cluster.run("start", 1)
+    wait_for(cluster, 1, "replicas are down")
+    (tmp_path / "away").rename(path)
+    if restarts:
+        cluster.run("stop", 1)
+        cluster.run("start", 1)
+    cluster.run("start", 2)
+    wait_for(cluster, 1, "Corrupt SSTables: 0")
+    assert keys(cluster) == ["survivor"]
+
+
+@pytest.mark.parametrize("removes", [False, True])
+def test_a_lost_commit_log_hides_no_rows(
+    cluster: MartletCluster, monkeypatch: pytest.MonkeyPatch, removes: bool
+) -> None:
+    start(cluster, 3, 2, "stream_throughput_outbound=1KiB/s")
+    # Streaming this table keeps the removal from ending, and from flushing the other one.
+    cluster.cql(1, "CREATE TABLE k.ballast (id int PRIMARY KEY, v blob)")
+    with cluster.session(1, consistency_level=ConsistencyLevel.ALL) as session:
+        for number in range(100 if removes else 0):
+            session.execute("INSERT INTO k.ballast (id, v) VALUES (%s, %s)", (number, os.urandom(20_000)))
+        metadata = session.cluster.metadata
+        shared = [
+            key
+            for key in map(str, range(60))
+            if all(host.address != "127.0.0.3" for host in metadata.get_replicas("k", key.encode()))
+        ]
+        if removes:
+            cluster.run("stop", 3)
+            until(lambda: "DN " in nodetool(cluster, "status"))
+            nodetool(cluster, "removenode", "--background", "127.0.0.3")
+            until(lambda: "127.0.0.3" in nodetool(cluster, "ringchanges", number=2))
+        for key in shared:
+            session.execute("INSERT INTO k.t (id) VALUES (%s)", (key,))
+    cluster.run("kill", 2)
+    for segment in cluster.folder.glob("node2/**/commitlog-*.log"):
+        segment.unlink()
+    monkeypatch.setenv("MARTLET_COMMIT_FAILURE_POLICY", "ignore")
+    cluster.run("start", 2)
+    until(lambda: nodetool(cluster, "status", number=2).count("UN ") >= (2 if removes else 3))
+    with cluster.session(2) as session:
+        assert shared
+        assert [key for key in shared if not session.execute("SELECT id FROM k.t WHERE id = %s", (key,)).all()] == []
+    if removes:
+        wait_for(cluster, 2, "nodetool scrub")
+        nodetool(cluster, "setstreamthroughput", 0)
+        nodetool(cluster, "scrub", "k", "t", number=2)
+        assert "k.t" not in nodetool(cluster, "verify", "--status", number=2)
