@@ -37,7 +37,10 @@ struct AccessNeed: Equatable {
             let keyspace: KeyspaceDefinition? = (drop.name.keyspace ?? session).flatMap { schema.keyspaces[$0] }
             let owner: TableDefinition? = keyspace?.tables.values.first { $0.index(named: drop.name.name) != nil }
             return owner.map { table(.alter, QualifiedName(keyspace: $0.keyspace, name: $0.name)) } ?? []
-        case .createView(let create): return table(.alter, create.baseName)
+        case .createView(let create):
+            let called: [UserFunction] = ViewFilter.functions(calledBy: create, session: session, in: schema)
+            return table(.alter, create.baseName)
+                + called.map { AccessNeed(permission: .execute, resource: $0.resource) }
         case .alterView(let alter):
             return schema.baseName(ofView: alter.view, session: session).map { table(.alter, $0) } ?? []
         case .dropView(let drop):

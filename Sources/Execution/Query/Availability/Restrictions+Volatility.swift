@@ -1,3 +1,5 @@
+import JavaInterpreter
+
 extension Restrictions {
     /// Whether each execution may name other partitions, as with `uuid()` or `now()` in the partition key.
     var hasVolatilePartitions: Bool {
@@ -56,16 +58,24 @@ extension ClusteringPart {
 }
 
 extension Expression {
-    /// The native functions that read the clock or draw random numbers are those without arguments.
+    /// Whether it reads the clock or draws random numbers.
     var isVolatile: Bool {
         switch self {
         case .constant, .marker: false
         case .list(let parts, _), .set(let parts, _, _), .tuple(let parts), .vector(let parts, _):
             parts.contains(where: \.isVolatile)
         case .map(let entries, _, _): entries.contains { $0.key.isVolatile || $0.value.isVolatile }
-        case .call(let function, let arguments):
-            function.user?.isVolatile == true || arguments.isEmpty || arguments.contains(where: \.isVolatile)
+        case .call(let function, let arguments): function.isVolatile || arguments.contains(where: \.isVolatile)
         case .documentField(let document, _): document.isVolatile
         }
+    }
+}
+
+extension ScalarFunction {
+    /// The volatile native functions are those without arguments.
+    fileprivate var isVolatile: Bool {
+        guard let user else { return argumentTypes.isEmpty }
+        // A function that cannot be compiled reports that when it is called.
+        return (try? user.program()).map { $0.readsClock || $0.usesRandomness } ?? false
     }
 }

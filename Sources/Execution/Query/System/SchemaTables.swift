@@ -101,7 +101,7 @@ enum SchemaTables {
             values["view_name"] = NativeValue.text(view.name)
             values["base_table_id"] = NativeValue.uuid(base.id)
             values["base_table_name"] = NativeValue.text(base.name)
-            values["where_clause"] = NativeValue.text(definition.whereClause)
+            values["where_clause"] = NativeValue.text(ViewWhereText.current(definition, on: base, in: keyspace))
             values["include_all_columns"] = NativeValue.boolean(definition.includesAllColumns)
             return values
         }

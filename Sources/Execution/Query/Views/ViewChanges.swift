@@ -113,10 +113,10 @@ struct ViewChanges {
     private func view(
         _ statement: CreateViewStatement, of base: TableDefinition, in keyspace: KeyspaceDefinition
     ) throws(CQLError) -> TableDefinition {
-        let compiled: CompiledTable = CompiledTable(
-            base, replicas: ReplicaCounts(replication: [:], localDatacenter: ""), replication: [:])
-        let columns: ViewColumns = try ViewColumns(statement, base: compiled)
-        let filter: ViewFilter = try ViewFilter(statement, base: compiled, in: keyspace)
+        let functions: FunctionCatalog = FunctionCatalog(isEnabled: applier.context.areFunctionsEnabled)
+        var filter: ViewFilter = ViewFilter(on: base, in: keyspace, functions: functions.following(applier.schema))
+        let columns: ViewColumns = try ViewColumns(statement, base: filter.base)
+        let restrictions: [ViewDefinition.Restriction] = try filter.restrictions(of: statement)
         let (options, id): (TableOptions, UUID) = try applier.newOptionsAndID(try PropertyMap(statement.properties))
         guard options.defaultTimeToLive == 0 else {
             throw .invalid(
@@ -130,7 +130,7 @@ struct ViewChanges {
             nextColumnID: base.nextColumnID)
         view.view = ViewDefinition(
             baseID: base.id, keyColumnID: columns.keyColumnID, includesAllColumns: statement.selection == .all,
-            whereClause: ViewWhereText.text(of: statement.whereClause), restrictions: filter.restrictions)
+            whereClause: ViewWhereText.text(of: statement.whereClause), restrictions: restrictions)
         return view
     }
 }

@@ -1,17 +1,61 @@
 import CQL
+import Coordination
 import DataModel
 
 /// Checks the WHERE clause of CREATE MATERIALIZED VIEW, and evaluates its terms.
 struct ViewFilter {
-    private typealias Comparison = ViewDefinition.Restriction.Comparison
+    typealias Restriction = ViewDefinition.Restriction
 
-    private(set) var restrictions: [ViewDefinition.Restriction] = []
-    private let base: CompiledTable
+    let base: CompiledTable
     private var binder: TermBinder
+    /// All terms share its limit on work.
+    private let bindings: Bindings = Bindings(values: [], nowMicroseconds: 0, timeUUIDs: nil)
 
-    init(_ statement: CreateViewStatement, base: CompiledTable, in keyspace: KeyspaceDefinition) throws(CQLError) {
-        self.base = base
-        binder = TermBinder(markers: MarkerSpecifications([]), table: base, keyspace: keyspace)
+    init(on table: TableDefinition, in keyspace: KeyspaceDefinition, functions: FunctionCatalog = FunctionCatalog()) {
+        base = CompiledTable(table, replicas: ReplicaCounts(replication: [:], localDatacenter: ""), replication: [:])
+        binder = TermBinder(markers: MarkerSpecifications([], functions: functions), table: base, keyspace: keyspace)
+    }
+
+    /// The user-defined functions that a statement would run.
+    static func functions(calledBy statement: CreateViewStatement, session: String?, in schema: Schema)
+        -> [UserFunction]
+    {
+        guard schema.hasFunctions, let keyspace = (statement.baseName.keyspace ?? session).flatMap(schema.keyspace),
+            let table = keyspace.tables[statement.table.name]
+        else { return [] }
+        var filter: ViewFilter = ViewFilter(on: table, in: keyspace, functions: FunctionCatalog().following(schema))
+        // An invalid clause is refused when the statement is applied, before any function runs.
+        _ = try? filter.checkedFilters(of: statement)
+        return filter.binder.markers.functions.uses.called
+    }
+
+    mutating func restrictions(of statement: CreateViewStatement) throws(CQLError) -> [Restriction] {
+        var all: [Restriction] = []
+        for relation in try checkedFilters(of: statement) { all += try restrictions(of: relation) }
+        return all
+    }
+
+    /// One restriction, or two for BETWEEN.
+    mutating func restrictions(of relation: Relation) throws(CQLError) -> [Restriction] {
+        let subject: Relation.Subject = relation.subject
+        return switch relation.predicate {
+        case .compare(.equal, let term): [try restriction(subject, .equal, [term])]
+        case .compare(.less, let term): [try restriction(subject, .less, [term])]
+        case .compare(.lessOrEqual, let term): [try restriction(subject, .lessOrEqual, [term])]
+        case .compare(.greater, let term): [try restriction(subject, .greater, [term])]
+        case .compare(.greaterOrEqual, let term): [try restriction(subject, .greaterOrEqual, [term])]
+        case .isIn(.terms(let terms)): [try restriction(subject, .equal, terms)]
+        case .isNotIn(.terms(let terms)): [try restriction(subject, .notEqual, terms)]
+        case .between(let low, let high):
+            [try restriction(subject, .greaterOrEqual, [low]), try restriction(subject, .lessOrEqual, [high])]
+        default:
+            throw .invalid(
+                message: "Unsupported restriction for a materialized view: \(relation.cqlText). Use =, IN or a range")
+        }
+    }
+
+    /// The relations other than IS NOT NULL. Their functions are resolved, but not run.
+    private mutating func checkedFilters(of statement: CreateViewStatement) throws(CQLError) -> [Relation] {
         guard statement.whereClause.indexExpressions.isEmpty else {
             throw .invalid(
                 message: "WHERE clause for materialized view '\(statement.view.name)' cannot contain custom index "
@@ -38,7 +82,7 @@ struct ViewFilter {
                 message: "Non-primary key columns can only be restricted with 'IS NOT NULL' "
                     + "(got: \(illegal.sorted().joined(separator: ",")) restricted illegally)")
         }
-        for relation in filters { try add(relation) }
+        return filters
     }
 
     static var bindMarkerRefusal: CQLError {
@@ -53,26 +97,9 @@ struct ViewFilter {
         }
     }
 
-    private mutating func add(_ relation: Relation) throws(CQLError) {
-        let subject: Relation.Subject = relation.subject
-        switch relation.predicate {
-        case .compare(.equal, let term): try add(subject, .equal, [term])
-        case .compare(.less, let term): try add(subject, .less, [term])
-        case .compare(.lessOrEqual, let term): try add(subject, .lessOrEqual, [term])
-        case .compare(.greater, let term): try add(subject, .greater, [term])
-        case .compare(.greaterOrEqual, let term): try add(subject, .greaterOrEqual, [term])
-        case .isIn(.terms(let terms)): try add(subject, .equal, terms)
-        case .isNotIn(.terms(let terms)): try add(subject, .notEqual, terms)
-        case .between(let low, let high):
-            try add(subject, .greaterOrEqual, [low])
-            try add(subject, .lessOrEqual, [high])
-        default:
-            throw .invalid(
-                message: "Unsupported restriction for a materialized view: \(relation.cqlText). Use =, IN or a range")
-        }
-    }
-
-    private mutating func add(_ subject: Relation.Subject, _ comparison: Comparison, _ terms: [Term]) throws(CQLError) {
+    private mutating func restriction(
+        _ subject: Relation.Subject, _ comparison: Restriction.Comparison, _ terms: [Term]
+    ) throws(CQLError) -> Restriction {
         let columns: [CompiledColumn] = try columns(of: subject)
         var operands: [[[UInt8]]] = []
         for term in terms {
@@ -82,7 +109,7 @@ struct ViewFilter {
             operands.append(values)
         }
         let positions: [Int] = columns.map { $0.slot + ($0.kind == .clustering ? base.partitionKey.count : 0) }
-        restrictions.append(ViewDefinition.Restriction(columns: positions, comparison: comparison, operands: operands))
+        return Restriction(columns: positions, comparison: comparison, operands: operands)
     }
 
     private mutating func value(of term: Term, for column: CompiledColumn) throws(CQLError) -> [UInt8] {
@@ -91,7 +118,7 @@ struct ViewFilter {
             throw .invalid(
                 message: "Cannot use \(term.cqlText) when defining a materialized view: its value is not constant")
         }
-        guard let value = try expression.evaluateConstant() else {
+        guard let value = try expression.evaluate(bindings).bytes else {
             throw Restrictions.noValue(column.name, isNull: true)
         }
         return value

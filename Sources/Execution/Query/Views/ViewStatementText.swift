@@ -29,7 +29,7 @@ package enum ViewStatementText {
             CREATE MATERIALIZED VIEW \(ifNotExists ? "IF NOT EXISTS " : "")\(names([view.keyspace, view.name], ".")) AS
                 SELECT \(definition.includesAllColumns ? "*" : names(selected.map(\.name)))
                 FROM \(names([base.keyspace, base.name], "."))
-                WHERE \(definition.whereClause)
+                WHERE \(ViewWhereText.current(definition, on: base, in: keyspace))
                 PRIMARY KEY (\(key))
              WITH \(options.joined(separator: "\n    AND "));
             """

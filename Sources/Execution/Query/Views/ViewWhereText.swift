@@ -1,4 +1,5 @@
 import CQL
+import DataModel
 
 /// The WHERE clause of a view as the schema shows it. As in Cassandra, `1 + 2` becomes `system."_add"(1, 2)`.
 enum ViewWhereText {
@@ -12,15 +13,38 @@ enum ViewWhereText {
         WhereClause(relations: clause.relations.map { rewriting($0, asCall) }).cqlText
     }
 
-    /// Turns such calls into operators again, so that the output of DESCRIBE can be run.
+    /// The stored clause, with literals in each relation that would not yield the view's values if it were run now.
+    ///
+    /// Such a relation calls a user-defined function, or names a field, type or keyspace that was renamed or dropped.
+    static func current(_ view: ViewDefinition, on base: TableDefinition, in keyspace: KeyspaceDefinition) -> String {
+        guard !view.restrictions.isEmpty, let relations = try? parse(view.whereClause) else { return view.whereClause }
+        var filter: ViewFilter = ViewFilter(on: base, in: keyspace)
+        var rest: ArraySlice<ViewDefinition.Restriction> = view.restrictions[...]
+        var texts: [String] = []
+        for relation in relations {
+            let count: Int =
+                switch relation.predicate {
+                case .isNotNull: 0
+                case .between: 2
+                default: 1
+                }
+            let stored: [ViewDefinition.Restriction] = Array(rest.prefix(count))
+            rest = rest.dropFirst(count)
+            if stored.isEmpty || (try? filter.restrictions(of: withOperators(relation))) == stored {
+                texts.append(WhereClause(relations: [relation]).cqlText)
+            } else {
+                texts += stored.map { text(of: $0, key: base.partitionKey + base.clustering) }
+            }
+        }
+        return texts.joined(separator: " AND ")
+    }
+
+    /// Turns calls such as `system."_add"` into operators again, so that the output of DESCRIBE can be run.
     static func withOperators(_ relation: Relation) -> Relation { rewriting(relation, asOperator) }
 
     /// - Parameter names: the new names of columns, by their old ones.
     static func renaming(_ names: [String: String], in text: String) throws(CQLError) -> String {
-        guard case .select(let select)? = try? CQLParser.parse("SELECT * FROM t WHERE " + text).statement else {
-            throw .serverError(message: "The WHERE clause of a materialized view cannot be parsed: \(text)")
-        }
-        let relations: [Relation] = select.whereClause.relations.map { relation in
+        let relations: [Relation] = try parse(text).map { relation in
             switch relation.subject {
             case .column(let name): Relation(.column(names[name] ?? name), relation.predicate)
             case .columns(let all): Relation(.columns(all.map { names[$0] ?? $0 }), relation.predicate)
@@ -28,6 +52,32 @@ enum ViewWhereText {
             }
         }
         return WhereClause(relations: relations).cqlText
+    }
+
+    private static func parse(_ text: String) throws(CQLError) -> [Relation] {
+        guard case .select(let select)? = try? CQLParser.parse("SELECT * FROM t WHERE " + text).statement else {
+            throw .serverError(message: "The WHERE clause of a materialized view cannot be parsed: \(text)")
+        }
+        return select.whereClause.relations
+    }
+
+    private static func text(of restriction: ViewDefinition.Restriction, key: [ColumnDefinition]) -> String {
+        func list(_ parts: [String]) -> String { "(\(parts.joined(separator: ", ")))" }
+        func tuple(_ parts: [String]) -> String { parts.count == 1 ? parts[0] : list(parts) }
+        let columns: [ColumnDefinition] = restriction.columns.filter(key.indices.contains).map { key[$0] }
+        let operands: [String] = restriction.operands.map { values in
+            tuple(zip(columns, values).map { column, value in column.type.cqlLiteral(of: value.span.bytes) })
+        }
+        let predicate: String =
+            switch restriction.comparison {
+            case .equal: operands.count == 1 ? "= \(operands[0])" : "IN \(list(operands))"
+            case .notEqual: "NOT IN \(list(operands))"
+            case .less: "< \(tuple(operands))"
+            case .lessOrEqual: "<= \(tuple(operands))"
+            case .greater: "> \(tuple(operands))"
+            case .greaterOrEqual: ">= \(tuple(operands))"
+            }
+        return "\(tuple(columns.map { CQLIdentifier.quotedIfNeeded($0.name) })) \(predicate)"
     }
 
     private static func asCall(_ term: Term) -> Term {

@@ -25,6 +25,44 @@ import Testing
         #expect(try first.describe("DESCRIBE TABLES").count == 1)
     }
 
+    @Test(arguments: [
+        ("c = {a: 1, b: 2}", "c = {b: 1, a: 2}"),
+        ("c IN ({a: 1}, {b: 2})", "c IN ({b: 1, a: null}, {b: null, a: 2})"),
+        ("c NOT IN ({a: 1, b: 2})", "c NOT IN ({b: 1, a: 2})"),
+        ("c BETWEEN {a: 1, b: 2} AND {a: 3, b: 4}", "c >= {b: 1, a: 2} AND c <= {b: 3, a: 4}"),
+        ("(c, \"D\") > ({a: 1, b: 2}, 'it''s')", "(c, \"D\") > ({b: 1, a: 2}, 'it''s')"),
+        ("c < from_json('{\"a\": 1, \"b\": 2}')", "c < {b: 1, a: 2}"),
+    ])
+    func whereFollowsRenamedFields(written: String, shown: String) throws {
+        var sandbox: SchemaSandbox = try SchemaSandbox(
+            "CREATE TYPE u (a int, b int)",
+            "CREATE TABLE t (k int, c frozen<u>, \"D\" text, PRIMARY KEY (k, c, \"D\"))",
+            "CREATE MATERIALIZED VIEW w AS SELECT * FROM t WHERE \"D\" IS NOT NULL AND \(written) AND k = abs(1) "
+                + "PRIMARY KEY (k, \"D\", c)", "ALTER TYPE u RENAME a TO b AND b TO a")
+        let before: ViewDefinition? = try sandbox.table("w").view
+        let text: String = try sandbox.describe("DESCRIBE MATERIALIZED VIEW w")[0][3]
+        #expect(text.contains("WHERE \"D\" IS NOT NULL AND \(shown) AND k = abs(1)\n"))
+        try sandbox.apply("DROP MATERIALIZED VIEW w")
+        try sandbox.apply(text)
+        #expect(try sandbox.table("w").view?.restrictions == before?.restrictions)
+    }
+
+    @Test(arguments: [("f(x int)", "f(1)"), ("f()", "ks.f()"), ("abs(x int)", "abs((int) 1)")])
+    func aUserDefinedFunctionRunsOnceAndNeedsExecute(signature: String, call: String) throws {
+        var sandbox: SchemaSandbox = try SchemaSandbox(base, function(signature, returning: "7"))
+        let needs: [AccessNeed] = AccessNeed.of(try CQLParser.parse(view(call)).statement, "ks", sandbox.schema)
+        #expect(needs.map(\.permission) == [.alter, .execute])
+        try sandbox.apply(view(call))
+        try sandbox.apply(function(signature, returning: "8"))
+        #expect(try sandbox.describe("DESCRIBE MATERIALIZED VIEW w")[0][3].contains("WHERE k = 7 AND"))
+    }
+
+    @Test(arguments: ["(int) System.currentTimeMillis()", "(int) Math.random()"])
+    func aVolatileUserDefinedFunctionIsRefused(result: String) throws {
+        var sandbox: SchemaSandbox = try SchemaSandbox(base, function("f(x int)", returning: result))
+        #expect(sandbox.refusal(view("f(1)"))?.message.hasSuffix("its value is not constant") == true)
+    }
+
     @Test func theExtensionCannotBeSetOrRemoved() throws {
         var sandbox: SchemaSandbox = try SchemaSandbox(base, create)
         #expect(try sandbox.apply("ALTER TABLE t WITH extensions = {'martlet_view': 0x00}").isNoChange)
@@ -45,5 +83,13 @@ import Testing
         let text: String = ViewStatementText.snapshot(of: view, in: sandbox.schema)
         #expect(ViewStatementText.layout(inSnapshot: text)?.contains(CreateStatementText.whole(view)) == true)
         #expect(try SchemaSandbox(base, text).table("w") == view)
+    }
+
+    private func function(_ signature: String, returning result: String) -> String {
+        "CREATE OR REPLACE FUNCTION \(signature) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return \(result);'"
+    }
+
+    private func view(_ key: String) -> String {
+        "CREATE MATERIALIZED VIEW w AS SELECT * FROM t WHERE k = \(key) AND c IS NOT NULL PRIMARY KEY (c, k)"
     }
 }
