@@ -106,6 +106,45 @@ def test_a_restore_creates_and_builds_the_views_of_its_tables(node, session):
         wait_for_values(session, view, {"saved", table})
 
 
+def test_a_view_restored_into_another_keyspace_does_not_name_the_old_one(node, session):
+    keyspace, url = session.keyspace, f"file://{node.folder}/backups"
+    session.execute("CREATE TYPE u (a int)")
+    session.execute("CREATE TABLE b (p frozen<u> PRIMARY KEY)")
+    session.execute(
+        f"CREATE MATERIALIZED VIEW x AS SELECT * FROM b WHERE p = (frozen<{keyspace}.u>) {{a: 1}} PRIMARY KEY (p)"
+    )
+    session.execute(f"BACKUP KEYSPACE {keyspace} TO '{url}'")
+    session.execute(f"RESTORE KEYSPACE {keyspace} FROM '{url}' AS moved")
+    assert views(session, "moved")["x"].where_clause == "p = {a: 1}"
+
+
+def test_a_renamed_index_leaves_later_indexes_their_names(node, session):
+    keyspace, url = session.keyspace, f"file://{node.folder}/backups"
+    session.execute("CREATE TABLE u (p int PRIMARY KEY, v text)")
+    session.execute("CREATE INDEX i ON t (v)")
+    session.execute("CREATE INDEX t_v_idx ON u (v)")
+    session.execute(f"BACKUP KEYSPACE {keyspace} TO '{url}'")
+    session.execute("DROP INDEX i")
+    session.execute("CREATE TABLE other (p int PRIMARY KEY, v text)")
+    session.execute("CREATE INDEX i ON other (v)")
+    session.execute(f"RESTORE KEYSPACE {keyspace} FROM '{url}' WITH overwrite = true")
+    rows = session.execute("SELECT * FROM system_schema.indexes WHERE keyspace_name = %s", [keyspace])
+    assert {row.table_name: row.index_name for row in rows} == {"other": "i", "t": "t_v_idx_1", "u": "t_v_idx"}
+
+
+@pytest.mark.parametrize("setting", ["materialized_views_enabled", "user_defined_functions_enabled"])
+def test_a_restore_creates_nothing_that_is_disabled(node, session, make_node, setting):
+    keyspace, url = session.keyspace, f"file://{node.folder}/backups"
+    session.execute("CREATE FUNCTION f() CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return 1;'")
+    session.execute("CREATE TABLE plain (p int PRIMARY KEY)")
+    session.execute(f"BACKUP KEYSPACE {keyspace} TO '{url}'")
+    other = make_node(backup_destinations=url, **{setting: "false"}).start()
+    with connections.connected(other, request_timeout=120) as client:
+        with pytest.raises(InvalidRequest, match=setting):
+            client.execute(f"RESTORE KEYSPACE {keyspace} FROM '{url}'")
+        client.execute(f"RESTORE TABLE {keyspace}.plain FROM '{url}'")
+
+
 def test_a_restore_as_of_a_time_has_the_views_of_that_time(node, session):
     url = f"file://{node.folder}/backups"
 

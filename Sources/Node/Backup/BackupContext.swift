@@ -19,13 +19,15 @@ package struct BackupContext: Sendable {
     let watermarks: RepairWatermarks
     let destinations: BackupDestinations
     let staging: RestoreStaging
+    let features: RestorableFeatures
     let log: Logger
 
     private static let metadataTimeout: Duration = .seconds(7)
 
     package init(
         metadata: MetadataLog, engine: StorageEngine, coordination: NodeCoordination, watermarks: RepairWatermarks,
-        destinations: BackupDestinations, staging: RestoreStaging, log: Logger
+        destinations: BackupDestinations, staging: RestoreStaging, features: RestorableFeatures = RestorableFeatures(),
+        log: Logger
     ) {
         self.host = coordination.parts.host
         self.local = coordination.parts.local
@@ -37,6 +39,7 @@ package struct BackupContext: Sendable {
         self.watermarks = watermarks
         self.destinations = destinations
         self.staging = staging
+        self.features = features
         self.log = log
     }
 

@@ -153,6 +153,7 @@ struct RestoreDriver {
         if case .table = run.request.scope { conflict = .keep }
         let live: Schema = metadata.schema
         metadata.set(try staged.merged(into: live, overwrites: run.request.overwrites, functions: conflict))
+        try context.features.check(metadata.schema, after: live)
         for keyspace in live.sortedKeyspaces where !run.request.mayChangeFunctions {
             if metadata.schema.keyspace(keyspace.name)?.functions == keyspace.functions { continue }
             throw BackupError.invalid(

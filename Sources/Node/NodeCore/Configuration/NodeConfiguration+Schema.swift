@@ -1,18 +1,24 @@
+import Backup
 import Cluster
 import Coordination
 import Query
 
 /// The settings that schema changes and user-defined functions depend on.
 extension NodeConfiguration {
+    private var areViewsEnabled: Bool { boolean("materialized_views_enabled") }
     private var areFunctionsEnabled: Bool { boolean("user_defined_functions_enabled") }
 
     var functionCatalog: FunctionCatalog { FunctionCatalog(isEnabled: areFunctionsEnabled) }
+
+    var restorableFeatures: RestorableFeatures {
+        RestorableFeatures(areViewsEnabled: areViewsEnabled, areFunctionsEnabled: areFunctionsEnabled)
+    }
 
     func schemaChanges(log: MetadataLog, coordination: NodeCoordination, applied: AppliedEpoch) throws -> SchemaChanges
     {
         SchemaChanges(
             log: log, host: coordination.parts.host, timeout: execution.timeouts.other,
-            areViewsEnabled: boolean("materialized_views_enabled"), defaultCompaction: try defaultCompaction,
+            areViewsEnabled: areViewsEnabled, defaultCompaction: try defaultCompaction,
             dataCenterAlias: text("data_center_alias"), applied: applied, areFunctionsEnabled: areFunctionsEnabled,
             recreationStamp: coordination.truncation.recreationStamp)
     }

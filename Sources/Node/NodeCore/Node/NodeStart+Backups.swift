@@ -17,7 +17,8 @@ extension NodeStart {
                 metadata: place.metadata, engine: engine, coordination: data.coordination,
                 watermarks: repair.watermarks,
                 destinations: BackupDestinations(allowed: allowed, s3Settings: s3, host: host),
-                staging: staging, log: logs.logger("backup")), directory: repair.directory)
+                staging: staging, features: configuration.restorableFeatures, log: logs.logger("backup")),
+            directory: repair.directory)
         try await service.archiver.start()
         open.add(.archive) { await service.archiver.stop() }
         return service

@@ -1,0 +1,33 @@
+import DataModel
+
+/// What the settings of a node allow its restores to create. Views and functions that exist already are not affected.
+package struct RestorableFeatures: Sendable {
+    private let areViewsEnabled: Bool
+    private let areFunctionsEnabled: Bool
+
+    package init(areViewsEnabled: Bool = true, areFunctionsEnabled: Bool = true) {
+        self.areViewsEnabled = areViewsEnabled
+        self.areFunctionsEnabled = areFunctionsEnabled
+    }
+
+    /// - Throws: if the restored schema has a view or function that CREATE would refuse.
+    func check(_ restored: Schema, after live: Schema) throws(BackupError) {
+        for keyspace in restored.sortedKeyspaces {
+            let old: KeyspaceDefinition? = live.keyspace(keyspace.name)
+            if !areViewsEnabled,
+                let view = keyspace.sortedTables.first(where: { $0.isView && old?.tables[$0.name]?.isView != true })
+            {
+                throw .invalid(
+                    "The restore would create the materialized view \(keyspace.name).\(view.name). Set "
+                        + "materialized_views_enabled to true.")
+            }
+            if !areFunctionsEnabled,
+                let function = keyspace.sortedFunctions.first(where: { old?[function: $0.signature] != $0 })
+            {
+                throw .invalid(
+                    "The restore would create or replace the function \(keyspace.name).\(function.signature). Set "
+                        + "user_defined_functions_enabled to true.")
+            }
+        }
+    }
+}
