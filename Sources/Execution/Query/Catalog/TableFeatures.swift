@@ -19,6 +19,8 @@ struct TableFeatures: OptionSet, Sendable {
     static let otherExtensions = TableFeatures(rawValue: 1 << 7)
     /// Writes must be checked against the key length of materialized views.
     static let viewKeys: TableFeatures = TableFeatures(rawValue: 1 << 10)
+    /// Reads must apply `ViewKeyPadding`.
+    static let paddedKeys: TableFeatures = TableFeatures(rawValue: 1 << 11)
 
     /// Plans exclude single statements besides: those that name a static column or an indexed vector, for example.
     static let hotWrites: TableFeatures = [.staticColumns, .masks, .indexes]
@@ -40,6 +42,7 @@ extension TableFeatures {
         if !table.statics.isEmpty { insert(.staticColumns) }
         if table.hasMasks { insert(.masks) }
         if !table.views.keyLimits.isEmpty { insert(.viewKeys) }
+        if !table.views.paddedPositions.isEmpty { insert(.paddedKeys) }
         if table.hasChecks { insert(.checks) }
         if !table.indexes.isEmpty { insert(.indexes) }
         if table.keepsWrittenKeys { insert(.writtenKeys) }

@@ -146,5 +146,5 @@ final class WorkMeter: Sendable {
 extension CQLType {
     fileprivate var isBigNumber: Bool { kind == .varint || kind == .decimal }
     fileprivate var hasBigNumbers: Bool { isBigNumber || parts.contains { $0.hasBigNumbers } }
-    fileprivate func holds(_ wanted: ValueKind) -> Bool { kind == wanted || parts.contains { $0.holds(wanted) } }
+    func holds(_ wanted: ValueKind) -> Bool { kind == wanted || parts.contains { $0.holds(wanted) } }
 }

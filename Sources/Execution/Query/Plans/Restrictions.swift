@@ -162,6 +162,11 @@ extension Restrictions {
                 choices.append(Restrictions.sortedUnique(values, column.form))
             }
         }
+        for index in table.views.paddedPositions where index < choices.count {
+            let form: ComparableForm = table.partitionKey[index].form
+            let padded: [[UInt8]] = choices[index].map { ViewKeyPadding.padded($0, form: form) }
+            choices[index] = Restrictions.sortedUnique(padded, form)
+        }
         var keys: [[[UInt8]]] = [[]]
         for values in choices {
             try Restrictions.checkCombinations(keys.count, values.count)

@@ -8,6 +8,8 @@ package struct TableViews: Equatable, Sendable {
     private(set) var baseName: String?
     /// For a view, which of its stored rows clients see.
     private(set) var visibility: ViewVisibility?
+    /// For a view, the positions of the partition key columns whose values `ViewKeyPadding` applies to.
+    private(set) var paddedPositions: [Int] = []
     /// For a base table, its views in ascending order of name.
     private(set) var dependents: [TableDefinition] = []
     /// Those views whose key can be too long.
@@ -25,6 +27,7 @@ package struct TableViews: Equatable, Sendable {
             guard let base = keyspace.base(of: view) else { continue }
             all[view.name, default: TableViews()].baseName = base.name
             all[view.name]?.visibility = view.view?.keyColumnID == nil ? .anyCell : .keyCell
+            all[view.name]?.paddedPositions = ViewKeyPadding.positions(in: view, of: base)
             all[base.name, default: TableViews()].dependents.append(view)
             if let limit = ViewKeyLimit(view, of: base) { all[base.name]?.keyLimits.append(limit) }
         }
