@@ -43,6 +43,7 @@ WITH_INDEXES = [path for path in WITH_ROLES if path.name != "1.2.tar.gz"]
 WITH_BACKUPS = [path for path in WITH_INDEXES if path.name not in ("1.3.tar.gz", "1.4.tar.gz")]
 # The first one that had views, functions and compact tables is 1.12.
 WITH_VIEWS = [path for path in WITH_BACKUPS if path.name != "1.10.tar.gz"]
+WITH_CONTAINS = [path for path in WITH_VIEWS if path.name != "1.12.tar.gz"]
 
 
 @pytest.fixture(params=FOLDERS, ids=lambda path: path.name.removesuffix(".tar.gz"))
@@ -114,3 +115,10 @@ def test_views_functions_and_compact_tables_of_a_release_work(opened):
     assert sorted(opened.execute("SELECT * FROM by_size")) == [(7, 3, "no"), (8, 1, "no"), (9, 5, None)]
     assert opened.execute("SELECT total(id) FROM cities").all() == [(115,)]
     assert opened.execute("SELECT * FROM dense").all() == [(1, 2, None, 3)]
+
+
+@pytest.mark.parametrize("opened", WITH_CONTAINS, indirect=True, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def test_a_view_of_a_release_filters_by_elements(opened):
+    for key, labels in enumerate(({"a": 2}, {"a": 1}, {"b": 2}, {}), start=2):
+        opened.execute("INSERT INTO labels (k, m) VALUES (%s, %s)", (key, labels))
+    assert sorted(opened.execute("SELECT k FROM labelled")) == [(1,), (2,)]

@@ -61,6 +61,10 @@ EARLIER = [
     "CREATE MATERIALIZED VIEW by_size AS SELECT size, id, country FROM cities WHERE size IS NOT NULL AND id IN (1, 3, 5) "
     "PRIMARY KEY (size, id)",
     "UPDATE cities SET size = 8 WHERE id = 1",
+    "CREATE TABLE labels (k int, m frozen<map<text, int>>, PRIMARY KEY (k, m))",
+    "CREATE MATERIALIZED VIEW labelled AS SELECT * FROM labels WHERE k IS NOT NULL AND m CONTAINS KEY 'a' AND m CONTAINS 2 "
+    "PRIMARY KEY (m, k)",
+    "INSERT INTO labels (k, m) VALUES (1, {'a': 1, 'b': 2})",
     "CREATE FUNCTION plus(a int, b int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE java AS 'return a + b;'",
     "CREATE AGGREGATE total(int) SFUNC plus STYPE int INITCOND 100",
     "CREATE TABLE dense (k int, a int, b int, v int, PRIMARY KEY (k, a, b)) WITH COMPACT STORAGE",

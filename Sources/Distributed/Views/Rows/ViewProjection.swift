@@ -151,13 +151,27 @@ final class ViewProjection: Sendable {
         return selected.contains(path.prefix(2).reduce(0) { $0 << 8 | UInt16($1) })
     }
 
+    private func hasElement(_ restriction: ViewDefinition.Restriction, _ values: [[UInt8]]) -> Bool {
+        let position: Int = restriction.columns[0]
+        let type: CQLType = baseLayout.columns[position].type
+        let form: ComparableForm = ComparableForm(restriction.comparison.operandType(for: type))
+        return restriction.operands.contains { operand in
+            // An empty value is not a valid collection, and has no elements.
+            (try? type.collection(
+                values[position], contains: operand[0], form, inKeys: restriction.comparison == .containsKey)) == true
+        }
+    }
+
     private func holds(_ restriction: ViewDefinition.Restriction, _ values: [[UInt8]]) -> Bool {
         let positions: [Int] = restriction.columns
         guard let own = baseLayout.sortKey(of: positions.map { values[$0] }, at: positions) else { return false }
-        let orders: [Int] = restriction.operands.compactMap { operand in
-            baseLayout.sortKey(of: operand, at: positions).map { Int(ByteOrder.compare(own, $0)) }
+        var orders: [Int] {
+            restriction.operands.compactMap { operand in
+                baseLayout.sortKey(of: operand, at: positions).map { Int(ByteOrder.compare(own, $0)) }
+            }
         }
         return switch restriction.comparison {
+        case .contains, .containsKey: hasElement(restriction, values)
         case .equal: orders.contains(0)
         case .notEqual: !orders.contains(0)
         case .less: orders.contains { $0 < 0 }

@@ -1,5 +1,3 @@
-import JavaInterpreter
-
 extension Restrictions {
     /// Whether each execution may name other partitions, as with `uuid()` or `now()` in the partition key.
     var hasVolatilePartitions: Bool {
@@ -58,24 +56,16 @@ extension ClusteringPart {
 }
 
 extension Expression {
-    /// Whether it reads the clock or draws random numbers.
+    /// Whether it may read the clock or draw random numbers. The native functions that do so are those without arguments.
     var isVolatile: Bool {
         switch self {
         case .constant, .marker: false
         case .list(let parts, _), .set(let parts, _, _), .tuple(let parts), .vector(let parts, _):
             parts.contains(where: \.isVolatile)
         case .map(let entries, _, _): entries.contains { $0.key.isVolatile || $0.value.isVolatile }
-        case .call(let function, let arguments): function.isVolatile || arguments.contains(where: \.isVolatile)
+        case .call(let function, let arguments):
+            (function.user?.isVolatile ?? arguments.isEmpty) || arguments.contains(where: \.isVolatile)
         case .documentField(let document, _): document.isVolatile
         }
-    }
-}
-
-extension ScalarFunction {
-    /// The volatile native functions are those without arguments.
-    fileprivate var isVolatile: Bool {
-        guard let user else { return argumentTypes.isEmpty }
-        // A function that cannot be compiled reports that when it is called.
-        return (try? user.program()).map { $0.readsClock || $0.usesRandomness } ?? false
     }
 }

@@ -128,16 +128,8 @@ package struct Filter: Sendable {
     private func contains(
         _ value: [UInt8], _ wanted: [UInt8], _ form: ComparableForm, inKeys: Bool
     ) throws(CQLError) -> Bool {
-        var isMap = false
-        if case .map = column.type { isMap = true }
         do throws(DecodingError) {
-            var reader = try CollectionReader(value.span.bytes, isMap: isMap)
-            var isKey = true
-            while let element = try reader.next() {
-                if !isMap || isKey == inKeys, form.order(element, wanted.span.bytes) == 0 { return true }
-                isKey.toggle()
-            }
-            return false
+            return try column.type.collection(value, contains: wanted, form, inKeys: inKeys)
         } catch { throw .serverError(message: "A stored collection of column \(column.name) is corrupt") }
     }
 

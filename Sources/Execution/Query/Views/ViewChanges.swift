@@ -128,9 +128,15 @@ struct ViewChanges {
         var view: TableDefinition = TableDefinition(
             keyspace: keyspace.name, name: statement.view.name, id: id, columns: columns.columns, options: options,
             nextColumnID: base.nextColumnID)
-        view.view = ViewDefinition(
+        let definition: ViewDefinition = ViewDefinition(
             baseID: base.id, keyColumnID: columns.keyColumnID, includesAllColumns: statement.selection == .all,
             whereClause: ViewWhereText.text(of: statement.whereClause), restrictions: restrictions)
+        guard applier.context.formats >= .needed(for: definition) else {
+            throw .invalid(
+                message: "The WHERE clause of this view needs formats \(Formats.needed(for: definition)), and the "
+                    + "cluster writes \(applier.context.formats). Finish the upgrade first")
+        }
+        view.view = definition
         return view
     }
 }

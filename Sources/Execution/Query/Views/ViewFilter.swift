@@ -46,11 +46,14 @@ struct ViewFilter {
         case .compare(.greaterOrEqual, let term): [try restriction(subject, .greaterOrEqual, [term])]
         case .isIn(.terms(let terms)): [try restriction(subject, .equal, terms)]
         case .isNotIn(.terms(let terms)): [try restriction(subject, .notEqual, terms)]
+        case .contains(let term): [try restriction(subject, .contains, [term])]
+        case .containsKey(let term): [try restriction(subject, .containsKey, [term])]
         case .between(let low, let high):
             [try restriction(subject, .greaterOrEqual, [low]), try restriction(subject, .lessOrEqual, [high])]
         default:
             throw .invalid(
-                message: "Unsupported restriction for a materialized view: \(relation.cqlText). Use =, IN or a range")
+                message: "Unsupported restriction for a materialized view: \(relation.cqlText). "
+                    + "Use =, IN, CONTAINS or a range")
         }
     }
 
@@ -105,15 +108,20 @@ struct ViewFilter {
         for term in terms {
             var (fields, values): ([Term], [[UInt8]]) = ([term], [])
             if case .columns = subject, case .tuple(let parts) = term { fields = parts }
-            for (field, column) in zip(fields, columns) { values.append(try value(of: field, for: column)) }
+            for (field, column) in zip(fields, columns) { values.append(try value(of: field, for: column, comparison)) }
             operands.append(values)
         }
         let positions: [Int] = columns.map { $0.slot + ($0.kind == .clustering ? base.partitionKey.count : 0) }
         return Restriction(columns: positions, comparison: comparison, operands: operands)
     }
 
-    private mutating func value(of term: Term, for column: CompiledColumn) throws(CQLError) -> [UInt8] {
-        let expression: Expression = try binder.bind(term, to: column.type, named: column.name)
+    private mutating func value(of term: Term, for column: CompiledColumn, _ comparison: Restriction.Comparison)
+        throws(CQLError) -> [UInt8]
+    {
+        let expression: Expression = try binder.bind(
+            term, to: comparison.operandType(for: column.type), named: column.name)
+        // Only a compiled function is known to be constant.
+        for function in binder.markers.functions.uses.called { _ = try function.program(bindings.work) }
         guard !expression.isVolatile else {
             throw .invalid(
                 message: "Cannot use \(term.cqlText) when defining a materialized view: its value is not constant")

@@ -66,12 +66,17 @@ enum ViewWhereText {
         func tuple(_ parts: [String]) -> String { parts.count == 1 ? parts[0] : list(parts) }
         let columns: [ColumnDefinition] = restriction.columns.filter(key.indices.contains).map { key[$0] }
         let operands: [String] = restriction.operands.map { values in
-            tuple(zip(columns, values).map { column, value in column.type.cqlLiteral(of: value.span.bytes) })
+            tuple(
+                zip(columns, values).map { column, value in
+                    restriction.comparison.operandType(for: column.type).cqlLiteral(of: value.span.bytes)
+                })
         }
         let predicate: String =
             switch restriction.comparison {
             case .equal: operands.count == 1 ? "= \(operands[0])" : "IN \(list(operands))"
             case .notEqual: "NOT IN \(list(operands))"
+            case .contains: "CONTAINS \(tuple(operands))"
+            case .containsKey: "CONTAINS KEY \(tuple(operands))"
             case .less: "< \(tuple(operands))"
             case .lessOrEqual: "<= \(tuple(operands))"
             case .greater: "> \(tuple(operands))"
@@ -116,6 +121,8 @@ enum ViewWhereText {
         return switch relation.predicate {
         case .compare(let comparison, let term): Relation(relation.subject, .compare(comparison, visit(term)))
         case .isIn(.terms(let terms)): Relation(relation.subject, .isIn(.terms(terms.map(visit))))
+        case .contains(let term): Relation(relation.subject, .contains(visit(term)))
+        case .containsKey(let term): Relation(relation.subject, .containsKey(visit(term)))
         default: relation
         }
     }

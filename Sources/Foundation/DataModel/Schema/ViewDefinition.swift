@@ -7,7 +7,14 @@ package struct ViewDefinition: Hashable, Sendable {
     /// A predicate of the WHERE clause, with its terms evaluated.
     package struct Restriction: Hashable, Sendable {
         package enum Comparison: UInt8, Sendable {
-            case equal, less, lessOrEqual, greater, greaterOrEqual, notEqual
+            case equal, less, lessOrEqual, greater, greaterOrEqual, notEqual, contains, containsKey
+
+            /// The type of the operands for a column.
+            package func operandType(for column: CQLType) -> CQLType {
+                (searchesElements ? column.containedType(inKeys: self == .containsKey) : nil) ?? column
+            }
+
+            package var searchesElements: Bool { self == .contains || self == .containsKey }
         }
 
         /// Positions in the base table's primary key, partition key first. Several are compared as a tuple.

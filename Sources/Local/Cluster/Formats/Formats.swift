@@ -1,3 +1,5 @@
+package import DataModel
+
 /// The forms of everything that nodes store and send, counted together: one number for files, messages and the cluster's
 /// metadata (docs/formats/README.md has the list).
 ///
@@ -46,9 +48,15 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let views: Formats = Formats(rawValue: 7)
     /// Tables can have compact storage.
     package static let compactTables: Formats = Formats(rawValue: 7)
+    /// Views can have CONTAINS and CONTAINS KEY in their WHERE clauses.
+    package static let containsInViews: Formats = Formats(rawValue: 8)
 
     /// The newest that this release knows.
-    package static let newest: Formats = userFunctions
+    package static let newest: Formats = containsInViews
+
+    package static func needed(for view: ViewDefinition) -> Formats {
+        view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views
+    }
 
     package static func < (left: Formats, right: Formats) -> Bool { left.rawValue < right.rawValue }
 

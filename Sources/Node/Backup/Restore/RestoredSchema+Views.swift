@@ -12,7 +12,7 @@ extension RestoredSchema {
         makeID: () -> UUID
     ) throws {
         guard saved.tables.values.contains(where: \.isView), var keyspace = schema.keyspace(name) else { return }
-        guard metadata.formats >= .views else {
+        guard saved.tables.values.compactMap(\.view).allSatisfy({ metadata.formats >= .needed(for: $0) }) else {
             throw BackupError.invalid(
                 "The backup of \(saved.name) has materialized views. Finish the upgrade of this cluster first.")
         }

@@ -17,6 +17,17 @@ import Testing
         #expect(sandbox.refusal(create)?.message.hasSuffix("views need \(Formats.views)") == true)
     }
 
+    @Test func containsNeedsItsFormatsAndFollowsRenamedFields() throws {
+        var sandbox = try SchemaSandbox("CREATE TYPE u (a int)", "CREATE TABLE t (k frozen<map<int, u>> PRIMARY KEY)")
+        let create = "CREATE MATERIALIZED VIEW w AS SELECT * FROM t WHERE k CONTAINS {a: 1} PRIMARY KEY (k)"
+        sandbox.formats = .views
+        #expect(sandbox.refusal(create)?.message.contains("needs formats 8") == true)
+        sandbox.formats = .containsInViews
+        try sandbox.apply(create)
+        try sandbox.apply("ALTER TYPE u RENAME a TO b")
+        #expect(try sandbox.describe("DESCRIBE MATERIALIZED VIEW w")[0][3].contains("k CONTAINS {b: 1}"))
+    }
+
     @Test func theOutputOfDescribeCreatesTheSameView() throws {
         let first: SchemaSandbox = try SchemaSandbox(base, create)
         let rows: [[String]] = try first.describe("DESCRIBE KEYSPACE ks")

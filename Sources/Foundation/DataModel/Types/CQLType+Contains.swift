@@ -1,0 +1,27 @@
+package import Primitives
+
+/// The meaning of CONTAINS and CONTAINS KEY.
+extension CQLType {
+    /// The type of what they search for; nil if this is not a collection.
+    package func containedType(inKeys: Bool) -> CQLType? {
+        switch self {
+        case .list(let element, _), .set(let element, _): element
+        case .map(let key, let value, _): inKeys ? key : value
+        default: nil
+        }
+    }
+
+    /// Whether a collection of this type has an element, which is compared by `form`.
+    package func collection(
+        _ value: [UInt8], contains wanted: [UInt8], _ form: ComparableForm, inKeys: Bool
+    ) throws(DecodingError) -> Bool {
+        let isMap: Bool = if case .map = self { true } else { false }
+        var reader: CollectionReader = try CollectionReader(value.span.bytes, isMap: isMap)
+        var isKey: Bool = true
+        while let element = try reader.next() {
+            if !isMap || isKey == inKeys, form.order(element, wanted.span.bytes) == 0 { return true }
+            isKey.toggle()
+        }
+        return false
+    }
+}
