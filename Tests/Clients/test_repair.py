@@ -142,3 +142,31 @@ def test_a_cluster_repair_is_resumed_after_its_coordinator_was_killed(tmp_path):
         nodetool(cluster, "repair", "--resume", status=1)
     finally:
         cluster.destroy()
+
+
+@pytest.mark.parametrize("is_altered_while_down", [False, True])
+def test_a_replica_that_lost_unlogged_counts_does_not_erase_them_on_others(cluster, is_altered_while_down):
+    increment = SimpleStatement("UPDATE k.c SET n = n + 1 WHERE id = 1", consistency_level=Level.ALL)
+    alter = "ALTER KEYSPACE k WITH durable_writes = true"
+    for number in (1, 2, 3):
+        # A repair would flush the counts.
+        nodetool(cluster, "repair", "--off", number=number)
+    with cluster.session(3, timeout=30) as session:
+        session.execute(
+            "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3} "
+            "AND durable_writes = false"
+        )
+        session.execute("CREATE TABLE k.c (id int PRIMARY KEY, n counter)")
+        for _ in range(20):
+            session.execute(increment)
+        if not is_altered_while_down:
+            session.execute(alter)
+    cluster.run("kill", 3)
+    if is_altered_while_down:
+        with cluster.session(1, timeout=30) as session:
+            session.execute(alter)
+    cluster.run("start", 3)
+
+    with cluster.session(3, timeout=30) as session:
+        session.execute(increment)
+        assert session.execute(SimpleStatement("SELECT n FROM k.c", consistency_level=Level.ALL)).one().n == 21

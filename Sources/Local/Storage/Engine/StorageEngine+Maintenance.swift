@@ -243,7 +243,7 @@ extension StorageEngine {
     /// the keyspace's `durable_writes` are.
     package func makeDurable(table id: UUID, tokens: ClosedRange<Token>) async throws(StorageError) {
         try await onEachShard("flush unlogged writes") { (shard) throws(StorageError) in
-            guard let table = shard.table(id), !table.isLogged, table.hasUnflushed(tokens) else { return }
+            guard let table = shard.table(id), !table.wasAlwaysLogged, table.hasUnflushed(tokens) else { return }
             try await shard.maintenance.flusher.flush(table)
         }
         try await commitLog.sync()

@@ -9,7 +9,9 @@ public import Primitives
 public final class TableStore: @unchecked Sendable {
     public internal(set) var definition: TableDefinition
     /// Whether writes go into the commit log (`durable_writes` of the keyspace).
-    public internal(set) var isLogged: Bool
+    public internal(set) var isLogged: Bool { didSet { wasAlwaysLogged = wasAlwaysLogged && isLogged } }
+    /// False if the memtables may have writes that the commit log lacks, even though `isLogged` is true by now.
+    private(set) var wasAlwaysLogged: Bool
     /// Whether the table is not in the schema that the engine was given: its data is kept, nobody asks for it.
     public internal(set) var isOrphan: Bool
     /// Whether the table is being dropped, or has been. It takes no writes then.
@@ -107,6 +109,7 @@ public final class TableStore: @unchecked Sendable {
     init(_ definition: TableDefinition, isLogged: Bool, isOrphan: Bool = false, shard: ShardStore) {
         self.definition = definition
         self.isLogged = isLogged
+        self.wasAlwaysLogged = isLogged
         self.isOrphan = isOrphan
         self.shard = shard
         self.mergeGate = MergeGate { [unowned shard] in shard.maintenance.scheduler.startMergers() }

@@ -59,11 +59,13 @@ extension NodeStart {
             isLocked: true, events: storage.hear)
         open.add(.storage) { await engine.close() }
         for id in unlogged { try await engine.setLogged(false, table: id) }
+        let counters: [UUID] = tables.filter(\.isCounter).map(\.id)
         if !options.writesRecords {
             // These formats do not record the counter id, and the host id may have a stale count.
-            try await engine.renewLossSalts(of: tables.filter(\.isCounter).map(\.id))
+            try await engine.renewLossSalts(of: counters)
         } else if engine.wasInterrupted {
-            try await engine.renewLossSalts(of: unlogged)
+            // The last process may have run with another `durable_writes` or `commitlog_sync`.
+            try await engine.renewLossSalts(of: counters + unlogged)
         }
         for note in engine.openingNotes {
             logs.logger("storage").warning("Commit log replay found a problem", metadata: ["note": "\(note)"])
