@@ -8,7 +8,7 @@ package import Primitives
 /// lost the count, or its latest version, it would overwrite the others with a smaller one. So after any loss it counts
 /// under a new id: the old count stays where it is, and repair brings it back.
 extension TableStore {
-    package func counterID(of node: UUID) -> UUID { UUID(high: node.high, low: node.low ^ lossSalt) }
+    package func counterID(of node: UUID) -> UUID { UUID(high: node.high, low: node.low ^ lossSalt ^ unloggedSalt) }
 
     /// Changes whenever this shard may have lost or cleaned up rows of the table, whether or not it has counters.
     package var lossSalt: UInt64 { shard.directory.manifest.table(id)?.counterSalt ?? 0 }

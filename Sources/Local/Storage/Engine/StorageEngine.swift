@@ -105,10 +105,7 @@ public final class StorageEngine: Sendable {
     /// Says whether writes of a table go into the commit log from now on.
     package func setLogged(_ isLogged: Bool, table id: UUID) async throws(StorageError) {
         try await onEachShard("change durable writes") { (shard) throws(StorageError) in
-            guard let table = shard.table(id) else { return }
-            table.isLogged = isLogged
-            // Unlogged counts can be lost without a trace, as in a stop on a full disk. No later process may use their id.
-            if table.definition.isCounter { try await shard.directory.renewLossSalts(of: [table]) }
+            shard.table(id)?.isLogged = isLogged
         }
     }
 

@@ -9,7 +9,9 @@ public import Primitives
 public final class TableStore: @unchecked Sendable {
     public internal(set) var definition: TableDefinition
     /// Whether writes go into the commit log (`durable_writes` of the keyspace).
-    public internal(set) var isLogged: Bool { didSet { wasAlwaysLogged = wasAlwaysLogged && isLogged } }
+    public internal(set) var isLogged: Bool { didSet { noteLogging() } }
+    /// Part of the counter id. It is not stored, because unlogged counts can be lost without a trace.
+    private(set) var unloggedSalt: UInt64 = 0
     /// False if the memtables may have writes that the commit log lacks, even though `isLogged` is true by now.
     private(set) var wasAlwaysLogged: Bool
     /// Whether the table is not in the schema that the engine was given: its data is kept, nobody asks for it.
@@ -114,6 +116,12 @@ public final class TableStore: @unchecked Sendable {
         self.shard = shard
         self.mergeGate = MergeGate { [unowned shard] in shard.maintenance.scheduler.startMergers() }
         noteDefinition()
+        noteLogging()
+    }
+
+    private func noteLogging() {
+        wasAlwaysLogged = wasAlwaysLogged && isLogged
+        if definition.isCounter, !isLogged { unloggedSalt = shard.host.entropy.next() }
     }
 
     public var id: UUID { definition.id }

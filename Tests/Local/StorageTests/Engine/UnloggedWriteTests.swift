@@ -26,14 +26,14 @@ import Testing
             EngineChange.definition.replacingColumns(
                 EngineChange.definition.columns + [ColumnDefinition(name: "n", id: 9, kind: .regular, type: .counter)])
         ]
+        let host = UUID(high: 1, low: 2)
         try node.run { test in
             let table: TableStore = try #require(test.engine.shards[0].table(EngineChange.table))
-            var salts: Set<UInt64> = [table.lossSalt]
             for isLogged in [false, true] {
                 try await test.engine.setLogged(isLogged, table: EngineChange.table)
-                salts.insert(table.lossSalt)
+                // The next process would start with this id.
+                #expect(table.counterID(of: host).low != host.low ^ table.lossSalt)
             }
-            #expect(salts.count == 3)
         }
     }
 }
