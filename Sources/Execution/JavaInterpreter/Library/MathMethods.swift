@@ -12,6 +12,11 @@ enum MathMethods {
             let number: Double = call[0].double
             return number.isNaN || number.isZero ? call[0] : Double(signOf: number, magnitudeOf: 1).value
         },
+        Native("static P copySign(P, P)", for: "float double") { call in
+            // The sign of a computed NaN depends on the CPU, so it counts as positive, as in StrictMath.
+            let sign: Double = call[1].double.isNaN ? 1 : call[1].double
+            return Double(signOf: sign, magnitudeOf: call[0].double).value
+        },
         Native("static double floor(double)") { $0[0].double.rounded(.down).value },
         Native("static double ceil(double)") { $0[0].double.rounded(.up).value },
         Native("static double rint(double)") { $0[0].double.rounded(.toNearestOrEven).value },
