@@ -1,3 +1,4 @@
+import DataModel
 import Glibc
 import JavaInterpreter
 import Primitives
@@ -14,6 +15,15 @@ import Testing
         let cases = try recordedCases()
         #expect(cases.count > 50)
         for (body, expected) in cases { #expect(outcome(body) == expected, "\(body)") }
+    }
+
+    @Test(arguments: ["GMT+5:3", "GMT+5:"]) func aMalformedTimeZoneIsRefused(name: String) {
+        #expect(outcome("TimeZone.getTimeZone(\"\(name)\"); return null;") == "refused")
+    }
+
+    @Test func anIPv6AddressHasTheHashCodeOfJava() {
+        let bytes: [UInt8] = [254, 128, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255]
+        #expect(outcome(#"return "" + a.hashCode();"#, [.inet], [bytes]) == "-41943041")
     }
 
     @Test(.enabled(if: seed != nil)) func randomBodiesHaveTheOutcomesOfJavacAndJava() throws {

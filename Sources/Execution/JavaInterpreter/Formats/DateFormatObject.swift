@@ -189,7 +189,10 @@ final class DateFormatObject: JavaObject {
         guard sign.isAny(of: "+-"), let hours = text.number(at: &index, maximumLength: hourLength), hours < 24 else {
             return nil
         }
-        if text.scalar(index) == ":" { index += 1 }
+        if text.scalar(index) == ":" {
+            index += 1
+            guard text.scalar(index).isDigit, text.scalar(index + 1).isDigit else { return nil }
+        }
         let minutes: Int = text.number(at: &index, maximumLength: 2) ?? 0
         return minutes < 60 ? (hours * 60 + minutes) * (sign == "-" ? -1 : 1) : nil
     }

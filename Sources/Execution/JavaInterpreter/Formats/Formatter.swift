@@ -7,11 +7,13 @@ struct Formatter {
             "static String format(String, Object...); static String format(Locale, String, Object...)",
             .interprets(check)
         ) { call in
+            let isNullArray: Bool = call[call.count - 1] == .null
             let (format, arguments): (Text, [Value]) = (
-                try call.text(call.count - 2), try call.elements(call.count - 1)
+                try call.text(call.count - 2), isNullArray ? [] : try call.elements(call.count - 1)
             )
             var next: Int = 0
             let text: Text = try expand(format, on: call.machine) { specifier in
+                if isNullArray { return try specifier.format(.null, on: call.machine) }
                 if specifier.argument == nil { next += 1 }
                 guard case let index = (specifier.argument ?? next) - 1, arguments.indices.contains(index) else {
                     throw Raised(.missingFormatArgument, "Format specifier '%\(specifier.conversion)'")

@@ -79,10 +79,18 @@ final class PatternCompiler {
         try machine.spend(8 * (body.count + 1) * (most ?? least + 1))
         var code: Program = []
         func skip(_ distance: Int) { code.append(isLazy ? .fork(distance, 1) : .fork(1, distance)) }
+        // Java ends the repetition at a round that matches nothing, even a required one. That shows only with a choice.
+        let checksRounds: Bool = most != 1 && body.contains { if case .fork = $0 { true } else { false } }
+        let roundLength: Int = body.count + (checksRounds ? 2 : 0)
+        let optionalLength: Int = most.map { ($0 - least) * (roundLength + 1) } ?? body.count + 4
+        let end: Int = least * roundLength + optionalLength
         for round in 0..<(most ?? least) {
-            if let most, round >= least { skip((most - round) * (body.count + 1)) }
+            if round >= least { skip(end - code.count) }
+            if checksRounds { code.append(.save(registerCount)) }
             code += body
+            if checksRounds { code.append(.jumpIfEmpty(register: registerCount, end - code.count)) }
         }
+        if checksRounds { registerCount += 1 }
         guard most == nil else { return code }
         skip(body.count + 4)
         code.append(.save(registerCount))

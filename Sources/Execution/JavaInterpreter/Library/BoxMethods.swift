@@ -124,11 +124,12 @@ enum BoxMethods {
         Native("static P toLowerCase|toUpperCase(P)") { Value($0[0].char.changingCase(toUpper: $0.variant.isTrue)) },
         Native("static int digit(P, int)") { call in
             guard call[1] >= 2, call[1] <= 36 else { return -1 }
-            return Int(NumberSyntax.asciiDigits([call[0].char]), radix: call[1]) ?? -1
+            return Int(NumberSyntax.asciiDigits([call[0].char], radix: call[1]), radix: call[1]) ?? -1
         },
         Native("static int getNumericValue(P)") { call in
-            if let digit = Int([call[0].char].string, radix: 36) { return digit }
-            guard let number = call[0].char.scalar.properties.numericValue else { return -1 }
+            if let digit = Int(NumberSyntax.asciiDigits([call[0].char], radix: 36), radix: 36) { return digit }
+            let properties: Unicode.Scalar.Properties = call[0].char.scalar.properties
+            guard let number = properties.numericValue, !properties.isUnifiedIdeograph else { return -1 }
             return Int(Int32(exactly: number) ?? -2)
         },
     ]

@@ -41,16 +41,18 @@ enum CollectionMethods {
             try call.elements(0).allSatisfy { try call.collection().contains($0, on: call.machine) }.value
         },
         Native("boolean remove(Object)") { call in
-            if let view = try call.collection() as? MapView, view.part == .keys, view.map.isModifiable {
-                return (try view.map.remove(call[0], on: call.machine) != nil).value
-            }
-            if let set = try call.collection() as? MapObject {
+            if let set = try keyed(call.collection()) {
                 return (try set.remove(call[0], on: call.machine) != nil).value
             }
             return try remove(call, onlyFirst: true) { try call.machine.areEqual(call[0], $0) }
         },
         Native("boolean retainAll|removeAll(Collection<?>)") { call in
             var other: CollectionObject = try call.collection(0)
+            // The larger one decides what is equal, which matters for a sorted set of decimals.
+            if call.variant.isTrue, let set = try keyed(call.collection()), set.count > other.count {
+                let removedCount: Int = try call.elements(0).count { try set.remove($0, on: call.machine) != nil }
+                return (removedCount > 0).value
+            }
             // It may be a sublist of the receiver, which the first removal would invalidate.
             if other.type == .list { other = ListObject(.list, try call.elements(0)) }
             return try remove(call, onlyFirst: false) {
@@ -167,6 +169,12 @@ enum CollectionMethods {
     static func capacity(_ call: Call) throws -> Int {
         guard call[0] >= 0 else { throw Raised(.illegalArgument, "Illegal Capacity: \(call[0])") }
         return call[0]
+    }
+
+    /// The map whose keys are the collection's elements, if there is one.
+    private static func keyed(_ collection: CollectionObject) -> MapObject? {
+        guard let view = collection as? MapView else { return collection as? MapObject }
+        return view.part == .keys ? view.map : nil
     }
 
     private static func newList(_ call: Call) throws -> Value {

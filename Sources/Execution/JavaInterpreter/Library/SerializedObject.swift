@@ -87,7 +87,16 @@ final class SerializedObject: JavaObject {
     override func hashCode(on machine: Machine) throws -> Int? {
         let parts: [Int] = try numbers()
         if type == .uuid { return Primitive.long.hashCode(parts[0] ^ parts[1]) }
-        if type == .inetAddress { return parts.reduce(0, &+) }
+        if type == .inetAddress {
+            if parts.count == 1 { return parts[0] }
+            // `Inet6Address` adds up words of signed bytes.
+            var hash: Int = 0
+            for index in bytes.indices {
+                let shift: Int = 24 - index % 4 * 8
+                hash += Int(Int8(bitPattern: bytes[index])) << shift
+            }
+            return hash
+        }
         return [parts[0], parts[1], Primitive.long.hashCode(parts[2])].reduce(1) { $0 &* 31 &+ $1 }
     }
 

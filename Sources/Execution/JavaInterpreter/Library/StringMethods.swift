@@ -43,7 +43,7 @@ enum StringMethods {
         Native("new(char[])") { try $0.string($0.described(0)) },
         Native("new(byte[]); new(byte[], Charset)") { call in
             try call.spend(call.array(0).count)
-            return try call.string(Text(utf8: call.array(0).bytes))
+            return try call.string(Text(utf8: collapsingSurrogates(call.array(0).bytes)))
         },
         Native("static String valueOf(P)", for: "boolean char long float double char[]") {
             try $0.string($0.described(0))
@@ -92,6 +92,18 @@ enum StringMethods {
 
     /// The receiver's text, at no charge.
     private static func content(_ call: Call) throws -> Text { try call.object(TextObject.self).text }
+
+    /// Makes each encoded surrogate one invalid byte, because Java decodes it to one replacement character.
+    private static func collapsingSurrogates(_ bytes: [UInt8]) -> [UInt8] {
+        guard bytes.contains(0xED) else { return bytes }
+        var (result, rest): ([UInt8], ArraySlice<UInt8>) = ([], bytes[...])
+        while let byte = rest.popFirst() {
+            let isSurrogate: Bool = byte == 0xED && (rest.first ?? 0) & 0xE0 == 0xA0
+            if isSurrogate { rest.removeFirst(rest.prefix(2).count(where: UTF8.isContinuation)) }
+            result.append(isSurrogate ? 0xFF : byte)
+        }
+        return result
+    }
 
     /// A text whose case is about to change, which is slow beyond ASCII.
     private static func cased(_ call: Call, _ index: Int = Call.receiver) throws -> Text {

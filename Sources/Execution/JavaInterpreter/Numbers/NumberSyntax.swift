@@ -33,7 +33,7 @@ enum NumberSyntax {
         if type.isFloatingPoint {
             if let number = floatingPoint(text.trimmed, as: type) { return number.value }
             if text.trimmed.isEmpty { throw Raised(.numberFormat, "empty String") }
-        } else if radix >= 2, radix <= 36, let number = Int(asciiDigits(text), radix: radix),
+        } else if radix >= 2, radix <= 36, let number = Int(asciiDigits(text, radix: radix), radix: radix),
             type.wrap(number) == number
         {
             return number
@@ -43,9 +43,10 @@ enum NumberSyntax {
 
     static func malformed(_ text: Text) -> Raised { Raised(.numberFormat, "For input string: \"\(text.string)\"") }
 
-    /// Java accepts the decimal digits of any script in integers.
-    static func asciiDigits(_ text: Text) -> String {
+    /// Java accepts the decimal digits of any script and fullwidth letters in integers.
+    static func asciiDigits(_ text: Text, radix: Int = 10) -> String {
         text.map { (unit: UInt16) -> UInt16 in
+            if radix > 10, unit >= 0xFF21, unit <= 0xFF5A { return unit - 0xFEE0 }
             guard unit > 127, unit.scalar.properties.generalCategory == .decimalNumber else { return unit }
             return 48 + UInt16(unit.scalar.properties.numericValue ?? 0)
         }.string

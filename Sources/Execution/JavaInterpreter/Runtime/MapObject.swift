@@ -75,9 +75,9 @@ final class MapObject: CollectionObject {
     }
 
     func remove(_ key: Value, on machine: Machine) throws -> EntryObject? {
-        guard isModifiable else { throw Raised(.unsupportedOperation) }
         let place: Place = try locate(key, on: machine)
         guard place.isFound else { return nil }
+        guard isModifiable else { throw Raised(.unsupportedOperation) }
         try machine.spend((buckets[place.bucket].count - place.index) / 32)
         (entryCount, modificationCount) = (entryCount - 1, modificationCount + 1)
         return buckets[place.bucket].remove(at: place.index)
@@ -95,7 +95,7 @@ final class MapObject: CollectionObject {
     }
 
     override func clear(on machine: Machine) throws {
-        guard isModifiable else { throw Raised(.unsupportedOperation) }
+        guard isModifiable || entryCount == 0 else { throw Raised(.unsupportedOperation) }
         try machine.spend(buckets.count)
         buckets = [[EntryObject]](repeating: [], count: buckets.count)
         (entryCount, modificationCount) = (0, modificationCount + 1)
