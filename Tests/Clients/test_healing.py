@@ -138,3 +138,56 @@ def test_a_lost_commit_log_hides_no_rows(
         nodetool(cluster, "setstreamthroughput", 0)
         nodetool(cluster, "scrub", "k", "t", number=2)
         assert "k.t" not in nodetool(cluster, "verify", "--status", number=2)
+
+
+def test_healing_keeps_an_unreadable_sstable_in_a_snapshot(cluster: MartletCluster) -> None:
+    start(cluster, 2, 2)
+    cluster.cql(1, "CONSISTENCY ALL; INSERT INTO k.t (id) VALUES ('survivor')")
+    (path,) = sstables(cluster, 1, "survivor")
+    cluster.run("stop", 1)
+    path.write_bytes(b"unreadable")
+    cluster.run("start", 1)
+    until(lambda: not path.exists())
+    kept = cluster.folder.glob("node1/data/snapshots/corrupt-*/*/*.sst")
+    assert [file.read_bytes() for file in kept] == [b"unreadable"]
+    assert "corrupt-" in nodetool(cluster, "listsnapshots")
+
+
+def test_healing_keeps_an_sstable_that_returns_during_the_stream(cluster: MartletCluster, tmp_path: Path) -> None:
+    start(cluster, 2, 2, "stream_throughput_outbound=1KiB/s")
+    with cluster.session(1, consistency_level=ConsistencyLevel.ALL) as session:
+        for _ in range(100):
+            session.execute("INSERT INTO k.t (id) VALUES (%s)", (os.urandom(10_000).hex(),))
+    cluster.run("stop", 2)
+    cluster.cql(1, "CONSISTENCY ONE; INSERT INTO k.t (id) VALUES ('survivor')")
+    (path,) = sstables(cluster, 1, "survivor")
+    cluster.run("stop", 1)
+    path.rename(tmp_path / "away")
+    cluster.run("start", 1, 2)
+    until(lambda: "Self-healing" in nodetool(cluster, "netstats"))
+    (tmp_path / "away").rename(path)
+    nodetool(cluster, "setstreamthroughput", 0, number=2)
+    wait_for(cluster, 1, "Corrupt SSTables: 0")
+    assert "survivor" in cluster.cql(1, "CONSISTENCY ALL; SELECT id FROM k.t WHERE id = 'survivor'")
+
+
+def test_a_range_stays_unstreamed_if_a_down_node_regains_and_loses_it(cluster: MartletCluster) -> None:
+    cluster.up("--dc", "b:1,a:1,c:1", "--set", "shards=1")
+    idle = nodetool(cluster, "ringchanges")
+    cluster.cql(
+        1,
+        "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'a': 1};"
+        "CREATE TABLE k.t (id text PRIMARY KEY); INSERT INTO k.t (id) VALUES ('survivor')",
+    )
+    cluster.run("stop", 2)
+    until(lambda: "DN " in nodetool(cluster, "status"))
+    for factor, is_forced in ((0, True), (1, True), (0, False)):
+        replication = {"class": "NetworkTopologyStrategy", "a": factor, "b": 1}
+        cluster.cql(1, f"ALTER KEYSPACE k WITH replication = {replication}")
+        if is_forced:
+            nodetool(cluster, "forceringchange", "k")
+        until(lambda: nodetool(cluster, "ringchanges") == idle)
+    cluster.run("start", 2)
+    until(lambda: "DN " not in nodetool(cluster, "status"))
+    nodetool(cluster, "rebuild", "-ks", "k")
+    assert keys(cluster) == ["survivor"]

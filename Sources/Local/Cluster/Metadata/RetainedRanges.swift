@@ -88,11 +88,15 @@ extension ClusterMetadata {
                 var entry: RetainedRanges.Entry = retained[keyspace, node]
                 // A node that has not heard of a gain has only stale rows of it.
                 let gained: RangeSet = gainedRanges(of: keyspace, by: node)
-                entry.subtract(RangeSet(ranges))
+                // Streams from the other replicas do not carry rows that only the bypassed node has.
+                let skipped: RangeSet = RangeSet(unconfirmed[node] ?? [])
+                let undelivered: RangeSet = entry.unstreamed.intersection(skipped)
+                entry.subtract(RangeSet(ranges).subtracting(undelivered))
+                missed[keyspace, node] = missed[keyspace, node].subtracting(undelivered.subtracting(gained))
                 entry.unconfirmed = entry.unconfirmed.union(gained)
                 entry.unstreamed = entry.unstreamed.union(RangeSet(unstreamed[node] ?? []).subtracting(gained))
                 retained[keyspace, node] = entry
-                retainUnconfirmed(RangeSet(unconfirmed[node] ?? []), of: keyspace, by: node)
+                retainUnconfirmed(skipped.subtracting(undelivered), of: keyspace, by: node)
             }
         }
     }

@@ -189,7 +189,10 @@ final class CorruptionHandler: @unchecked Sendable {
         } else {
             lost = try await recover(damaged, of: table)
         }
-        if lost.isEmpty, table.damaged[generation]?.isTainted == true { try await keepTaint(of: damaged, in: table) }
+        // More of it may have been unreadable when the rows were fetched.
+        if !lost.contains(damaged.entry.tokens), table.damaged[generation]?.isTainted == true {
+            try await keepTaint(of: damaged, in: table)
+        }
         guard table.damaged[generation] != nil else { return TokenRanges.none }
         if let known = table.damaged[generation]?.lost { return known }
         table.damaged[generation]?.lost = lost

@@ -8,7 +8,7 @@ package typealias HealingFetch =
 
 /// Rewrites the corrupt SSTables of one table on one shard, with the data of other replicas or without what was lost.
 struct TableHealer {
-    private static var scrubAttemptLimit: Int { 4 }
+    private static var attemptLimit: Int { 4 }
 
     /// What is in a new file.
     struct Written {
@@ -28,6 +28,12 @@ struct TableHealer {
     ///
     /// Rows of healthy SSTables stay, except those that `HealingProof` covers.
     func mend(fetch: HealingFetch) async throws(StorageError) {
+        for _ in 0..<TableHealer.attemptLimit where try await mendOnce(fetch: fetch) { return }
+        throw .cancelled
+    }
+
+    /// - Returns: false if the losses changed during the fetch. Nothing has been removed then.
+    private func mendOnce(fetch: HealingFetch) async throws(StorageError) -> Bool {
         guard shard.isOpen else { throw .overloaded }
         var losses: [UInt64: TokenRanges] = [:]
         for generation in table.damaged.keys.sorted() {
@@ -56,6 +62,11 @@ struct TableHealer {
                     proof = try await fetch(lost, .completeReplicas)
                 }
             }
+            // An SSTable that has returned must be kept, and held like the others.
+            for (generation, tokens) in losses.sorted(by: { $0.key < $1.key }) where !tokens.isEmpty {
+                try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
+                guard table.damaged[generation]?.lost == tokens else { return false }
+            }
             // A scrub may have rewritten a held SSTable, whose rows would then escape the cutoff.
             guard proof.runs.isEmpty || held.isSubset(of: table.sstables.map(\.generation)) else { throw .cancelled }
             #if PLANTS
@@ -72,6 +83,7 @@ struct TableHealer {
         }
         // Those that could be opened were counted when the new ones took their place.
         for _ in 0..<unopenedCount { shard.health.noteMended() }
+        return true
     }
 
     /// Flushes, and keeps compactions away from the SSTables that have some tokens now: they must not mix with what is
@@ -154,7 +166,8 @@ struct TableHealer {
         _ generation: UInt64, without lost: TokenRanges
     ) async throws(StorageError) -> Written? {
         guard shard.isOpen else { throw .overloaded }
-        guard table.damaged[generation] != nil else { return nil }
+        guard let damaged = table.damaged[generation] else { return nil }
+        if !damaged.isReadable { try await shard.backups.keepRecoverable(unopened: damaged, of: table) }
         if !lost.isEmpty || table.owned != nil {
             try await shard.backups.keepRecoverable(
                 table.sstables.filter { $0.generation == generation }, of: table, for: .corrupt)
@@ -218,7 +231,7 @@ struct TableHealer {
                     break
                 } catch {
                     // Damage that came while the file was written anew is looked at as well.
-                    guard case .damaged = error, attempt < TableHealer.scrubAttemptLimit else { throw error }
+                    guard case .damaged = error, attempt < TableHealer.attemptLimit else { throw error }
                     attempt += 1
                 }
             }

@@ -9,8 +9,13 @@ package import DataModel
 /// has changed. Whoever takes such a copy in must not see more: what was merged may have been deleted since.
 package enum CopyName {
     static func of(_ file: LiveSSTable, shard: Int) -> String {
-        let name = "\(shard)-\(file.generation)"
-        guard let seen = file.table.tokens, !file.isSeenWhole else { return name + ".sst" }
+        of(generation: file.generation, shard: shard, tokens: file.isSeenWhole ? nil : file.table.tokens)
+    }
+
+    /// - Parameter tokens: nil if the whole file counts.
+    static func of(generation: UInt64, shard: Int, tokens: ClosedRange<Token>?) -> String {
+        let name: String = "\(shard)-\(generation)"
+        guard let seen = tokens else { return name + ".sst" }
         return "\(name).\(hex(seen.lowerBound))-\(hex(seen.upperBound)).sst"
     }
 

@@ -132,13 +132,26 @@ final class ShardBackups: @unchecked Sendable {
     func keepRecoverable(
         _ files: [LiveSSTable], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
+        try await keepLinks(files.map { ($0.table.path, CopyName.of($0, shard: index)) }, of: table, for: reason)
+    }
+
+    /// Links an SSTable that could not be opened into a safety snapshot, if it exists.
+    func keepRecoverable(unopened file: DamagedFile, of table: TableStore) async throws(StorageError) {
+        // A file that the disk cannot even look up must not block self-healing.
+        guard file.entry.byteCount > 0, case .file? = try? await host.disk.kind(of: file.path) else { return }
+        let name: String = CopyName.of(generation: file.entry.generation, shard: index, tokens: file.entry.tokens)
+        try await keepLinks([(file.path, name)], of: table, for: .corrupt)
+    }
+
+    private func keepLinks(
+        _ files: [(path: String, name: String)], of table: TableStore, for reason: SafetySnapshots.Reason
+    ) async throws(StorageError) {
         if files.isEmpty { return }
         await writers.enter()
         defer { writers.leave() }
         do throws(DiskError) {
             try await safetySnapshots.keep(
-                files.map { ($0.table.path, CopyName.of($0, shard: index)) }, of: table.definition,
-                schema: tableText.function?(table.definition), for: reason, shard: index,
+                files, of: table.definition, schema: tableText.function?(table.definition), for: reason, shard: index,
                 nowMilliseconds: host.time.wallMicroseconds / 1_000)
         } catch {
             guard case .outOfSpace = error else { throw StorageError(error) }

@@ -180,6 +180,28 @@ import Testing
         }
     }
 
+    @Test func anSSTableThatReturnsCorruptDoesNotVouchForItsReadableTokens() throws {
+        let node: RestartedEngine = RestartedEngine()
+        let disk: SimulatedDisk = node.machine.disk
+        try node.run { test in try await test.write(0..<200) }
+        let path: String = node.sstables[0]
+        let bytes: [UInt8] = try #require(disk.contents(of: path))
+        disk.vanish(path)
+        try node.run { test in
+            try await test.engine.noteIncompleteSource(for: try #require(test.engine.health.setAside.first))
+        }
+        disk.plant(bytes, at: path)
+        disk.flipBit(0, ofByte: bytes.count / 4, in: path)
+        try node.run { test in
+            try await test.host.time.sleep(for: .seconds(10))
+            let files: [SetAsideFile] = test.engine.health.setAside
+            let returned: SetAsideFile = try #require(files.first { $0.path == path })
+            #expect(!returned.incompleteRanges.contains(returned.tokens))
+            #expect(TokenRanges(files.flatMap(\.incompleteRanges.runs)).contains(returned.tokens))
+            try await SelfHealingTests.heal(test, repairedAt: nil)
+        }
+    }
+
     @Test func aShardFolderThatComesBackIsIncomplete() throws {
         let node = RestartedEngine()
         let disk: SimulatedDisk = node.machine.disk
