@@ -207,6 +207,33 @@ struct StorageActions {
         try await console.waitForStableRing()
         try await site.audit(drill, at: [.all])
         site.violations += drill.violations()
+        try await loseUnloggedCounts(in: drill.keyspace, on: node)
         try await console.execute("DROP KEYSPACE IF EXISTS \(drill.keyspace)")
+    }
+
+    /// Turns the commit log on and kills a counter leader. Its next updates must not erase the counts that it has lost.
+    ///
+    /// No faults happen meanwhile, because the other replicas have those counts only in memory.
+    private func loseUnloggedCounts(in keyspace: String, on node: Int) async throws {
+        let drill: CounterWorkload = CounterWorkload(site.clock, keyspace: keyspace)
+        func perform(_ action: CounterAction) async throws {
+            // Several partitions, because the node leads only those that it replicates.
+            for key in 0..<6 {
+                try await console.wait(until: "the counters of \(keyspace) answer at ALL") {
+                    let isDone: Bool = await drill.perform(action, on: key, site.client, at: node, level: .all)
+                    return isDone ? nil : "\(action) fails for counter \(key)"
+                }
+            }
+        }
+        for statement in drill.schema { try await console.execute(statement) }
+        try await console.waitForStableRing()
+        try await perform(.add(1_000))
+        try await console.execute("ALTER KEYSPACE \(keyspace) WITH durable_writes = true")
+        try await console.waitForStableRing()
+        try await site.whileDown([node]) {}
+        try await console.waitForStableRing()
+        try await perform(.add(1))
+        try await perform(.read)
+        site.violations += drill.violations()
     }
 }

@@ -9,13 +9,17 @@ import Primitives
 package final class CounterWorkload: Workload, @unchecked Sendable {
     private let recorder: HistoryRecorder<CounterAction, CounterResult>
     private let keyCount: Int
+    private let keyspace: String
 
-    package init(_ clock: HistoryClock, keyCount: Int = 3) {
+    package init(_ clock: HistoryClock, keyCount: Int = 3, keyspace: String = "sim") {
         self.recorder = HistoryRecorder("counter", clock)
         self.keyCount = keyCount
+        self.keyspace = keyspace
     }
 
-    package var schema: [String] { ["CREATE TABLE counters (k int PRIMARY KEY, n counter)"] }
+    package var schema: [String] { ["CREATE TABLE \(table) (k int PRIMARY KEY, n counter)"] }
+
+    private var table: String { "\(keyspace).counters" }
 
     package func act(_ client: WorkloadClient) async {
         let key: Int = client.generator.below(keyCount)
@@ -37,19 +41,23 @@ package final class CounterWorkload: Workload, @unchecked Sendable {
         recorder.keys.compactMap { CounterChecker().violation(recorder.history(of: $0), of: "counter \($0)") }
     }
 
+    /// Sends one request, by default to the client's next node, and returns whether it was answered.
     @discardableResult
-    private func perform(_ action: CounterAction, on key: Int, _ client: WorkloadClient) async -> Bool {
-        let node: Int = client.nextNode()
+    func perform(
+        _ action: CounterAction, on key: Int, _ client: WorkloadClient, at coordinator: Int? = nil,
+        level: Consistency = .quorum
+    ) async -> Bool {
+        let node: Int = coordinator ?? client.nextNode()
         let ticket = recorder.begin(key, action, client: client.number, node: node + 1)
-        let options = QueryOptions(consistency: .quorum)
+        let options = QueryOptions(consistency: level)
         let answer: Attempt<QueryResult>
         switch action {
         case .add(let amount):
             let values: [(any CQLEncodable)?] = [amount, Int32(truncatingIfNeeded: key)]
-            answer = await client.send("UPDATE sim.counters SET n = n + ? WHERE k = ?", values, options, to: node)
+            answer = await client.send("UPDATE \(table) SET n = n + ? WHERE k = ?", values, options, to: node)
         case .read:
             let values: [(any CQLEncodable)?] = [Int32(truncatingIfNeeded: key)]
-            answer = await client.send("SELECT n FROM sim.counters WHERE k = ?", values, options, to: node)
+            answer = await client.send("SELECT n FROM \(table) WHERE k = ?", values, options, to: node)
         }
         switch answer {
         case .done(let result):
