@@ -9,7 +9,7 @@ public import Primitives
 public final class TableStore: @unchecked Sendable {
     public internal(set) var definition: TableDefinition
     /// Whether writes go into the commit log (`durable_writes` of the keyspace).
-    public internal(set) var isLogged: Bool { didSet { noteLogging() } }
+    public internal(set) var isLogged: Bool { didSet { if isLogged != oldValue { noteLogging() } } }
     /// Part of the counter id. It is not stored, because unlogged counts can be lost without a trace.
     private(set) var unloggedSalt: UInt64 = 0
     /// False if the memtables may have writes that the commit log lacks, even though `isLogged` is true by now.
