@@ -58,6 +58,32 @@ package final class JavaAggregation: Sendable {
         }
     }
 
+    /// Calls the final function and releases the state.
+    ///
+    /// It gets the state object itself, since a serialized collection loses its class and cannot contain null.
+    package func finish(with finalFunction: JavaFunction, context: JavaCallContext, stepCount: inout Int)
+        throws(JavaFailure) -> [UInt8]?
+    {
+        defer { progress.withLock { $0 = Progress() } }
+        // One function may box a primitive and the other not.
+        guard function.signature.result.primitive == nil, progress.withLock({ $0.state != nil }) else {
+            return try finalFunction.call([state()], context: context, stepCount: &stepCount)
+        }
+        return try progress.withLock { progress throws(JavaFailure) in
+            guard let machine = progress.machine, let state = progress.state else { return nil }
+            machine.restart(context, for: finalFunction)
+            defer { stepCount = machine.stepCount }
+            do {
+                machine.slots[0] = state
+                try machine.collectIfDue()
+                _ = try finalFunction.run([], from: 1, on: machine)
+                return try finalFunction.signature.encodeResult(machine.result, on: machine)
+            } catch {
+                throw machine.failure(error)
+            }
+        }
+    }
+
     /// The serialized state.
     package func state() throws(JavaFailure) -> [UInt8]? {
         try progress.withLock { progress throws(JavaFailure) in

@@ -14,7 +14,7 @@ final class Machine {
     @exclusivity(unchecked) var result: Value = .null
     @exclusivity(unchecked) private(set) var context: JavaCallContext
     /// Nil while constants are evaluated.
-    let signature: FunctionSignature?
+    private(set) var signature: FunctionSignature?
     var random: SplitMix64
     @exclusivity(unchecked) private var heap: [JavaObject?] = []
     @exclusivity(unchecked) private var freeIndices: [Int] = []
@@ -36,6 +36,13 @@ final class Machine {
         self.context = context
         random = SplitMix64(state: UInt64(truncatingIfNeeded: context.randomSeed))
         remainingStepCount = context.limits.stepCount
+    }
+
+    /// Prepares a call of another function with the same heap.
+    func restart(_ context: JavaCallContext, for function: JavaFunction) {
+        restart(context)
+        slots = [Value](repeating: .null, count: function.slotCount)
+        signature = function.signature
     }
 
     // MARK: Limits

@@ -3,23 +3,25 @@ import DataModel
 import JavaInterpreter
 import Primitives
 
-/// The state of a user-defined aggregate over one group. Its result is the input of the final function.
+/// The state of a user-defined aggregate over one group.
 final class UserAggregateState: AggregateState {
     let memory: AggregateMemory
     private let stateFunction: UserFunction
+    private let finalFunction: UserFunction?
     private let aggregation: JavaAggregation
     private let bindings: Bindings
 
     private init(
-        _ stateFunction: UserFunction, _ aggregation: JavaAggregation, _ bindings: Bindings, _ memory: AggregateMemory
+        _ stateFunction: UserFunction, _ finalFunction: UserFunction?, _ aggregation: JavaAggregation,
+        _ bindings: Bindings, _ memory: AggregateMemory
     ) {
         self.memory = memory
         self.stateFunction = stateFunction
+        self.finalFunction = finalFunction
         self.aggregation = aggregation
         self.bindings = bindings
     }
 
-    /// The aggregate without its final function.
     static func function(of aggregate: UserFunction, _ memory: AggregateMemory, _ work: WorkMeter) throws(CQLError)
         -> AggregateFunction
     {
@@ -28,10 +30,11 @@ final class UserAggregateState: AggregateState {
         else { throw .invalid(message: "A function of the aggregate \(aggregate.name) doesn't exist") }
         let program: JavaFunction = try stateFunction.program(work)
         return AggregateFunction(
-            aggregate.name, returns: definition.stateType,
+            aggregate.name, returns: aggregate.definition.returnType,
             forRequest: { bindings in
                 UserAggregateState(
-                    stateFunction, JavaAggregation(stateFunction: program, initialState: definition.initialState),
+                    stateFunction, aggregate.dependencies.dropFirst().first,
+                    JavaAggregation(stateFunction: program, initialState: definition.initialState),
                     bindings, memory)
             })
     }
@@ -59,11 +62,17 @@ final class UserAggregateState: AggregateState {
     }
 
     func result() throws(CQLError) -> [UInt8]? {
-        let state: [UInt8]?
-        do throws(JavaFailure) { state = try aggregation.state() } catch {
-            throw stateFunction.failure(error.description)
+        let value: [UInt8]?
+        if let finalFunction {
+            value = try finalFunction.metered(bindings) { program, context, stepCount throws(JavaFailure) in
+                try aggregation.finish(with: program, context: context, stepCount: &stepCount)
+            }
+        } else {
+            do throws(JavaFailure) { value = try aggregation.state() } catch {
+                throw stateFunction.failure(error.description)
+            }
         }
-        try bindings.work.add((state?.count ?? 0) * WorkMeter.unitsPerByte)
-        return state
+        try bindings.work.add((value?.count ?? 0) * WorkMeter.unitsPerByte)
+        return value
     }
 }

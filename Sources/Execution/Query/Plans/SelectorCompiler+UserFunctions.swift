@@ -31,7 +31,6 @@ extension SelectorCompiler {
             let state: AggregateFunction = try UserAggregateState.function(
                 of: user, binder.markers.functions.aggregateMemory, binder.markers.work)
             selector = try aggregate(state, .call(tuple, parts), named: shown).selector
-            if user.dependencies.count > 1 { selector = .call(user.dependencies[1].callable, [selector]) }
         } else if function.user == nil, let native {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }
             selector = try aggregate(native, parts[0], named: shown).selector

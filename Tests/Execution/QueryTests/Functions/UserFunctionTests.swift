@@ -40,6 +40,17 @@ import Testing
         #expect(!statements[2].holds(in: catalog))
     }
 
+    @Test(arguments: [("TreeSet", "x", "[0, 5]"), ("LinkedHashSet", "null", "[null, 0]")])
+    func aFinalFunctionGetsTheStateObject(type: String, element: String, expected: String) throws {
+        try define(
+            "step(s set<int>, x int)", returns: "set<int>", "s = new \(type)<Integer>(s); s.add(\(element)); return s;")
+        try define(
+            "last(s set<int>)",
+            #"s.add(0); if (s.toString().equals("\#(expected)")) return 1; throw new RuntimeException("" + s);"#)
+        try node.run("CREATE AGGREGATE a(int) SFUNC step STYPE set<int> FINALFUNC last INITCOND {}")
+        try node.run("SELECT a(v) FROM t")
+    }
+
     @Test func theHotPathTakesNoCalls() throws {
         #expect(try plan("SELECT v FROM t WHERE k = f(?) AND c = 1").fastRead == nil)
         #expect(try plan("INSERT INTO t (k, c, v) VALUES (?, ?, f(1))").fastWrite == nil)
