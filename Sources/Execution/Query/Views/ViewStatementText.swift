@@ -16,6 +16,8 @@ package enum ViewStatementText {
         let regulars: [ColumnDefinition] =
             view.regulars.filter { !$0.type.isMultiCell } + view.regulars.filter(\.type.isMultiCell)
         let selected: [ColumnDefinition] = view.partitionKey + view.clustering + regulars
+        // Unlike Cassandra's text, this can be run after the base table has gained a static column.
+        let isWildcard: Bool = definition.includesAllColumns && !base.visibleColumns.contains { $0.kind == .static }
         let partition: String = names(view.partitionKey.map(\.name))
         var key: String = view.partitionKey.count > 1 ? "(\(partition))" : partition
         var options: [String] = withInternals ? ["ID = \(view.id)"] : []
@@ -27,7 +29,7 @@ package enum ViewStatementText {
         options += view.options.statementTexts.filter { !$0.hasPrefix("default_time_to_live ") }
         return """
             CREATE MATERIALIZED VIEW \(ifNotExists ? "IF NOT EXISTS " : "")\(names([view.keyspace, view.name], ".")) AS
-                SELECT \(definition.includesAllColumns ? "*" : names(selected.map(\.name)))
+                SELECT \(isWildcard ? "*" : names(selected.map(\.name)))
                 FROM \(names([base.keyspace, base.name], "."))
                 WHERE \(ViewWhereText.current(definition, on: base, in: keyspace))
                 PRIMARY KEY (\(key))

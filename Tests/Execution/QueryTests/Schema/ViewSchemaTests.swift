@@ -36,6 +36,13 @@ import Testing
         #expect(try first.describe("DESCRIBE TABLES").count == 1)
     }
 
+    @Test func theOutputOfDescribeRunsAfterAStaticColumnIsAdded() throws {
+        let first: SchemaSandbox = try SchemaSandbox(base, view("1"), "ALTER TABLE t ADD s int STATIC")
+        let rows: [[String]] = try first.describe("DESCRIBE KEYSPACE ks")
+        let copy: TableDefinition = try SchemaSandbox(rows[1][3], rows[2][3]).table("w")
+        #expect(try copy.columns.map(\.name) == first.table("w").columns.map(\.name))
+    }
+
     @Test(arguments: [
         ("c = {a: 1, b: 2}", "c = {b: 1, a: 2}"),
         ("c IN ({a: 1}, {b: 2})", "c IN ({b: 1, a: null}, {b: null, a: 2})"),
