@@ -57,6 +57,21 @@ def test_copy_imports_null_clustering_values_where_a_table_has_them(
     assert (tmp_path / "failed").read_text().split() == invalid.split()
 
 
+@pytest.mark.parametrize(
+    ("name", "rest", "warns"),
+    [
+        ("repeated_counter", "c int, s counter STATIC, v counter, PRIMARY KEY (k, c))", True),
+        ("single_counter", "s counter, u counter, v counter, PRIMARY KEY (k)) WITH COMPACT STORAGE", False),
+    ],
+)
+def test_copy_warns_if_rows_share_a_static_counter(node, session, tmp_path, name, rest, warns):
+    session.execute(f"CREATE TABLE tests.{name} (k int, {rest}")
+    (tmp_path / "in").write_text("1,1,5,1\n1,2,,1\n")
+    shell = [binary(), "cql", f"127.0.0.1:{node.port}", "-e", f"COPY tests.{name} FROM 'in'"]
+    done = subprocess.run(shell, cwd=tmp_path, check=True, capture_output=True, text=True, timeout=60)
+    assert ("static counter" in done.stderr) == warns
+
+
 def test_the_data_points_of_kairosdb(session):
     table = "tests.data_points"
     session.execute(

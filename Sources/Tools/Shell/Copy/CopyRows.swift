@@ -59,6 +59,11 @@ struct CopyRows {
         }
     }
 
+    /// Whether several rows of a partition can add to the same counter.
+    var repeatsStaticCounters: Bool {
+        isCounter && markers.contains(where: \.column.isStatic) && markers.contains { $0.column.kind == .clustering }
+    }
+
     /// - Parameter timestamp: microseconds since 1970; counters go without.
     func row(_ fields: [CSVField], timestamp: Int64) throws(CopyValues.Fault) -> CopyRow {
         guard fields.count == fieldCount else {

@@ -178,6 +178,11 @@ extension ShellSession {
         if source.isCounter, options.timeToLive != nil {
             terminal.writeError("Warning: TTL has no effect, because counters cannot expire.\n")
         }
+        if source.repeatsStaticCounters {
+            terminal.writeError(
+                "Warning: a static counter is added once for each row. In a file from COPY TO, leave it empty in all "
+                    + "rows of a partition but one.\n")
+        }
         say("\nStarting copy of \(table.shownName) with columns [\(table.shownColumns)].")
         var progress = CopyProgress(options, host.time, isShown: terminal.isOutputTerminal && !input.isTyped)
         var counts = CopyCounts(options, header: options.hasHeader ? names : nil)
