@@ -239,9 +239,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         let stale: StaleValues = StaleValues(view, table: table, now: replica.host.time.wallSeconds)
         do {
             let update: ViewRow = ViewRow(table: table.id, key: key, row: try DecodedRow(body))
-            guard let tombstones = try await stale.tombstones(for: update) else { return [] }
+            guard let finding = try await stale.find(for: update) else { return [] }
             // The sender may only have missed these values.
             requestCheck(view.base.id, "a row returned to a view key without some of its former values")
+            guard case .stale(let tombstones) = finding else { return [] }
             return [(tombstones.mutation, table)]
         } catch {
             requestCheck(view.base.id, "a view row could not be read: \(error)")

@@ -215,4 +215,24 @@ import Testing
         _ = restarted.end(second, at: .zero, wallMicroseconds: 0)
         #expect(restarted.pending != nil && restarted.checkedAtMicroseconds == nil)
     }
+
+    @Test func aPurgedValueDoesNotStayInARowThatWasHiddenLate() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.late (id int PRIMARY KEY, v int, x int) WITH gc_grace_seconds = 60",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.late WHERE id IS NOT NULL AND v IS NOT NULL "
+                    + "PRIMARY KEY (v, id)")
+            let first = "INSERT INTO k.late (id, v, x) VALUES (1, 1, 7) USING TIMESTAMP 1"
+            try await nodes.query(first, "UPDATE k.late SET v = 2, x = null WHERE id = 1")
+            try await nodes.wait(50)
+            try await nodes.query(first)
+            try await nodes.wait(15)
+            for path in ["/flush", "/compact"] {
+                try await nodes[0].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
+            }
+            try await nodes.query("UPDATE k.late SET v = 1 WHERE id = 1")
+            try await nodes.wait(10)
+            #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == ["null"])
+        }
+    }
 }
