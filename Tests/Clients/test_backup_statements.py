@@ -338,3 +338,17 @@ def test_dropping_a_backup_keeps_the_others_behind_a_symbolic_link(node, root, u
         root.execute(f"SHOW BACKUPS IN '{url}'")
     (tmp_path / "unmounted").rename(tmp_path / "moved")
     assert root.execute(f"VERIFY BACKUP '{second}' IN '{url}'").one().message == "The backup is intact."
+
+
+def test_function_bodies_that_differ_only_in_normalization_are_replaced_and_restored(root, url):
+    root.execute("CREATE KEYSPACE accents WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    root.execute("CREATE TABLE accents.t (p int PRIMARY KEY)")
+    create = "CREATE OR REPLACE FUNCTION accents.f() CALLED ON NULL INPUT RETURNS text LANGUAGE java AS %s"
+    call = "SELECT accents.f() FROM system.local"
+    root.execute(create, ['return "e\u0301";'])
+    root.execute(f"BACKUP KEYSPACE accents TO '{url}'")
+    root.execute(create, ['return "\u00e9";'])
+    assert root.execute(call).one()[0] == "\u00e9"
+    root.execute(f"RESTORE KEYSPACE accents FROM '{url}' WITH overwrite = true")
+    assert root.execute(call).one()[0] == "e\u0301"
+    root.execute("DROP KEYSPACE accents")

@@ -38,6 +38,12 @@ package struct FunctionDefinition: Hashable, Sendable {
             self.language = language
             self.body = body
         }
+
+        /// Compares the bytes of the bodies: literals that are only canonically equivalent are different values.
+        package static func == (left: Scalar, right: Scalar) -> Bool {
+            left.argumentNames == right.argumentNames && left.isCalledOnNullInput == right.isCalledOnNullInput
+                && left.language == right.language && left.body.utf8.elementsEqual(right.body.utf8)
+        }
     }
 
     /// Its functions are in the same keyspace.
