@@ -171,8 +171,11 @@ def test_healing_keeps_an_sstable_that_returns_during_the_stream(cluster: Martle
     assert "survivor" in cluster.cql(1, "CONSISTENCY ALL; SELECT id FROM k.t WHERE id = 'survivor'")
 
 
-def test_a_range_stays_unstreamed_if_a_down_node_regains_and_loses_it(cluster: MartletCluster) -> None:
-    cluster.up("--dc", "b:1,a:1,c:1", "--set", "shards=1")
+@pytest.mark.parametrize(("layout", "is_last_forced"), [("b:1,a:1,c:1", False), ("b:1,a:2", True)])
+def test_a_range_stays_unstreamed_if_a_down_node_regains_and_loses_it(
+    cluster: MartletCluster, layout: str, is_last_forced: bool
+) -> None:
+    cluster.up("--dc", layout, "--set", "shards=1")
     idle = nodetool(cluster, "ringchanges")
     cluster.cql(
         1,
@@ -181,7 +184,7 @@ def test_a_range_stays_unstreamed_if_a_down_node_regains_and_loses_it(cluster: M
     )
     cluster.run("stop", 2)
     until(lambda: "DN " in nodetool(cluster, "status"))
-    for factor, is_forced in ((0, True), (1, True), (0, False)):
+    for factor, is_forced in ((0, True), (1, True), (0, is_last_forced)):
         replication = {"class": "NetworkTopologyStrategy", "a": factor, "b": 1}
         cluster.cql(1, f"ALTER KEYSPACE k WITH replication = {replication}")
         if is_forced:

@@ -91,10 +91,13 @@ extension ClusterMetadata {
                 // Streams from the other replicas do not carry rows that only the bypassed node has.
                 let skipped: RangeSet = RangeSet(unconfirmed[node] ?? [])
                 let undelivered: RangeSet = entry.unstreamed.intersection(skipped)
+                let kept: RangeSet = RangeSet(unstreamed[node] ?? [])
+                // The node could never heal these, and no rebuild fetches from an incomplete range.
+                let keptAgain: RangeSet = entry.unstreamed.intersection(skipped.union(kept))
                 entry.subtract(RangeSet(ranges).subtracting(undelivered))
-                missed[keyspace, node] = missed[keyspace, node].subtracting(undelivered.subtracting(gained))
+                missed[keyspace, node] = missed[keyspace, node].subtracting(keptAgain.subtracting(gained))
                 entry.unconfirmed = entry.unconfirmed.union(gained)
-                entry.unstreamed = entry.unstreamed.union(RangeSet(unstreamed[node] ?? []).subtracting(gained))
+                entry.unstreamed = entry.unstreamed.union(kept.subtracting(gained))
                 retained[keyspace, node] = entry
                 retainUnconfirmed(skipped.subtracting(undelivered), of: keyspace, by: node)
             }
