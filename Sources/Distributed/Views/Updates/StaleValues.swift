@@ -36,7 +36,7 @@ struct StaleValues {
         if isComplete { return true }
         let command: ReadCommand = ReadCommand(
             partitions: .one(token: update.key.token, key: update.key.partition), slices: [.row(update.key.clustering)])
-        let cursor: ReadCursor = table.cursor(command, where: { $0.firstDeletionSeconds <= now })
+        let cursor: ReadCursor = table.cursor(command, where: { _ in true })
         while true {
             switch try cursor.step() {
             case .end: return true
@@ -65,6 +65,8 @@ struct StaleValues {
     private func isRevived(_ stored: DecodedRow, by update: ViewRow, hiddenBefore limit: Int64) -> Bool {
         guard let new = update.row.cell(of: HiddenColumn.viewLiveness) else { return false }
         guard let old = stored.cell(of: HiddenColumn.viewLiveness) else {
+            // Values that are newer than the row deletion which hid them outlast its purge.
+            if stored.deletion.isNone { return true }
             return stored.deletion.localSeconds < limit && !stored.deletion.covers(new.timestamp)
         }
         return old.seconds < limit && old.timestamp < new.timestamp

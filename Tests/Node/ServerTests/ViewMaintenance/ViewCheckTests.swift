@@ -235,4 +235,22 @@ import Testing
             #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == ["null"])
         }
     }
+
+    @Test func aValueThatOutlastedARowDeletionDoesNotReturn() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.late (id int PRIMARY KEY, v int, x int) WITH gc_grace_seconds = 10",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.late WHERE id IS NOT NULL AND v IS NOT NULL "
+                    + "PRIMARY KEY (v, id) WITH gc_grace_seconds = 10",
+                "INSERT INTO k.late (id, v) VALUES (1, 1) USING TIMESTAMP 10",
+                "UPDATE k.late USING TIMESTAMP 30 SET x = 7 WHERE id = 1",
+                "DELETE FROM k.late USING TIMESTAMP 20 WHERE id = 1", "DELETE FROM k.late WHERE id = 1")
+            try await nodes.wait(30)
+            for path in ["/flush", "/compact"] {
+                try await nodes[0].command(.work, path, [("keyspace", "k")], from: nodes.cluster.clients)
+            }
+            try await nodes.query("UPDATE k.late SET v = 1 WHERE id = 1")
+            #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == ["null"])
+        }
+    }
 }
