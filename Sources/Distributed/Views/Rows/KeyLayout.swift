@@ -32,9 +32,7 @@ struct KeyLayout: Sendable {
             let isValue: Bool = try ComparableDecoder.decode(
                 &reader, form: forms[index], descending: columns[index].isDescending, into: &value)
             guard isValue else { return nil }
-            let written: DecodedCell? =
-                forms[index].hasDecimals ? row.cells.last { $0.name == writtenName(index) && $0.kind == .value } : nil
-            values.append(written.map { Array($0.value) } ?? value.array())
+            values.append(writtenValue(at: index, in: row) ?? value.array())
         }
         return values
     }
@@ -74,6 +72,13 @@ struct KeyLayout: Sendable {
                 column: HiddenColumn.writtenValues, path: writtenName(index).path, timestamp: timestamp,
                 value: values[index][...])
         }
+    }
+
+    /// A clustering value as it was written, if the row keeps that.
+    func writtenValue(at index: Int, in row: DecodedRow) -> [UInt8]? {
+        guard index >= partitionCount, row.cells.last?.column == HiddenColumn.writtenValues else { return nil }
+        let name: DecodedCell.Name = writtenName(index)
+        return row.cells.last { $0.name == name && $0.kind == .value }.map { Array($0.value) }
     }
 
     private func writtenName(_ index: Int) -> DecodedCell.Name {

@@ -104,9 +104,13 @@ final class ViewProjection: Sendable {
         return update.row.isEmpty ? nil : update
     }
 
-    /// Whether a row got its key by a later expiry at an equal timestamp. If it had that key before, the tombstone from
-    /// then shadows the update.
+    /// Whether a row got its key by a later expiry at an equal timestamp, or by another scale of a decimal. If it had that
+    /// key before, the tombstone from then shadows the update.
     func mayBeShadowed(from old: DecodedRow, to new: DecodedRow) -> Bool {
+        for case let source? in sources.prefix(view.partitionKey.count) {
+            guard let before = baseLayout.writtenValue(at: source, in: old) else { continue }
+            if let after = baseLayout.writtenValue(at: source, in: new), after != before { return true }
+        }
         guard let column = definition.keyColumnID, let before = old.cell(of: column), let after = new.cell(of: column)
         else { return false }
         return after.ttl > 0 && before.timestamp == after.timestamp && before.value != after.value

@@ -253,4 +253,20 @@ import Testing
             #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == ["null"])
         }
     }
+
+    @Test(arguments: ["c, id", "c, v, id"]) func aRowThatReturnsToADecimalScaleIsComplete(key: String) throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.prices (id int, c decimal, v int, x int, PRIMARY KEY (id, c))",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND c IS NOT NULL "
+                    + "AND v IS NOT NULL PRIMARY KEY (\(key))")
+            try await nodes.wait(30)
+            try await nodes.query(
+                "INSERT INTO k.prices (id, c, v) VALUES (1, 1.5, 7) USING TIMESTAMP 10",
+                "UPDATE k.prices USING TIMESTAMP 20 SET x = 1 WHERE id = 1 AND c = 1.50",
+                "UPDATE k.prices USING TIMESTAMP 30 SET x = 2 WHERE id = 1 AND c = 1.5")
+            try await nodes.wait(10)
+            #expect(try await nodes.cluster.execute("SELECT v FROM k.by_v") == ["7"])
+        }
+    }
 }
