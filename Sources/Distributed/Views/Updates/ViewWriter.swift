@@ -90,10 +90,10 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         let change: BaseChange
         do { change = try BaseChange(mutation) } catch { throw .storage(.decoding(error)) }
         if let view = keyedViews[table.id] {
-            // Repairs send differences, which do not tell what a row lacks.
+            // Repairs send differences, which do not tell what a row lacks. They leave that to the check.
             let isWhole: Bool = ticket.origin == .client || ticket.origin == .hint
-            let tombstones: [Write] = isWhole ? await staleValues(revealedBy: change, view, table) : []
-            return try await replica.applyWithPatience(mutation, to: table, ticket, with: { tombstones })
+            let tombstones: [Write] = await staleValues(revealedBy: change, view, table)
+            return try await replica.applyWithPatience(mutation, to: table, ticket, with: { isWhole ? tombstones : [] })
         }
         let (position, end): (LogPosition, Awaited<Bool>?) = try await write(mutation, change, to: table, ticket)
         if let end, [.client, .paxos, .readRepair].contains(ticket.origin) {
