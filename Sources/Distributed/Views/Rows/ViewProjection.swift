@@ -12,8 +12,6 @@ final class ViewProjection: Sendable {
     let viewLayout: KeyLayout
     /// For each column of the view's primary key, its position in that of the base table; nil for the regular column.
     let sources: [Int?]
-    /// Where the view's primary key has the base table's partition key. A check needs its bytes to find the base row.
-    private let exactPositions: [Int]
     /// Columns that were dropped and added again under the same ID. Clients do not see their older cells.
     private let readded: [DroppedColumn]
     private let selected: Set<UInt16>
@@ -29,9 +27,6 @@ final class ViewProjection: Sendable {
         (self.base, self.view, self.definition) = (base, view, definition)
         (self.baseLayout, self.viewLayout) = (baseLayout, viewLayout)
         sources = viewLayout.columns.map { column in baseLayout.columns.firstIndex { $0.name == column.name } }
-        exactPositions = base.partitionKey.compactMap { column in
-            viewLayout.columns.firstIndex { $0.name == column.name }
-        }
         readded = base.droppedColumns.filter(\.keepsLaterCells)
         selected = Set(view.regulars.map(\.id))
         unselected = Set(base.regulars.map(\.id)).subtracting(selected)
@@ -72,7 +67,7 @@ final class ViewProjection: Sendable {
         }
         for cell in row.cells where isSelected(cell) { result.cells.append(cell) }
         if result.marker != nil || !result.cells.isEmpty {
-            result.insert(viewLayout.writtenCells(of: values, exact: exactPositions, timestamp: row.maxTimestamp))
+            result.insert(viewLayout.writtenCells(of: values, timestamp: row.maxTimestamp))
         }
         return ViewRow(table: view.id, key: viewKey, row: result)
     }

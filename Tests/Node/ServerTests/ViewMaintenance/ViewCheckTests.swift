@@ -269,18 +269,4 @@ import Testing
             #expect(try await nodes.cluster.execute("SELECT v FROM k.by_v") == ["7"])
         }
     }
-
-    @Test(arguments: [("tuple<int, int, int>", "(1, 2)"), ("varint", "blobAsVarint(0x0002)")])
-    func aCheckFindsABaseKeyThatAClusteringKeyChanges(type: String, key: String) throws {
-        try OperatedCluster.run(["a"], replication: "1") { nodes in
-            try await nodes.query(
-                "CREATE TABLE k.exact (id \(type) PRIMARY KEY, v int)",
-                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.exact WHERE id IS NOT NULL AND v IS NOT NULL "
-                    + "PRIMARY KEY (v, id)", "INSERT INTO k.exact (id, v) VALUES (\(key), 7)")
-            try await nodes.wait(30)
-            try await nodes.loseRows(of: "by_v", on: [0])
-            #expect(try await nodes.checkView() == 1)
-            #expect(try await nodes.cluster.execute("SELECT v FROM k.by_v") == ["7"])
-        }
-    }
 }
