@@ -82,7 +82,8 @@ final class ViewProjection: Sendable {
         var updates: [ViewRow] = []
         if let before {
             if before.key != after?.key {
-                updates.append(removal(of: before, by: new, now: now))
+                let update: ViewRow = removal(of: before, by: new, now: now)
+                if !update.row.isEmpty { updates.append(update) }
             } else if definition.keyColumnID == nil, let row = after?.row {
                 after?.row.insert(ViewProjection.lostLiveness(before.row, row, now: now))
             }
@@ -127,8 +128,14 @@ final class ViewProjection: Sendable {
                 row.cells = [tombstone]
             }
         } else {
-            // Only the scale of a decimal can move such a row.
-            row.deletion = row.deletion.merged(with: Deletion(timestamp: before.row.maxTimestamp, localSeconds: now))
+            // Only the scale of a decimal can move such a row, and a deleted row loses its scale. A deletion as new as one of
+            // its tombstones would shadow writes that the base table accepts.
+            var timestamps: [Int64] = before.row.cells
+                .filter { $0.kind == .value && $0.column != HiddenColumn.writtenValues }.map(\.timestamp)
+            if let marker = before.row.marker { timestamps.append(marker.timestamp) }
+            if let newest = timestamps.max() {
+                row.deletion = row.deletion.merged(with: Deletion(timestamp: newest, localSeconds: now))
+            }
         }
         return ViewRow(table: view.id, key: before.key, row: row)
     }

@@ -269,4 +269,20 @@ import Testing
             #expect(try await nodes.cluster.execute("SELECT v FROM k.by_v") == ["7"])
         }
     }
+
+    @Test func aDeletionUnderADecimalKeyShadowsNoNewerWrite() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.prices (id int, c decimal, x int, PRIMARY KEY (id, c))",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND c IS NOT NULL "
+                    + "PRIMARY KEY (c, id)")
+            try await nodes.wait(30)
+            try await nodes.query(
+                "INSERT INTO k.prices (id, c) VALUES (1, 1.50) USING TIMESTAMP 10",
+                "DELETE x FROM k.prices USING TIMESTAMP 30 WHERE id = 1 AND c = 1.50",
+                "DELETE FROM k.prices USING TIMESTAMP 20 WHERE id = 1 AND c = 1.50",
+                "INSERT INTO k.prices (id, c) VALUES (1, 1.50) USING TIMESTAMP 25")
+            #expect(try await nodes.cluster.execute("SELECT id FROM k.by_v WHERE c = 1.50") == ["1"])
+        }
+    }
 }
