@@ -59,7 +59,7 @@ final class ViewRegistry: @unchecked Sendable {
         defer { metadata = next }
         if metadata?.schema.version == next.schema.version, metadata?.schema.epoch == next.schema.epoch { return [] }
         let before: [Entry] = entries
-        entries = ViewProjection.all(in: next.schema).map { projection in
+        entries = ViewProjection.all(in: next.schema, messages: node.shards[0].view.messages).map { projection in
             guard let entry = before.first(where: { $0.build.belongs(to: projection.view) }) else {
                 return Entry(projection, checks: CheckSchedule(generation: node.parts.generation, at: now), log: log)
             }

@@ -78,10 +78,11 @@ final class CheckRun: @unchecked Sendable {
     private func scan(_ request: ScanRequest, on participants: [NodeID]) async throws {
         // There are two passes over two tables.
         let weight: Double = 1 / Double(4 * participants.count)
-        _ = await registry.concurrently(participants) { [self] node in
-            do {
-                for side in [ViewSide.base, .view] { try await scan(request, side, on: node, weight: weight) }
-            } catch { failure = failure ?? error }
+        // All nodes finish the base table first: its fixes give older view rows the bytes that lead to their base rows.
+        for side in [ViewSide.base, .view] {
+            _ = await registry.concurrently(participants) { [self] node in
+                do { try await scan(request, side, on: node, weight: weight) } catch { failure = failure ?? error }
+            }
         }
         if let failure { throw failure }
     }

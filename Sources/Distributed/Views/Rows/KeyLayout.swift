@@ -21,7 +21,7 @@ struct KeyLayout: Sendable {
         partitionCount = table.partitionKey.count
     }
 
-    /// Nil if a column is null. `row` supplies the scale of decimals.
+    /// Nil if a column is null. `row` supplies the values that it keeps as written.
     func values(of key: RowKey, _ row: DecodedRow) throws(DecodingError) -> [[UInt8]]? {
         let (partition, clustering): ([UInt8], [UInt8]) = (key.partition, key.clustering)
         var values: [[UInt8]] = try PartitionKey.components(of: partition.span.bytes, count: partitionCount)
@@ -66,8 +66,16 @@ struct KeyLayout: Sendable {
     }
 
     /// The cells that keep the scale of decimals in the clustering key.
-    func writtenCells(of values: [[UInt8]], timestamp: Int64) -> [DecodedCell] {
-        (partitionCount..<columns.count).filter { forms[$0].hasDecimals }.map { index in
+    ///
+    /// - Parameter exact: the positions whose bytes are kept too, if the clustering key would change them.
+    func writtenCells(of values: [[UInt8]], exact: [Int], if isAllowed: @escaping () -> Bool, timestamp: Int64)
+        -> [DecodedCell]
+    {
+        func isKept(_ index: Int) -> Bool {
+            if forms[index].hasDecimals { return true }
+            return exact.contains(index) && !survivesEncoding(values[index], at: index) && isAllowed()
+        }
+        return (partitionCount..<columns.count).filter(isKept).map { index in
             DecodedCell(
                 column: HiddenColumn.writtenValues, path: writtenName(index).path, timestamp: timestamp,
                 value: values[index][...])
@@ -79,6 +87,21 @@ struct KeyLayout: Sendable {
         guard index >= partitionCount, row.cells.last?.column == HiddenColumn.writtenValues else { return nil }
         let name: DecodedCell.Name = writtenName(index)
         return row.cells.last { $0.name == name && $0.kind == .value }.map { Array($0.value) }
+    }
+
+    /// False for a tuple that omits fields, or a varint with leading zeros, for example.
+    private func survivesEncoding(_ value: [UInt8], at index: Int) -> Bool {
+        switch forms[index].kind {
+        case .ascii, .bigint, .blob, .int, .text, .timestamp, .timeuuid, .uuid: return true
+        default: break
+        }
+        let encoded: [UInt8] = sortKey(of: [value], at: [index]) ?? []
+        var reader: ByteReader = ByteReader(encoded.span.bytes)
+        var decoded: ByteWriter = ByteWriter()
+        do {
+            _ = try ComparableDecoder.decode(&reader, form: forms[index], descending: false, into: &decoded)
+        } catch { return false }
+        return decoded.array() == value
     }
 
     private func writtenName(_ index: Int) -> DecodedCell.Name {

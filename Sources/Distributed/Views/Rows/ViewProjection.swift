@@ -1,3 +1,4 @@
+import Cluster
 import DataModel
 import Primitives
 
@@ -12,13 +13,17 @@ final class ViewProjection: Sendable {
     let viewLayout: KeyLayout
     /// For each column of the view's primary key, its position in that of the base table; nil for the regular column.
     let sources: [Int?]
+    /// Where the view's primary key has the base table's partition key. A check needs its bytes to find the base row.
+    private let exactPositions: [Int]
+    /// Whether the cluster's formats allow that. The checks of older nodes would remove such rows. Called on any loop.
+    private let keepsExactKeys: @Sendable () -> Bool
     /// Columns that were dropped and added again under the same ID. Clients do not see their older cells.
     private let readded: [DroppedColumn]
     private let selected: Set<UInt16>
     private let unselected: Set<UInt16>
 
     /// Nil unless `view` is a view of `base`.
-    init?(base: TableDefinition, view: TableDefinition) {
+    init?(base: TableDefinition, view: TableDefinition, keepsExactKeys: @escaping @Sendable () -> Bool = { true }) {
         guard let definition = view.view, definition.baseID == base.id else { return nil }
         let (baseLayout, viewLayout): (KeyLayout, KeyLayout) = (KeyLayout(base), KeyLayout(view))
         guard definition.restrictions.flatMap(\.columns).allSatisfy(baseLayout.columns.indices.contains) else {
@@ -27,17 +32,24 @@ final class ViewProjection: Sendable {
         (self.base, self.view, self.definition) = (base, view, definition)
         (self.baseLayout, self.viewLayout) = (baseLayout, viewLayout)
         sources = viewLayout.columns.map { column in baseLayout.columns.firstIndex { $0.name == column.name } }
+        exactPositions = base.partitionKey.compactMap { column in
+            viewLayout.columns.firstIndex { $0.name == column.name }
+        }
+        self.keepsExactKeys = keepsExactKeys
         readded = base.droppedColumns.filter(\.keepsLaterCells)
         selected = Set(view.regulars.map(\.id))
         unselected = Set(base.regulars.map(\.id)).subtracting(selected)
     }
 
     /// The views of a schema, ordered by keyspace and name.
-    static func all(in schema: Schema) -> [ViewProjection] {
-        schema.sortedKeyspaces.flatMap { keyspace in
+    static func all(in schema: Schema, messages: ShardMessages) -> [ViewProjection] {
+        let keepsExactKeys: @Sendable () -> Bool = { messages.formats >= Formats.exactViewKeys }
+        return schema.sortedKeyspaces.flatMap { keyspace in
             keyspace.tables.values.filter(\.isView).sorted { $0.name < $1.name }.compactMap { view in
                 let baseID: UUID? = view.view?.baseID
-                return keyspace.tables.values.first { $0.id == baseID }.flatMap { ViewProjection(base: $0, view: view) }
+                return keyspace.tables.values.first { $0.id == baseID }.flatMap {
+                    ViewProjection(base: $0, view: view, keepsExactKeys: keepsExactKeys)
+                }
             }
         }
     }
@@ -67,7 +79,9 @@ final class ViewProjection: Sendable {
         }
         for cell in row.cells where isSelected(cell) { result.cells.append(cell) }
         if result.marker != nil || !result.cells.isEmpty {
-            result.insert(viewLayout.writtenCells(of: values, timestamp: row.maxTimestamp))
+            result.insert(
+                viewLayout.writtenCells(
+                    of: values, exact: exactPositions, if: keepsExactKeys, timestamp: row.maxTimestamp))
         }
         return ViewRow(table: view.id, key: viewKey, row: result)
     }

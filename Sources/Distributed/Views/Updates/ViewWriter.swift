@@ -70,7 +70,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         }
         mark(false)
         (projections, keyedViews, schemaEpoch) = ([:], [:], schema.epoch)
-        for projection in ViewProjection.all(in: schema) {
+        for projection in ViewProjection.all(in: schema, messages: shard.view.messages) {
             projections[projection.base.id, default: []].append(projection)
             if projection.definition.keyColumnID != nil { keyedViews[projection.view.id] = projection }
         }

@@ -50,9 +50,11 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let compactTables: Formats = Formats(rawValue: 7)
     /// Views can have CONTAINS and CONTAINS KEY in their WHERE clauses.
     package static let containsInViews: Formats = Formats(rawValue: 8)
+    /// View rows keep the bytes of a base partition key that their clustering key changes.
+    package static let exactViewKeys: Formats = Formats(rawValue: 9)
 
     /// The newest that this release knows.
-    package static let newest: Formats = containsInViews
+    package static let newest: Formats = exactViewKeys
 
     package static func needed(for view: ViewDefinition) -> Formats {
         view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views

@@ -285,4 +285,39 @@ import Testing
             #expect(try await nodes.cluster.execute("SELECT id FROM k.by_v WHERE c = 1.50") == ["1"])
         }
     }
+
+    @Test(arguments: [("tuple<int, int, int>", "(1, 2)"), ("varint", "blobAsVarint(0x0002)")])
+    func aCheckFindsABaseKeyThatAClusteringKeyChanges(type: String, key: String) throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.exact (id \(type) PRIMARY KEY, v int)",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.exact WHERE id IS NOT NULL AND v IS NOT NULL "
+                    + "PRIMARY KEY (v, id)", "INSERT INTO k.exact (id, v) VALUES (\(key), 7)")
+            try await nodes.wait(30)
+            try await nodes.loseRows(of: "by_v", on: [0])
+            #expect(try await nodes.checkView() == 1)
+            #expect(try await nodes.cluster.execute("SELECT v FROM k.by_v") == ["7"])
+        }
+    }
+
+    @Test func exactBaseKeysWaitForTheirFormatsAndHideNoRow() throws {
+        let settings: [String: String] = ["upgrade_delay": "120s"]
+        try OperatedCluster.run(["a", "a"], replication: "1", settings: settings, formats: .views) { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.exact (id tuple<int, int, int> PRIMARY KEY, v int)",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.exact WHERE id IS NOT NULL AND v IS NOT NULL "
+                    + "PRIMARY KEY (v, id)")
+            try await nodes.wait(30)
+            for id in 0..<40 { try await nodes.query("INSERT INTO k.exact (id, v) VALUES ((\(id), 2), \(id))") }
+            for index in 0..<2 {
+                await nodes[index].stop()
+                nodes[index].configuration.formats = .newest
+                try await nodes.restart(index)
+            }
+            try await nodes.wait(200)
+            _ = try await nodes.checkView()
+            #expect(try await nodes.viewStatus().fixedRowCount == 40)
+            #expect(try await nodes.count("k.by_v", .one) == 40)
+        }
+    }
 }
