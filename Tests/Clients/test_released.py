@@ -44,6 +44,7 @@ WITH_BACKUPS = [path for path in WITH_INDEXES if path.name not in ("1.3.tar.gz",
 # The first one that had views, functions and compact tables is 1.12.
 WITH_VIEWS = [path for path in WITH_BACKUPS if path.name != "1.10.tar.gz"]
 WITH_CONTAINS = [path for path in WITH_VIEWS if path.name != "1.12.tar.gz"]
+WITH_EXACT_KEYS = [path for path in WITH_CONTAINS if path.name != "1.13.tar.gz"]
 
 
 @pytest.fixture(params=FOLDERS, ids=lambda path: path.name.removesuffix(".tar.gz"))
@@ -122,3 +123,10 @@ def test_a_view_of_a_release_filters_by_elements(opened):
     for key, labels in enumerate(({"a": 2}, {"a": 1}, {"b": 2}, {}), start=2):
         opened.execute("INSERT INTO labels (k, m) VALUES (%s, %s)", (key, labels))
     assert sorted(opened.execute("SELECT k FROM labelled")) == [(1,), (2,)]
+
+
+@pytest.mark.parametrize("opened", WITH_EXACT_KEYS, indirect=True, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def test_a_view_of_a_release_moves_a_row_with_a_short_tuple_key(opened):
+    assert opened.execute("SELECT v FROM by_value").all() == [(7,)]
+    opened.execute("UPDATE points SET v = 8 WHERE k = (1, 2)")
+    assert opened.execute("SELECT v FROM by_value").all() == [(8,)]

@@ -65,6 +65,9 @@ EARLIER = [
     "CREATE MATERIALIZED VIEW labelled AS SELECT * FROM labels WHERE k IS NOT NULL AND m CONTAINS KEY 'a' AND m CONTAINS 2 "
     "PRIMARY KEY (m, k)",
     "INSERT INTO labels (k, m) VALUES (1, {'a': 1, 'b': 2})",
+    "CREATE TABLE points (k tuple<int, int, int> PRIMARY KEY, v int)",
+    "CREATE MATERIALIZED VIEW by_value AS SELECT * FROM points WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)",
+    "INSERT INTO points (k, v) VALUES ((1, 2), 7)",
     "CREATE FUNCTION plus(a int, b int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE java AS 'return a + b;'",
     "CREATE AGGREGATE total(int) SFUNC plus STYPE int INITCOND 100",
     "CREATE TABLE dense (k int, a int, b int, v int, PRIMARY KEY (k, a, b)) WITH COMPACT STORAGE",
