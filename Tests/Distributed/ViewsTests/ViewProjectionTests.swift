@@ -67,7 +67,7 @@ import Testing
             for replica in 0..<3 {
                 stored = DecodedRow()
                 // Read repair can bring the first updates of another replica without its later ones.
-                let count = isKeyed && replica < 2 ? random.below(writes.count + 1) : writes.count
+                let count = replica < 2 ? random.below(writes.count + 1) : writes.count
                 for write in writes.shuffled(using: &random).prefix(count) {
                     let next = try Self.merge(stored, write)
                     var updates = try projection.updates(from: stored, to: next, at: Self.key, now: 100)
@@ -95,6 +95,18 @@ import Testing
             }
         }
         #expect(visibleCount > 500)
+    }
+
+    @Test(arguments: [false, true], [Int64(5), 6])
+    func aWriteThatArrivesAfterItsPartitionsDeletionDeletesItsViewRow(isKeyed: Bool, timestamp: Int64) throws {
+        let deletion = Deletion(timestamp: 5, localSeconds: 100)
+        var write = DecodedRow()
+        write.cells = [DecodedCell(column: 1, timestamp: timestamp, value: [1])]
+        let change = try BaseChange(ViewRow(table: Self.base.id, key: Self.key, row: write).mutation)
+        let row = try change.transition(of: RowScan.Row(key: Self.key, body: [], shadow: deletion))
+        let update = try Self.projection(isKeyed: isKeyed).removal(
+            ofLate: row.written, from: row.old, to: row.new, at: Self.key, now: 100)
+        #expect(update?.row.deletion == (timestamp == 5 ? deletion : nil))
     }
 
     @Test func theValuesOfAHiddenRowArePurgedWithItsTombstone() throws {

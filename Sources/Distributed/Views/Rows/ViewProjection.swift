@@ -111,8 +111,11 @@ final class ViewProjection: Sendable {
     func removal(
         ofLate written: [UInt8], from old: DecodedRow, to new: DecodedRow, at key: RowKey, now: Int64
     ) throws(DecodingError) -> ViewRow? {
-        guard let column = definition.keyColumnID, !written.isEmpty, !old.isEmpty,
-            old.cell(of: column) == new.cell(of: column), let late = try project(DecodedRow(written), at: key),
+        if written.isEmpty || old.isEmpty { return nil }
+        guard let column = definition.keyColumnID else {
+            return try removal(ofDeleted: written, in: new, at: key, now: now)
+        }
+        guard old.cell(of: column) == new.cell(of: column), let late = try project(DecodedRow(written), at: key),
             try late.key != project(new, at: key)?.key
         else { return nil }
         let update: ViewRow = removal(of: late, by: new, now: now)
@@ -129,6 +132,28 @@ final class ViewProjection: Sendable {
         guard let column = definition.keyColumnID, let before = old.cell(of: column), let after = new.cell(of: column)
         else { return false }
         return after.ttl > 0 && before.timestamp == after.timestamp && before.value != after.value
+    }
+
+    /// Deletes what a write would have added, had it arrived before the deletion of its partition, range or collection.
+    private func removal(
+        ofDeleted written: [UInt8], in new: DecodedRow, at key: RowKey, now: Int64
+    ) throws(DecodingError) -> ViewRow? {
+        var deletion: Deletion = new.deletion
+        for cell in new.cells where cell.kind == .columnDeletion && unselected.contains(cell.column) {
+            deletion = deletion.merged(with: Deletion(timestamp: cell.timestamp, localSeconds: cell.seconds))
+        }
+        if deletion.isNone { return nil }
+        let write: DecodedRow = try DecodedRow(written)
+        let isLate: Bool =
+            write.marker.map { deletion.covers($0.timestamp) } == true
+            || write.cells.contains { $0.kind == .value && deletion.covers($0.timestamp) }
+        guard isLate, let late = try project(write, at: key), let current = try project(new, at: key) else {
+            return nil
+        }
+        var row: DecodedRow = DecodedRow()
+        row.deletion = new.deletion
+        row.cells = ViewProjection.lostLiveness(late.row, current.row, now: now)
+        return row.isEmpty ? nil : ViewRow(table: view.id, key: late.key, row: row)
     }
 
     /// Hides a view row without shadowing its values, which are needed if the base row returns to this key.
