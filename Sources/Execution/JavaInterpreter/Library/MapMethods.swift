@@ -54,8 +54,10 @@ enum MapMethods {
     private static let treeSet: [Native] = [
         Native("new(SortedSet<E>)") { try copy($0, isReversed: $0.map(0).isReversed) },
         Native("E pollFirst|pollLast()") { call in
-            guard try call.map().count > 0 else { return .null }
-            return try call.map().remove(end(call), on: call.machine)?.key ?? .null
+            let (set, isFirst): (MapObject, Bool) = (try call.map(), call.variant == 0)
+            guard let entry = set.end(isFirst: isFirst) else { return .null }
+            try set.remove(entry, at: isFirst ? 0 : set.count - 1, on: call.machine)
+            return entry.key
         },
     ]
 

@@ -83,8 +83,9 @@ final class IteratorObject: JavaObject {
         if let list {
             try list.replace(index - 1..<index, with: [], on: machine)
             index -= 1
-        } else {
-            _ = try map?.remove(entries[index - 1].key, on: machine)
+        } else if let map {
+            let removedCount: Int = entries.count - map.count
+            try map.remove(entries[index - 1], at: index - 1 - removedCount, on: machine)
         }
         (version, canRemove) = (currentVersion, false)
     }

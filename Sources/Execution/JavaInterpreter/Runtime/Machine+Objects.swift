@@ -62,7 +62,8 @@ extension Machine {
 
     /// `==` on references.
     func areIdentical(_ left: Value, _ right: Value) -> Bool {
-        if left == right { return true }
+        // A map entry gets a new handle each time it is read.
+        if left == right || find(left) === find(right) { return true }
         guard let first = find(left) as? BoxObject, let second = find(right) as? BoxObject else { return false }
         return first.isCached && second.isCached && first.type == second.type && first.value == second.value
     }

@@ -76,7 +76,20 @@ final class MapObject: CollectionObject {
 
     func remove(_ key: Value, on machine: Machine) throws -> EntryObject? {
         let place: Place = try locate(key, on: machine)
-        guard place.isFound else { return nil }
+        return place.isFound ? try remove(at: place, on: machine) : nil
+    }
+
+    /// Removes an entry without looking at its key, which may have changed: reading a `ByteBuffer` changes its hash code.
+    ///
+    /// - Parameter position: the entry's index in the iteration order.
+    func remove(_ entry: EntryObject, at position: Int, on machine: Machine) throws {
+        let bucket: Int = entry.hash & (buckets.count - 1)
+        guard let index = isSorted ? position : buckets[bucket].firstIndex(where: { $0 === entry }) else { return }
+        try machine.spend(isSorted ? 2 : 2 + index)
+        _ = try remove(at: Place(bucket: bucket, index: index), on: machine)
+    }
+
+    private func remove(at place: Place, on machine: Machine) throws -> EntryObject {
         guard isModifiable else { throw Raised(.unsupportedOperation) }
         try machine.spend((buckets[place.bucket].count - place.index) / 32)
         (entryCount, modificationCount) = (entryCount - 1, modificationCount + 1)
