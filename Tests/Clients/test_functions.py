@@ -139,3 +139,13 @@ def test_results_that_wait_to_be_sorted_are_limited(session, new_table, new_name
     query = f"SELECT {name}() FROM {table} WHERE k IN (1, 2) ORDER BY c USING TIMEOUT 60s"
     with pytest.raises(InvalidRequest, match="result is larger"):
         session.execute(SimpleStatement(query, fetch_size=None), timeout=60)
+
+
+@pytest.mark.parametrize("body", ['return "$$".length();', "return ''a''; // $"])
+def test_a_described_body_with_dollar_signs_can_be_run(session, new_name, body):
+    name = new_name("f")
+    session.execute(f"CREATE FUNCTION tests.{name}() CALLED ON NULL INPUT RETURNS int LANGUAGE java AS '{body}'")
+    described = session.execute(f"DESCRIBE FUNCTION tests.{name}").one()
+    session.execute(f"DROP FUNCTION tests.{name}")
+    session.execute(described[-1])
+    assert session.execute(f"DESCRIBE FUNCTION tests.{name}").one() == described
