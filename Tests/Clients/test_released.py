@@ -128,5 +128,6 @@ def test_a_view_of_a_release_filters_by_elements(opened):
 @pytest.mark.parametrize("opened", WITH_EXACT_KEYS, indirect=True, ids=lambda path: path.name.removesuffix(".tar.gz"))
 def test_a_view_of_a_release_moves_a_row_with_a_short_tuple_key(opened):
     assert opened.execute("SELECT v FROM by_value").all() == [(7,)]
+    assert opened.execute("SELECT toJson(k) FROM by_value").all() == [("[1, 2]",)]
     opened.execute("UPDATE points SET v = 8 WHERE k = (1, 2)")
     assert opened.execute("SELECT v FROM by_value").all() == [(8,)]

@@ -127,8 +127,9 @@ public final class CompiledTable: Sendable {
         self.hasChecks = definition.columns.contains { !$0.checks.isEmpty }
         let hasDecimalKeys: Bool = clustering.contains { $0.form.hasDecimals }
         let hasDecimalPaths: Bool = (statics + regulars).contains(where: \.hasDecimalPaths)
-        // Rows of counters have nothing but counts.
-        self.keepsWrittenKeys = hasDecimalKeys || hasDecimalPaths
+        // A view also keeps base partition keys that its clustering key changes, such as a tuple that omits fields.
+        let hasExactKeys: Bool = views.isView && clustering.contains { $0.type == .varint || !$0.type.parts.isEmpty }
+        self.keepsWrittenKeys = hasDecimalKeys || hasDecimalPaths || hasExactKeys
         self.isComputed = isComputed
         self.replicas = replicas
         self.views = views

@@ -116,7 +116,7 @@ package final class CurrentPosition {
         var reader = ByteReader(unsafe RawSpan(_unsafeBytes: clustering))
         for column in table.clustering {
             decodedOffsets.append(decoded.count)
-            if column.form.hasDecimals, let written = regulars.written(of: column) {
+            if let written = regulars.written(of: column) {
                 try ComparableDecoder.skip(
                     &reader, form: column.form, descending: column.definition.isDescending)
                 decoded.writeElement(written.span.bytes)
