@@ -26,10 +26,9 @@ struct VisibleContent: Sendable {
 
     /// False for a cell of a column that this node's schema lacks, about which the projection says nothing.
     func knows(_ cell: DecodedCell) -> Bool {
-        let owner: UInt16 = cell.path?.prefix(2).reduce(0) { $0 << 8 | UInt16($1) } ?? 0
-        return switch cell.column {
-        case HiddenColumn.viewLiveness: cell.path == nil || baseColumns.contains(owner)
-        case HiddenColumn.writtenValues: cell.path?.count == 2 || viewColumns.contains(owner)
+        switch cell.column {
+        case HiddenColumn.viewLiveness: cell.path == nil || baseColumns.contains(cell.owner)
+        case HiddenColumn.writtenValues: cell.path?.count == 2 || viewColumns.contains(cell.owner)
         default: viewColumns.contains(cell.column)
         }
     }

@@ -29,6 +29,8 @@ struct DecodedCell: Equatable, Sendable {
     var value: ArraySlice<UInt8> = []
 
     var name: Name { Name(column: column, path: path) }
+    /// For a hidden cell that stands for a cell of another column, the ID of that column.
+    var owner: UInt16 { path?.prefix(2).reduce(0) { $0 << 8 | UInt16($1) } ?? 0 }
     /// An upper bound for its encoding.
     var byteCount: Int { 40 + (path?.count ?? 0) + value.count }
 

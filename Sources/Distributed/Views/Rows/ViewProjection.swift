@@ -99,7 +99,7 @@ final class ViewProjection: Sendable {
                 let update: ViewRow = removal(of: before, by: new, now: now)
                 if !update.row.isEmpty { updates.append(update) }
             } else if definition.keyColumnID == nil, let row = after?.row {
-                after?.row.insert(ViewProjection.lostLiveness(before.row, row, now: now))
+                after?.row.insert(ViewProjection.lostLiveness(before.row, row, base: new, now: now))
             }
         }
         if let after, !after.row.isEmpty { updates.append(after) }
@@ -152,7 +152,7 @@ final class ViewProjection: Sendable {
         }
         var row: DecodedRow = DecodedRow()
         row.deletion = new.deletion
-        row.cells = ViewProjection.lostLiveness(late.row, current.row, now: now)
+        row.cells = ViewProjection.lostLiveness(late.row, current.row, base: new, now: now)
         return row.isEmpty ? nil : ViewRow(table: view.id, key: late.key, row: row)
     }
 
@@ -180,13 +180,24 @@ final class ViewProjection: Sendable {
     }
 
     /// Tombstones for the elements that went with the deletion of a whole unselected collection.
-    private static func lostLiveness(_ before: DecodedRow, _ after: DecodedRow, now: Int64) -> [DecodedCell] {
+    ///
+    /// They have the timestamp of that deletion, because a check may have raised those of the elements in the view.
+    private static func lostLiveness(_ before: DecodedRow, _ after: DecodedRow, base: DecodedRow, now: Int64)
+        -> [DecodedCell]
+    {
         let elements: [DecodedCell] = before.cells.filter { cell in
             cell.column == HiddenColumn.viewLiveness && cell.kind == .value && !after.deletion.covers(cell.timestamp)
         }
         if elements.isEmpty { return [] }
         let kept: Set<DecodedCell.Name> = Set(after.cells.map(\.name))
-        return elements.filter { !kept.contains($0.name) }.map { $0.deleted(at: now) }
+        let deletions: [DecodedCell] = base.cells.filter { $0.kind == .columnDeletion }
+        return elements.filter { !kept.contains($0.name) }.map { element in
+            var tombstone: DecodedCell = element.deleted(at: now)
+            if let deletion = deletions.first(where: { $0.column == element.owner }) {
+                tombstone.timestamp = max(tombstone.timestamp, deletion.timestamp)
+            }
+            return tombstone
+        }
     }
 
     private static func liveness(of cell: DecodedCell, path: ArraySlice<UInt8>?) -> DecodedCell {
@@ -198,7 +209,7 @@ final class ViewProjection: Sendable {
     private func isSelected(_ cell: DecodedCell) -> Bool {
         guard cell.column == HiddenColumn.writtenValues else { return selected.contains(cell.column) }
         guard let path = cell.path, path.count > 2 else { return false }
-        return selected.contains(path.prefix(2).reduce(0) { $0 << 8 | UInt16($1) })
+        return selected.contains(cell.owner)
     }
 
     private func hasElement(_ restriction: ViewDefinition.Restriction, _ values: [[UInt8]]) -> Bool {

@@ -241,7 +241,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             let update: ViewRow = ViewRow(table: table.id, key: key, row: try DecodedRow(body))
             guard let finding = try await stale.find(for: update) else { return [] }
             // The sender may only have missed these values.
-            requestCheck(view.base.id, "a row returned to a view key without some of its former values")
+            requestCheck(view.base.id, "a row returned to a view key that has other values")
             guard case .stale(let tombstones) = finding else { return [] }
             return [(tombstones.mutation, table)]
         } catch {

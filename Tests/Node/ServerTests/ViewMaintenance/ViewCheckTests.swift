@@ -75,6 +75,31 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        ("v, id", "v = 1, x = 7", "v = 2, x = 7", "v = 1", ["7"]),
+        ("id", "s = s + {1}", "s = s + {1}", "s = null", []),
+    ])
+    func aNewWriteCountsLongAfterAnOverride(
+        key: String, lost: String, restored: String, new: String, expected: [String]
+    ) throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.lost (id int PRIMARY KEY, v int, x int, s set<int>)",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT id, v, x FROM k.lost WHERE id IS NOT NULL "
+                    + "AND v IS NOT NULL PRIMARY KEY (\(key))",
+                "UPDATE k.lost USING TIMESTAMP 10 SET \(lost) WHERE id = 1")
+            try await nodes.wait(30)
+            try await nodes.loseRows(of: "lost", on: [0])
+            #expect(try await nodes.checkView() == 1)
+            try await nodes.query("UPDATE k.lost USING TIMESTAMP 10 SET \(restored) WHERE id = 1")
+            // Between two of the checks that follow an override.
+            try await nodes.wait(120)
+            try await nodes.query("UPDATE k.lost SET \(new) WHERE id = 1")
+            try await nodes.wait(10)
+            #expect(try await nodes.cluster.execute("SELECT x FROM k.by_v") == expected)
+        }
+    }
+
     @Test(arguments: ["restart", "join", "healing", "split", "period"])
     func aCheckStartsByItself(cause: String) throws {
         try run(settings: ["continuous_repair_window": "1m"]) { nodes in
