@@ -19,6 +19,7 @@ final class ViewChecker: @unchecked Sendable {
     private var running: Set<UUID> = []
     private var restsUntil: [UUID: Duration] = [:]
     private var ring: (epoch: UInt64, lost: [NodeID])?
+    private var formats: Formats?
     /// Whether each member took writes, as last seen.
     private var writable: [NodeID: Bool] = [:]
 
@@ -52,6 +53,9 @@ final class ViewChecker: @unchecked Sendable {
         let present: (epoch: UInt64, lost: [NodeID]) = (registry.topology.epoch, registry.lostNodes)
         let hasRingChanged: Bool = ring.map { $0 != present } ?? false
         ring = present
+        let written: Formats = registry.node.shards[0].view.messages.formats
+        let hasUpgraded: Bool = formats.map { $0 < written } ?? false
+        formats = written
         let (hasReturned, hasLeft): (Bool, Bool) = takeMemberChanges()
         let times: TruncationTimes = registry.node.parts.truncations
         for entry in registry.entries {
@@ -68,6 +72,7 @@ final class ViewChecker: @unchecked Sendable {
                 entry.checks.request("a node has left", at: now)
             }
             if hasRingChanged { entry.checks.request("the ring has changed", at: now) }
+            if hasUpgraded { entry.checks.request("the cluster has switched formats", at: now) }
             for reason in tables.compactMap({ reasons[$0] }) { entry.checks.request(reason, at: now) }
             entry.checks.advance(to: now, period: period)
         }

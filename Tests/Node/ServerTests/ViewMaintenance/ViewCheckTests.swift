@@ -339,8 +339,7 @@ import Testing
                 nodes[index].configuration.formats = .newest
                 try await nodes.restart(index)
             }
-            try await nodes.wait(200)
-            _ = try await nodes.checkView()
+            try await nodes.wait(300)
             #expect(try await nodes.viewStatus().fixedRowCount == 40)
             #expect(try await nodes.count("k.by_v", .one) == 40)
         }
