@@ -149,3 +149,40 @@ def test_a_described_body_with_dollar_signs_can_be_run(session, new_name, body):
     session.execute(f"DROP FUNCTION tests.{name}")
     session.execute(described[-1])
     assert session.execute(f"DESCRIBE FUNCTION tests.{name}").one() == described
+
+
+@pytest.mark.parametrize(
+    "selector",
+    [
+        "token(@)",
+        "min(@)",
+        "max(@)",
+        "collection_min([@, {1, 18}])",
+        "collection_max([@, {1, 18}])",
+        "collection_count({k, @})",
+        "collection_count({k: v, @: v})",
+    ],
+)
+def test_a_returned_set_compares_like_a_stored_one(session, new_table, new_name, selector):
+    table, name = new_table("k frozen<set<int>> PRIMARY KEY, v int"), "tests." + new_name("f")
+    session.execute(
+        f"CREATE FUNCTION {name}(s set<int>) CALLED ON NULL INPUT RETURNS set<int> "
+        "LANGUAGE java AS 'return new HashSet<Integer>(s);'"
+    )
+    for key in ("{1, 16}", "{2, 3}"):
+        session.execute(f"INSERT INTO {table} (k, v) VALUES ({key}, 0)")
+    stored, returned = (
+        [row[0] for row in session.execute(f"SELECT {selector.replace('@', value)} FROM {table}")]
+        for value in ("k", f"{name}(k)")
+    )
+    assert returned == stored
+
+
+def test_a_set_is_found_in_a_returned_set(session, new_name):
+    name = "tests." + new_name("f")
+    session.execute(
+        f"CREATE FUNCTION {name}() CALLED ON NULL INPUT RETURNS set<frozen<set<int>>> LANGUAGE java "
+        "AS 'Set<Integer> s = new HashSet<>(List.of(1, 16)); return Collections.singleton(s);'"
+    )
+    query = f"SELECT to_json({name}()[{{1, 16}}]), to_json({name}()[..{{2}}]) FROM system.local"
+    assert tuple(session.execute(query).one()) == ("[1, 16]", "[[1, 16]]")

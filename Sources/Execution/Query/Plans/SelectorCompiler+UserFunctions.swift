@@ -33,9 +33,28 @@ extension SelectorCompiler {
             selector = try aggregate(state, .call(tuple, parts), named: shown).selector
         } else if function.user == nil, let native {
             guard aggregates.count == aggregateCount else { throw nestedAggregate }
-            selector = try aggregate(native, parts[0], named: shown).selector
+            selector = try aggregate(native, comparable(parts[0], function.argumentTypes[0]), named: shown).selector
         }
         return CompiledItem(selector: selector, type: function.returnType, name: shown)
+    }
+
+    /// Sorts the sets and maps in a value that may come from a user-defined function, which returns them in Java's order.
+    func comparable(_ selector: CompiledSelector, _ type: CQLType) -> CompiledSelector {
+        guard !userCallNames.isEmpty, !type.parts.isEmpty, selector.userFunction != nil || selector.holdsAggregate
+        else { return selector }
+        let validator: ValueValidator = ValueValidator(type)
+        let sort: ScalarFunction = ScalarFunction("sort", [type], returns: type) { arguments, _ throws(CQLError) in
+            guard let value = arguments[0] else { return nil }
+            do throws(InvalidValue) { return try validator.normal(value) } catch {
+                throw .invalid(message: error.description)
+            }
+        }
+        return .call(sort, [selector])
+    }
+
+    /// A set or map whose keys can be compared.
+    func searchable(_ item: CompiledItem) -> CompiledSelector {
+        item.type.parts[0].parts.isEmpty ? item.selector : comparable(item.selector, item.type)
     }
 
     /// The column name of a collection or tuple literal, in which user-defined functions show their keyspaces.
@@ -51,6 +70,13 @@ extension SelectorCompiler {
             return "{\(pairs.joined(separator: ", "))}"
         default: return userCallNames[selector] ?? selector.cqlText
         }
+    }
+}
+
+extension ScalarFunction {
+    /// Whether it compares or hashes its arguments.
+    var needsSortedArguments: Bool {
+        ["system.token", "system.collection_min", "system.collection_max"].contains(name)
     }
 }
 

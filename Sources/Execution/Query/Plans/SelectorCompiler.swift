@@ -73,7 +73,10 @@ package struct SelectorCompiler {
         _ selector: Selector, _ type: CQLType, _ parts: [CompiledSelector]
     ) -> CompiledItem {
         let function = ScalarFunction.construction(of: type, partCount: parts.count)
-        return CompiledItem(selector: .call(function, parts), type: type.frozen, name: columnName(selector))
+        let keyed: [CompiledSelector] = parts.enumerated().map { index, part in
+            type.kind == .set || type.kind == .map && index % 2 == 0 ? comparable(part, type.parts[0]) : part
+        }
+        return CompiledItem(selector: .call(function, keyed), type: type.frozen, name: columnName(selector))
     }
 
     private func unknownType(_ selector: Selector) -> CQLError {
@@ -225,7 +228,7 @@ package struct SelectorCompiler {
         var names: [String] = []
         for (index, operand) in operands.enumerated() {
             if let item = operand.item {
-                compiled.append(item.selector)
+                compiled.append(function.needsSortedArguments ? comparable(item.selector, item.type) : item.selector)
                 names.append(item.name)
             } else if let term = operand.argument.term {
                 let name = "arg\(index)(\(function.name))"
@@ -276,7 +279,8 @@ package struct SelectorCompiler {
         let argument = try compile(arguments[0], expected: likely)
         isInsideAggregate = false
         let function = try AggregateFunctions.resolve(name, argument: argument.type)
-        return try aggregate(function, argument.selector, named: "\(function.name)(\(argument.name))")
+        return try aggregate(
+            function, comparable(argument.selector, argument.type), named: "\(function.name)(\(argument.name))")
     }
 
     var nestedAggregate: CQLError {
@@ -363,7 +367,7 @@ extension SelectorCompiler {
         let function = try ScalarFunction.element(of: compiled.type, named: inner.cqlText)
         let bound = try binder.bind(key, to: function.argumentTypes[1], named: keyName(inner, compiled.type))
         return CompiledItem(
-            selector: .call(function, [compiled.selector, .term(bound)]), type: function.returnType,
+            selector: .call(function, [searchable(compiled), .term(bound)]), type: function.returnType,
             name: selector.cqlText)
     }
 
@@ -384,7 +388,8 @@ extension SelectorCompiler {
             bounds.append(.term(try binder.bind(term, to: function.argumentTypes[1], named: name)))
         }
         return CompiledItem(
-            selector: .call(function, [compiled.selector] + bounds), type: function.returnType, name: selector.cqlText)
+            selector: .call(function, [searchable(compiled)] + bounds), type: function.returnType,
+            name: selector.cqlText)
     }
 
     private func keyName(_ inner: Selector, _ type: CQLType) -> String {
