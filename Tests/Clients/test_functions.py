@@ -155,6 +155,7 @@ def test_a_described_body_with_dollar_signs_can_be_run(session, new_name, body):
     "selector",
     [
         "token(@)",
+        "mask_hash(@)",
         "min(@)",
         "max(@)",
         "collection_min([@, {1, 18}])",
@@ -186,3 +187,25 @@ def test_a_set_is_found_in_a_returned_set(session, new_name):
     )
     query = f"SELECT to_json({name}()[{{1, 16}}]), to_json({name}()[..{{2}}]) FROM system.local"
     assert tuple(session.execute(query).one()) == ("[1, 16]", "[[1, 16]]")
+
+
+@pytest.mark.parametrize(
+    "term",
+    ["{show}({make}())", "to_json({make}())", "to_json(map_keys({make}()))", "to_json(map_values({make}()))"],
+)
+def test_nested_calls_write_what_they_select(session, new_table, new_name, term):
+    table = new_table("k int PRIMARY KEY, v text, m frozen<map<int, int>>")
+    make, show = "tests." + new_name("f"), "tests." + new_name("f")
+    session.execute(
+        f"CREATE FUNCTION {make}() CALLED ON NULL INPUT RETURNS map<int, int> LANGUAGE java "
+        "AS 'Map<Integer, Integer> m = new LinkedHashMap<>(); m.put(9, 90); m.put(1, 10); return m;'"
+    )
+    session.execute(
+        f"CREATE FUNCTION {show}(m map<int, int>) CALLED ON NULL INPUT RETURNS text "
+        "LANGUAGE java AS 'return m.toString();'"
+    )
+    call = term.format(make=make, show=show)
+    session.execute(f"INSERT INTO {table} (k, v, m) VALUES (1, {call}, {make}())")
+    written, selected, values = session.execute(f"SELECT v, {call}, map_values(m) FROM {table}").one()
+    assert values == [10, 90]
+    assert written == selected

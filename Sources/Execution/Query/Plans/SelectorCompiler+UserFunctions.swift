@@ -76,7 +76,7 @@ extension SelectorCompiler {
 extension ScalarFunction {
     /// Whether it compares or hashes its arguments.
     var needsSortedArguments: Bool {
-        ["system.token", "system.collection_min", "system.collection_max"].contains(name)
+        ["system.token", "system.mask_hash", "system.collection_min", "system.collection_max"].contains(name)
     }
 }
 
