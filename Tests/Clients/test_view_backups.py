@@ -168,3 +168,20 @@ def test_a_restore_as_of_a_time_has_the_views_of_that_time(node, session):
     session.execute(f"RESTORE TABLE t FROM '{url}' AS u AS OF '{restorable_time()}'")
     assert set(views(session)) == {"x", "u_x"}
     wait_for_values(session, "u_x", {"archived"})
+
+
+@pytest.mark.parametrize("columns", ["*", "p, v"])
+def test_a_view_gets_the_values_that_return_with_a_dropped_column(session, columns):
+    session.execute("CREATE TABLE u (p int, v text, x int, PRIMARY KEY (p, v))")
+    session.execute("UPDATE u SET x = 7 WHERE p = 1 AND v = 'back'")
+    session.execute("ALTER TABLE u DROP x USING TIMESTAMP 1000")
+    session.execute(VIEW.format("by_v").replace("* FROM t", f"{columns} FROM u"))
+    # The check that follows the build would add the row too.
+    for _ in range(600):
+        rows = session.execute("SELECT keyspace_name, view_name, checked_at FROM system_views.materialized_views")
+        if any(row[:2] == (session.keyspace, "by_v") and row.checked_at for row in rows):
+            break
+        time.sleep(0.1)
+    assert session.execute("SELECT v FROM by_v").all() == []
+    session.execute("ALTER TABLE u ADD x int")
+    wait_for_values(session, "by_v", {"back"})

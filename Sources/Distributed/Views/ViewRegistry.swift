@@ -63,6 +63,9 @@ final class ViewRegistry: @unchecked Sendable {
             guard let entry = before.first(where: { $0.build.belongs(to: projection.view) }) else {
                 return Entry(projection, checks: CheckSchedule(generation: node.parts.generation, at: now), log: log)
             }
+            if projection.revealsCells(hiddenIn: entry.projection) {
+                entry.checks.request("a dropped column was added again", at: now)
+            }
             entry.projection = projection
             return entry
         }

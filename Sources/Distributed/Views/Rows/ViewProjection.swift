@@ -54,6 +54,12 @@ final class ViewProjection: Sendable {
         }
     }
 
+    /// Whether a dropped column has returned since `former`, with cells for which the view got no updates.
+    func revealsCells(hiddenIn former: ViewProjection) -> Bool {
+        let added: Set<UInt16> = Set(base.regulars.map(\.id)).subtracting(former.base.regulars.map(\.id))
+        return readded.contains { added.contains($0.id) }
+    }
+
     /// What a base row implies, including its tombstones and expired cells; nil if it has no key in the view.
     func project(_ row: DecodedRow, at key: RowKey) throws(DecodingError) -> ViewRow? {
         var row: DecodedRow = row
