@@ -209,3 +209,37 @@ def test_nested_calls_write_what_they_select(session, new_table, new_name, term)
     written, selected, values = session.execute(f"SELECT v, {call}, map_values(m) FROM {table}").one()
     assert values == [10, 90]
     assert written == selected
+
+
+@pytest.mark.parametrize(
+    "kind, literal",
+    [
+        ("list<frozen<set<int>>>", "[@]"),
+        ("tuple<set<int>, set<int>>", "(@, @)"),
+        ("map<int, frozen<set<int>>>", "{(int) 1: @}"),
+    ],
+)
+def test_a_literal_passes_a_returned_set_on_in_its_order(session, new_table, new_name, kind, literal):
+    table, name = new_table("k int PRIMARY KEY, v text"), "tests." + new_name("f")
+    session.execute(
+        f"CREATE FUNCTION {name}() CALLED ON NULL INPUT RETURNS set<int> "
+        "LANGUAGE java AS 'return new LinkedHashSet<Integer>(List.of(9, 1));'"
+    )
+    session.execute(
+        f"CREATE FUNCTION {name}(x {kind}) CALLED ON NULL INPUT RETURNS text LANGUAGE java AS 'return x.toString();'"
+    )
+    call = f"{name}({literal.replace('@', name + '()')})"
+    session.execute(f"INSERT INTO {table} (k, v) VALUES (1, {call})")
+    written, selected = session.execute(f"SELECT v, {call} FROM {table}").one()
+    assert written == selected
+
+
+def test_the_values_of_a_returned_map_keep_their_order_and_are_sorted_inside(session, new_table, new_name):
+    table, name = new_table("k frozen<list<frozen<set<int>>>> PRIMARY KEY"), "tests." + new_name("f")
+    session.execute(
+        f"CREATE FUNCTION {name}() CALLED ON NULL INPUT RETURNS map<int, frozen<set<int>>> LANGUAGE java AS '"
+        "Map<Integer, Set<Integer>> m = new LinkedHashMap<>(); "
+        "for (int key : List.of(9, 1)) m.put(key, new LinkedHashSet<Integer>(List.of(key, 0))); return m;'"
+    )
+    session.execute(f"INSERT INTO {table} (k) VALUES (map_values({name}()))")
+    assert session.execute(f"SELECT to_json(k) FROM {table}").one()[0] == "[[0, 9], [0, 1]]"

@@ -42,14 +42,7 @@ extension SelectorCompiler {
     func comparable(_ selector: CompiledSelector, _ type: CQLType) -> CompiledSelector {
         guard !userCallNames.isEmpty, !type.parts.isEmpty, selector.userFunction != nil || selector.holdsAggregate
         else { return selector }
-        let validator: ValueValidator = ValueValidator(type)
-        let sort: ScalarFunction = ScalarFunction("sort", [type], returns: type) { arguments, _ throws(CQLError) in
-            guard let value = arguments[0] else { return nil }
-            do throws(InvalidValue) { return try validator.normal(value) } catch {
-                throw .invalid(message: error.description)
-            }
-        }
-        return .call(sort, [selector])
+        return .call(ScalarFunction.sorting(type), [selector])
     }
 
     /// A set or map whose keys can be compared.
@@ -74,6 +67,21 @@ extension SelectorCompiler {
 }
 
 extension ScalarFunction {
+    private static let sortingName: String = "sort"
+
+    /// Sorts the sets and maps in its argument.
+    static func sorting(_ type: CQLType) -> ScalarFunction {
+        let validator: ValueValidator = ValueValidator(type)
+        return ScalarFunction(sortingName, [type], returns: type) { arguments, _ throws(CQLError) in
+            guard let value = arguments[0] else { return nil }
+            do throws(InvalidValue) { return try validator.normal(value) } catch {
+                throw .invalid(message: error.description)
+            }
+        }
+    }
+
+    var isSorting: Bool { name == ScalarFunction.sortingName }
+
     /// Whether it compares or hashes its arguments.
     var needsSortedArguments: Bool {
         ["system.token", "system.mask_hash", "system.collection_min", "system.collection_max"].contains(name)

@@ -208,20 +208,7 @@ package struct TermBinder {
         for (index, argument) in arguments.enumerated() {
             bound.append(try bind(argument, to: function.argumentTypes[index], named: "arg\(index)(\(function.name))"))
         }
-        // A native function could copy an unsorted set or map into its result, which may be stored.
-        let result: CQLType = function.returnType
-        let isFlat: Bool = (result.kind == .list ? result.parts[0] : result).parts.isEmpty
-        let keepsOrder: Bool = function.user != nil || (isFlat && !function.needsSortedArguments)
-        return .call(function, keepsOrder ? bound.map(TermBinder.inJavaOrder) : bound)
-    }
-
-    /// An argument in which the sets and maps that user-defined functions return stay unsorted, as in a selector.
-    private static func inJavaOrder(_ argument: Expression) -> Expression {
-        guard case .call(let function, let inner) = argument, !function.returnType.parts.isEmpty else {
-            return argument
-        }
-        if let user = function.user { return .call(user.callable, inner) }
-        return function.needsSortedArguments ? argument : .call(function, inner.map(TermBinder.inJavaOrder))
+        return Expression.calling(function, bound)
     }
 
     /// Whether a term calls a name that a user-defined function has.
