@@ -68,16 +68,16 @@ struct KeyLayout: Sendable {
     /// The cells that keep the scale of decimals in the clustering key.
     ///
     /// - Parameter exact: the positions whose bytes are kept too, if the clustering key would change them.
-    func writtenCells(of values: [[UInt8]], exact: [Int], if isAllowed: @escaping () -> Bool, timestamp: Int64)
-        -> [DecodedCell]
-    {
+    func writtenCells(
+        of values: [[UInt8]], exact: [Int], if isAllowed: @escaping () -> Bool, timestamp: (_ position: Int) -> Int64
+    ) -> [DecodedCell] {
         func isKept(_ index: Int) -> Bool {
             if forms[index].hasDecimals { return true }
             return exact.contains(index) && !survivesEncoding(values[index], at: index) && isAllowed()
         }
         return (partitionCount..<columns.count).filter(isKept).map { index in
             DecodedCell(
-                column: HiddenColumn.writtenValues, path: writtenName(index).path, timestamp: timestamp,
+                column: HiddenColumn.writtenValues, path: writtenName(index).path, timestamp: timestamp(index),
                 value: values[index][...])
         }
     }

@@ -85,9 +85,13 @@ final class ViewProjection: Sendable {
         }
         for cell in row.cells where isSelected(cell) { result.cells.append(cell) }
         if result.marker != nil || !result.cells.isEmpty {
+            // The scale of the regular column follows its own cell. Under a newer cell's timestamp, two scales would tie.
+            let newest: Int64 = row.maxTimestamp
+            let own: Int64 = keyCell?.timestamp ?? newest
             result.insert(
                 viewLayout.writtenCells(
-                    of: values, exact: exactPositions, if: keepsExactKeys, timestamp: row.maxTimestamp))
+                    of: values, exact: exactPositions, if: keepsExactKeys,
+                    timestamp: { self.sources[$0] == nil ? own : newest }))
         }
         return ViewRow(table: view.id, key: viewKey, row: result)
     }

@@ -295,6 +295,21 @@ import Testing
         }
     }
 
+    @Test func aKeyColumnChangesItsScaleBesideANewerCell() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.prices (id int PRIMARY KEY, v decimal, x int)",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND v IS NOT NULL "
+                    + "PRIMARY KEY (id, v)")
+            try await nodes.wait(30)
+            try await nodes.query(
+                "UPDATE k.prices USING TIMESTAMP 10 SET v = 1.50 WHERE id = 1",
+                "UPDATE k.prices USING TIMESTAMP 100 SET x = 1 WHERE id = 1",
+                "UPDATE k.prices USING TIMESTAMP 20 SET v = 1.5 WHERE id = 1")
+            #expect(try await nodes.checkView() == 0)
+        }
+    }
+
     @Test func aDeletionUnderADecimalKeyShadowsNoNewerWrite() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             try await nodes.query(
