@@ -84,9 +84,13 @@ struct KeyLayout: Sendable {
 
     /// A clustering value as it was written, if the row keeps that.
     func writtenValue(at index: Int, in row: DecodedRow) -> [UInt8]? {
+        writtenCell(at: index, in: row).map { Array($0.value) }
+    }
+
+    func writtenCell(at index: Int, in row: DecodedRow) -> DecodedCell? {
         guard index >= partitionCount, row.cells.last?.column == HiddenColumn.writtenValues else { return nil }
         let name: DecodedCell.Name = writtenName(index)
-        return row.cells.last { $0.name == name && $0.kind == .value }.map { Array($0.value) }
+        return row.cells.last { $0.name == name && $0.kind == .value }
     }
 
     /// False for a tuple that omits fields, or a varint with leading zeros, for example.

@@ -84,14 +84,12 @@ final class ViewProjection: Sendable {
             }
         }
         for cell in row.cells where isSelected(cell) { result.cells.append(cell) }
-        if result.marker != nil || !result.cells.isEmpty {
-            // The scale of the regular column follows its own cell. Under a newer cell's timestamp, two scales would tie.
-            let newest: Int64 = row.maxTimestamp
-            let own: Int64 = keyCell?.timestamp ?? newest
+        // A row that has only tombstones may not know the scale of its key.
+        if result.marker != nil || result.cells.contains(where: { $0.kind == .value }) {
             result.insert(
                 viewLayout.writtenCells(
                     of: values, exact: exactPositions, if: keepsExactKeys,
-                    timestamp: { self.sources[$0] == nil ? own : newest }))
+                    timestamp: { self.sourceCell(at: $0, in: row)?.timestamp ?? row.maxTimestamp }))
         }
         return ViewRow(table: view.id, key: viewKey, row: result)
     }
@@ -142,6 +140,13 @@ final class ViewProjection: Sendable {
         guard let column = definition.keyColumnID, let before = old.cell(of: column), let after = new.cell(of: column)
         else { return false }
         return after.ttl > 0 && before.timestamp == after.timestamp && before.value != after.value
+    }
+
+    /// The base cell that has the value of a view's key column as written. A scale takes the timestamp of that cell,
+    /// because two scales would tie under that of a newer one.
+    private func sourceCell(at position: Int, in row: DecodedRow) -> DecodedCell? {
+        guard let source = sources[position] else { return definition.keyColumnID.flatMap(row.cell) }
+        return baseLayout.writtenCell(at: source, in: row)
     }
 
     /// Deletes what a write would have added, had it arrived before the deletion of its partition, range or collection.

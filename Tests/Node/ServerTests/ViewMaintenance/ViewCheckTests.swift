@@ -310,6 +310,23 @@ import Testing
         }
     }
 
+    @Test func aClusteringColumnKeepsItsScaleBesideANewerTombstone() throws {
+        try OperatedCluster.run(["a"], replication: "1") { nodes in
+            try await nodes.query(
+                "CREATE TABLE k.prices (id int, c decimal, v int, x int, PRIMARY KEY (id, c))",
+                "CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.prices WHERE id IS NOT NULL AND c IS NOT NULL "
+                    + "PRIMARY KEY (id, c)")
+            try await nodes.wait(30)
+            try await nodes.query(
+                "DELETE x FROM k.prices USING TIMESTAMP 90 WHERE id = 1 AND c = 1.50",
+                "UPDATE k.prices USING TIMESTAMP 10 SET v = 1 WHERE id = 1 AND c = 1.50",
+                "UPDATE k.prices USING TIMESTAMP 10 SET v = 1 WHERE id = 2 AND c = 1.50",
+                "DELETE x FROM k.prices USING TIMESTAMP 90 WHERE id = 2 AND c = 1.5",
+                "UPDATE k.prices USING TIMESTAMP 20 SET v = 1 WHERE id = 2 AND c = 1.5")
+            #expect(try await nodes.checkView() == 0)
+        }
+    }
+
     @Test func aDeletionUnderADecimalKeyShadowsNoNewerWrite() throws {
         try OperatedCluster.run(["a"], replication: "1") { nodes in
             try await nodes.query(
