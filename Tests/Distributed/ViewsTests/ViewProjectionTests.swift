@@ -133,4 +133,17 @@ import Testing
         #expect(parts.allSatisfy { $0.cells.first == row.cells.first })
         #expect(try parts.reduce(DecodedRow(), Self.merge) == row)
     }
+
+    @Test func theCorrectionOfAMissedDeletionKeepsTheScaleOfTheKey() throws {
+        let value = DecodedCell(column: 2, timestamp: 10, value: [1])
+        let scale = DecodedCell(
+            column: HiddenColumn.writtenValues, path: HiddenColumn.path(ofKey: 0)[...], timestamp: 10, value: [1])
+        var (stored, base) = (DecodedRow(), DecodedRow())
+        stored.cells = [value, scale]
+        base.cells = [value.deleted(at: 100), scale]
+        let content = VisibleContent(try Self.projection(isKeyed: false), now: 100)
+        let correction = try RowCorrection(stored: stored, at: Self.key, base: base, at: Self.key, content)
+        #expect(correction.row == base)
+        #expect(!correction.overrides)
+    }
 }

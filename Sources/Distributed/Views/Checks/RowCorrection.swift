@@ -26,7 +26,8 @@ struct RowCorrection {
             hide(base)
         } else {
             try correctMarker(expected.marker)
-            try correctCells(expected.cells.filter { $0.isLive(at: content.now) })
+            try correctCells(
+                expected.cells.filter { $0.isLive(at: content.now) }, isVisible: content.isVisible(expected))
         }
     }
 
@@ -64,10 +65,12 @@ struct RowCorrection {
         }
     }
 
-    private mutating func correctCells(_ expected: [DecodedCell]) throws(ViewFailure) {
+    private mutating func correctCells(_ expected: [DecodedCell], isVisible: Bool) throws(ViewFailure) {
         var cells: [DecodedCell.Name: DecodedCell] = RowCorrection.byName(row.cells)
         let names: Set<DecodedCell.Name> = Set(expected.map(\.name))
         for cell in row.cells where cell.isLive(at: content.now) && !names.contains(cell.name) {
+            // A row without values keeps its key as written, which a late write needs again.
+            if !isVisible, cell.column == HiddenColumn.writtenValues, cell.path?.count == 2 { continue }
             cells[cell.name] = cell.deleted(at: content.now)
             overrides = true
         }
