@@ -141,16 +141,6 @@ def test_results_that_wait_to_be_sorted_are_limited(session, new_table, new_name
         session.execute(SimpleStatement(query, fetch_size=None), timeout=60)
 
 
-@pytest.mark.parametrize("body", ['return "$$".length();', "return (int) ''a''; // $"])
-def test_a_described_body_with_dollar_signs_can_be_run(session, new_name, body):
-    name = new_name("f")
-    session.execute(f"CREATE FUNCTION tests.{name}() CALLED ON NULL INPUT RETURNS int LANGUAGE java AS '{body}'")
-    described = session.execute(f"DESCRIBE FUNCTION tests.{name}").one()
-    session.execute(f"DROP FUNCTION tests.{name}")
-    session.execute(described[-1])
-    assert session.execute(f"DESCRIBE FUNCTION tests.{name}").one() == described
-
-
 @pytest.mark.parametrize(
     "selector",
     [

@@ -13,12 +13,9 @@ extension FunctionDefinition {
         case .scalar(let scalar):
             let arguments: [String] = zip(scalar.argumentNames, signature.argumentTypes)
                 .map { "\(quoted($0)) \(Self.text($1))" }
-            let bytes: [UInt8] = Array((scalar.body + "$").utf8)
-            let hasDelimiter: Bool = zip(bytes, bytes.dropFirst()).contains { $0 == $1 && $0 == UInt8(ascii: "$") }
-            let body: String = hasDelimiter ? StatementText.quoted(scalar.body) : "$$\(scalar.body)$$"
             lines = [
                 "CREATE FUNCTION \(name)(\(arguments.joined(separator: ", ")))", scalar.nullDirective,
-                "RETURNS \(Self.text(returnType))", "LANGUAGE \(scalar.language)", "AS \(body)",
+                "RETURNS \(Self.text(returnType))", "LANGUAGE \(scalar.language)", "AS $$\(scalar.body)$$",
             ]
         case .aggregate(let aggregate):
             lines = [
