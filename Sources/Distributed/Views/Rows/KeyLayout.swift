@@ -104,7 +104,10 @@ struct KeyLayout: Sendable {
         var decoded: ByteWriter = ByteWriter()
         do {
             _ = try ComparableDecoder.decode(&reader, form: forms[index], descending: false, into: &decoded)
-        } catch { return false }
+        } catch {
+            // The row then keeps the value's own bytes, so nothing is lost.
+            return false
+        }
         return decoded.array() == value
     }
 
