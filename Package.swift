@@ -69,7 +69,7 @@ let unoptimised: [SwiftSetting] =
 let groups: [String: [String]] = [
     "Foundation": ["Primitives", "Environment", "DataModel", "YAML"],
     "Local": ["CQL", "Storage", "Cluster", "CassandraFiles"],
-    "Distributed": ["Coordination", "AntiEntropy", "Views"],
+    "Distributed": ["Coordination", "AntiEntropy", "Views", "Changes"],
     "Execution": ["JavaInterpreter", "Query", "TableFiles"],
     "Node": ["Administration", "Backup", "NodeCore", "NativeTransport", "AdminService", "Server", "EndToEnd"],
     "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "SimulatedHost"],
@@ -147,6 +147,12 @@ let layers: [Target] = [
         imports: [
             "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
         ]),
+    // Reading, publishing and expiring change feeds.
+    layer(
+        "Changes",
+        imports: [
+            "AntiEntropy", "Coordination", "Cluster", "Storage", "Environment", "DataModel", "Primitives", logging,
+        ]),
     // What operators ask of a node, and how it travels.
     layer("Administration", imports: ["Environment", "DataModel", "Primitives"]),
     // Cluster-wide backup and restore jobs, and what they store in a destination.
@@ -163,7 +169,7 @@ let layers: [Target] = [
         "Query",
         imports: [
             "CQL", "Coordination", "Storage", "Cluster", "Environment", "DataModel", "Primitives", "CPCRE2",
-            "JavaInterpreter",
+            "JavaInterpreter", "Changes",
         ]),
     // Files of tables that somebody names: shown, checked, taken into a cluster.
     layer(
@@ -176,7 +182,7 @@ let layers: [Target] = [
         "NodeCore",
         imports: [
             "Query", "Administration", "AntiEntropy", "CQL", "Coordination", "Storage", "Cluster", "Environment",
-            "Backup", "Views", "DataModel", "Primitives", logging,
+            "Backup", "Views", "Changes", "DataModel", "Primitives", logging,
         ]),
     layer(
         "NativeTransport",

@@ -56,6 +56,7 @@ package final class StreamReceiver: Sendable {
     private let name: @Sendable (NodeID) -> String
     private let truncations: TruncationTimes?
     private let watermarks: RepairWatermarks?
+    private let afterFetch: @Sendable (_ table: UUID, _ source: NodeID) async throws -> Void
     private let state = Mutex(State())
 
     private struct State {
@@ -79,12 +80,15 @@ package final class StreamReceiver: Sendable {
     ///   - knownEpoch: the epoch that a source must have applied before it gives anything.
     ///   - name: of a node, for errors: its address.
     ///   - truncations, watermarks: where what sources know is noted once their data are here.
+    ///   - afterFetch: has to succeed before a table counts as fetched from a source.
     package init(
         engine: StorageEngine, host: Host, messenger: any Messenger, settings: StreamSettings = StreamSettings(),
         paxosTable: UUID?, knownEpoch: @escaping @Sendable () -> UInt64,
         name: @escaping @Sendable (NodeID) -> String = { "\($0)" }, truncations: TruncationTimes? = nil,
-        watermarks: RepairWatermarks? = nil
+        watermarks: RepairWatermarks? = nil,
+        afterFetch: @escaping @Sendable (UUID, NodeID) async throws -> Void = { _, _ in }
     ) {
+        self.afterFetch = afterFetch
         self.truncations = truncations
         self.watermarks = watermarks
         self.engine = engine
@@ -274,6 +278,7 @@ package final class StreamReceiver: Sendable {
                 ranges: unit.ranges, epoch: knownEpoch, loop: loop, truncations: truncations,
                 ifIncomplete: ifIncomplete)
             unit.past = try await pull.run() ?? StreamedPast()
+            try await afterFetch(unit.table, unit.source)
         }
         control.noteFetched(unit)
         control.note(unit.source) {

@@ -150,7 +150,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         if let incarnation, incarnation != table.incarnation { throw outcome.failure(.incompatibleSchema) }
         if table.isIncomplete(deltas.token) { throw .unavailable(level, required: rule.needed, alive: 0) }
         trace?.add("Reading and incrementing counter values")
-        let (mutation, position, ticket) = try await count(deltas, table, deadline, outcome)
+        let (mutation, position, ticket, change) = try await count(deltas, table, deadline, outcome)
         trace?.addWrite(to: table)
         if !replica.wait(for: position, outcome, tag: 0, isCounter: true, timeoutMilliseconds: timeoutMilliseconds) {
             outcome.writeEnded(0, .durable)
@@ -158,7 +158,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         writes.replicate(
             mutation.span.bytes, appliedAt: position, ticket, plan, level, .counter,
             timeoutMilliseconds: UInt32(clamping: milliseconds(until: deadline)), observer: outcome, tag: 0,
-            trace: trace)
+            change: change, trace: trace)
         if let failure = await outcome.wait() { throw failure }
     }
 
@@ -170,7 +170,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     /// Reads, adds and applies, while nobody else counts in the partition.
     private func count(
         _ deltas: CounterDeltas, _ table: TableStore, _ deadline: UInt64, _ outcome: CounterOutcome
-    ) async throws(CoordinationFailure) -> (mutation: [UInt8], position: LogPosition, ticket: WriteTicket) {
+    ) async throws(CoordinationFailure) -> (mutation: [UInt8], position: LogPosition, ticket: WriteTicket, change: PendingChange?) {
         let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
         guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.late }
         defer { locks.leave(deltas.token) }
@@ -181,13 +181,16 @@ package final class CounterCoordinator: @unchecked Sendable {
         do throws(StorageError) {
             var shards: CounterShards = try await stored(deltas, table)
             guard host.time.monotonicNanoseconds < deadline else { throw .closed }
-            let mutation: [UInt8]
+            var mutation: [UInt8]
             do throws(DecodingError) {
                 mutation = try deltas.counted(by: &shards, number: numbers.next())
             } catch { throw .decoding(error) }
+            let change: PendingChange? = table.capturesChanges ? try await beginChange(mutation, deltas, table) : nil
+            if let change { mutation = change.bytes }
             do throws(ReplicaError) {
-                return (mutation, try await replica.applyWithPatience(mutation, to: table, ticket), ticket)
+                return (mutation, try await replica.applyWithPatience(mutation, to: table, ticket), ticket, change)
             } catch {
+                change?.end()
                 guard case .storage(let failure) = error else { throw .closed }
                 throw failure
             }
@@ -198,6 +201,23 @@ package final class CounterCoordinator: @unchecked Sendable {
             default: throw outcome.failure(.unknown)
             }
         }
+    }
+
+    /// Stamps a counter update. It has only this node's counts, so readers need the old rows to show the new values.
+    private func beginChange(_ mutation: [UInt8], _ deltas: CounterDeltas, _ table: TableStore)
+        async throws(StorageError) -> PendingChange?
+    {
+        let rows: [ClusteringSlice]
+        do { rows = try StoredPartition(mutation.span.bytes).sortedRows.map { .row($0.key) } } catch {
+            throw .decoding(error)
+        }
+        let cursor: ReadCursor = table.unmeteredCursor(
+            ReadCommand(partitions: .one(token: deltas.token, key: deltas.key), slices: rows))
+        var image: StoredPartition = StoredPartition()
+        while try !image.take(cursor) { try await cursor.load() }
+        let change: [UInt8]
+        do { change = try image.attached(to: mutation) } catch { throw .decoding(error) }
+        return try replica.changes?.stamper.begin(change.span.bytes)
     }
 
     /// What this node has counted, from memory where that suffices.

@@ -24,6 +24,8 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private var failures: [NodeID: ReplicaFailure] = [:]
     private var messages: ShardMessages?
     private var timer: (any LoopTimer)?
+    /// Set while a decision for a table with a change feed is on its way.
+    private var change: PendingChange?
     /// Whether a replica knows of a newer placement.
     private(set) var isStale = false
 
@@ -45,6 +47,9 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         timeoutMilliseconds: UInt32
     ) {
         messages = view.messages
+        if let changes = replica.shard.changes, changes.log(of: message.table) != nil {
+            change = changes.stamper.resume(message.decision.mutation)
+        }
         timer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) { [self] in timeIsUp() }
         for position in 0..<min(plan.set.count, AnswerRule.maximumReplicaCount) {
             let node: NodeID = plan.set.node(at: position)
@@ -118,11 +123,15 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
             hint(plan.set.node(at: position))
             _ = quorum.replicaFailed(position)
         }
-        stopTimer()
+        close()
     }
 
     private func hint(_ node: NodeID) {
-        let bytes: [UInt8] = message.decision.mutation
+        if let change, level != .any { return change.missingReplicas.append(node) }
+        hint(node, message.decision.mutation)
+    }
+
+    private func hint(_ node: NodeID, _ bytes: [UInt8]) {
         guard node != local else { return hints.missedHere(bytes.span.bytes) }
         let madeAt: Int64 = message.decision.origin.microseconds
         if let trace, let messages { trace.add("Writing hint for \(messages.traceText(of: node))") }
@@ -141,15 +150,18 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
                     .simple, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed,
                     failures: failures))
         }
-        if quorum.isOver, quorum.isDecided { stopTimer() }
+        if quorum.isOver, quorum.isDecided { close() }
     }
 
     private var timeOut: CoordinationFailure {
         .writeTimedOut(.simple, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed)
     }
 
-    private func stopTimer() {
+    private func close() {
         timer?.cancel()
         timer = nil
+        guard let change = change.take() else { return }
+        change.end()
+        for node in change.missingReplicas { hint(node, change.hint(for: node, plan, confirmed: quorum.confirmed)) }
     }
 }

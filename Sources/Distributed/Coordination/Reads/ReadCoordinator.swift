@@ -79,15 +79,17 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     /// Reads one page.
     ///
-    /// - Parameter trace: told what is done, by this node and by the replicas.
+    /// - Parameters:
+    ///   - excluded: for a range, the positions of replicas that are not to be asked.
+    ///   - trace: told what is done, by this node and by the replicas.
     /// - Throws: `CoordinationFailure`; `PlacementMoved` for a range, which may lie with several sets of replicas now.
     package func page(
         _ request: PageRequest, _ plan: ReplicaPlan, _ level: Consistency, _ policy: ReadPolicy,
-        timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
+        timeoutMilliseconds: UInt32, excluded: UInt64 = 0, trace: RequestTrace? = nil
     ) async throws -> MergedPage {
         do {
             return try await attempt(
-                request, plan, level, policy, timeoutMilliseconds: timeoutMilliseconds, trace: trace)
+                request, plan, level, policy, timeoutMilliseconds: timeoutMilliseconds, excluded: excluded, trace: trace)
         } catch let stale as StalePlan {
             guard await hasMoved(since: plan.placement, within: timeoutMilliseconds / 2) else { throw stale.failure }
             guard case .one(let token, _) = request.command.partitions else { throw PlacementMoved() }
@@ -117,7 +119,7 @@ package final class ReadCoordinator: @unchecked Sendable {
 
     private func attempt(
         _ request: PageRequest, _ plan: ReplicaPlan, _ level: Consistency, _ policy: ReadPolicy,
-        timeoutMilliseconds: UInt32, trace: RequestTrace?
+        timeoutMilliseconds: UInt32, excluded: UInt64 = 0, trace: RequestTrace?
     ) async throws -> MergedPage {
         var request: PageRequest = request
         if request.leavesOutDead, view.messages.formats < .liveRows { request.leavesOutDead = false }
@@ -132,7 +134,7 @@ package final class ReadCoordinator: @unchecked Sendable {
                 request: request, plan: plan, level: level, timeoutMilliseconds: left, trace: trace, isLast: isLast,
                 repairDeadlineSeconds: host.time.wallSeconds + Int64(left / 1_000) + Round.repairSlackSeconds)
             do {
-                if let page = try await self.page(round, policy, without: refusing) { return page }
+                if let page = try await self.page(round, policy, without: refusing | excluded) { return page }
             } catch let refusal as RepairRefusal {
                 guard refusing == 0, refusal.isBearable else { throw refusal.failure }
                 refusing = refusal.positions

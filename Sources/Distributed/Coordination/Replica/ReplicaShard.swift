@@ -23,6 +23,8 @@ public enum ReplicaError: Error, Equatable, Sendable {
     case obsolete
     /// The table has or is a materialized view, so the write needs `applyWithPatience`.
     case needsRead
+    /// A reader of the table's change feed has passed the change's time, and no quorum has it under a later one.
+    case lateChange
     case storage(StorageError)
 }
 
@@ -30,7 +32,7 @@ extension ReplicaError {
     /// Whether the same mutation may be applied after a wait.
     var isTemporary: Bool {
         switch self {
-        case .storage(.overloaded), .schemaBehind, .needsRead: true
+        case .storage(.overloaded), .schemaBehind, .needsRead, .lateChange: true
         default: false
         }
     }
@@ -39,7 +41,7 @@ extension ReplicaError {
     package static func reason(_ error: any Error) -> ReplicaFailure {
         switch error {
         case ReplicaError.unknownTable, ReplicaError.staleSchema: .incompatibleSchema
-        case ReplicaError.schemaBehind: .timedOut
+        case ReplicaError.schemaBehind, ReplicaError.lateChange: .timedOut
         case ReplicaError.tooManyTombstones: .tooManyTombstones
         case ReplicaError.otherPlacement: .otherPlacement
         default: .unknown
@@ -63,6 +65,8 @@ public final class ReplicaShard: @unchecked Sendable {
     package var repairWatermark: (@Sendable (UUID, Token) -> Int64)?
     /// Set at start.
     package var views: (any ViewMaintenance)?
+    /// Set at start.
+    package var changes: ChangeCapture?
     /// Told the table of each hint once it has been applied or found to be shadowed. Set at start.
     package var onHintApplied: ((UUID) -> Void)?
     /// Wakes the writes that wait for a schema.
@@ -194,6 +198,7 @@ public final class ReplicaShard: @unchecked Sendable {
         if ticket.origin == .hint || ticket.origin == .batchLog && ticket.schemaEpoch != nil {
             let rest: [UInt8]? = await unshadowedPart(of: mutation, in: table)
             try admission.check(mutation.span.bytes, table, ticket)
+            if table.capturesChanges, rest != mutation { try await changes?.record(mutation, of: table, ticket) }
             guard let rest else { return noteApplied(ticket, to: id) }
             mutation = rest
         }
@@ -242,6 +247,9 @@ public final class ReplicaShard: @unchecked Sendable {
                     return try write(mutation, to: table, ticket, with: try derived())
                 }
             } catch {
+                if error == .lateChange || error == .needsRead, derived == nil, table.capturesChanges, let changes {
+                    return try await changes.apply(mutation, to: table, ticket)
+                }
                 if case .needsRead = error, derived == nil, let views {
                     return try await views.apply(mutation, to: table, ticket)
                 }
@@ -259,7 +267,10 @@ public final class ReplicaShard: @unchecked Sendable {
         }
     }
 
-    func waitForSchema(_ epoch: UInt64) async throws(ReplicaError) {
+    /// The epoch of the schema that this shard writes by.
+    package var schemaEpoch: UInt64 { admission.schemaEpoch }
+
+    package func waitForSchema(_ epoch: UInt64) async throws(ReplicaError) {
         guard epoch > admission.schemaEpoch else { return }
         let limit: Duration = .nanoseconds(ReplicaShard.patienceNanoseconds)
         guard await schema.wait(for: epoch, within: limit, on: store.loop) else { throw .schemaBehind(epoch) }
@@ -287,6 +298,7 @@ public final class ReplicaShard: @unchecked Sendable {
     ) throws(ReplicaError) -> LogPosition {
         try admission.check(mutation, table, ticket)
         if table.readsBeforeWriting { throw .needsRead }
+        if table.capturesChanges, let changes { return try changes.write(mutation, to: table, ticket, with: []) }
         do throws(StorageError) {
             return try store.apply(mutation, to: table)
         } catch { throw .storage(error) }
@@ -297,6 +309,9 @@ public final class ReplicaShard: @unchecked Sendable {
         with derived: [(mutation: [UInt8], table: TableStore)]
     ) throws(ReplicaError) -> LogPosition {
         try admission.check(mutation.span.bytes, table, ticket)
+        if table.capturesChanges, let changes {
+            return try changes.write(mutation.span.bytes, to: table, ticket, with: derived)
+        }
         do throws(StorageError) {
             if derived.isEmpty { return try store.apply(mutation.span.bytes, to: table) }
             return try store.apply(together: [(mutation, table)] + derived)

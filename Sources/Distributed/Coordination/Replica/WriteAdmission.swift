@@ -114,12 +114,19 @@ final class WriteAdmission {
 
     @inline(never)
     private func checkTruncation(_ table: TableStore, _ known: Int64) throws(ReplicaError) {
+        let stamp: Int64 = truncationStamp(of: table.id)
+        if stamp > known { throw .truncated(stamp) }
+    }
+
+    /// The stamp of the last truncation of a table that has begun here; 0 for none.
+    func truncationStamp(of table: UUID) -> Int64 {
         // A node that has restarted may stay behind the newest stamp for long, so this must not take the shared lock.
         let version: Int = fence.truncationVersion.load(ordering: .relaxed)
         if version != stampsVersion { (stamps, stampsVersion) = ([:], version) }
-        let stamp: Int64 = stamps[table.id] ?? truncations?.begun(table.id) ?? 0
-        stamps[table.id] = stamp
-        if stamp > known { throw .truncated(stamp) }
+        if let stamp = stamps[table] { return stamp }
+        let stamp: Int64 = truncations?.begun(table) ?? 0
+        stamps[table] = stamp
+        return stamp
     }
 
     /// Whether a truncation has just begun here that the sender of a Paxos value or a hint did not know of.

@@ -66,7 +66,7 @@ public final class ClusterView: @unchecked Sendable {
     }
 
     /// Where a table has its data, in the present topology.
-    func placement(of table: TableReplication) throws(ReplicationError) -> Placement {
+    package func placement(of table: TableReplication) throws(ReplicationError) -> Placement {
         if let last = lastPlacement, last.keyspace == table.keyspace, last.replication == table.replication {
             return last.placement
         }

@@ -91,6 +91,14 @@ public final class WriteCoordinator: @unchecked Sendable {
             throw CoordinationFailure.unavailable(level, required: shortage.required, alive: shortage.alive)
         }
         guard operations.usedCount < WriteCoordinator.activeLimit else { throw CoordinationFailure.overloaded }
+        if table?.capturesChanges == true, let change = try replica.changes?.stamper.begin(mutation) {
+            let bytes: [UInt8] = change.bytes
+            let operation: WriteOperation = begin(
+                bytes.span.bytes, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
+            operation.change = change
+            if plan.localPosition >= 0 { writeHere(bytes.span.bytes, table, plan, operation, timeoutMilliseconds) }
+            return writeElsewhere(bytes.span.bytes, plan, alive, operation, timeoutMilliseconds)
+        }
         let operation: WriteOperation = begin(
             mutation, ticket, plan, rule, level, kind, timeoutMilliseconds, observer, tag: tag, trace)
         if plan.localPosition >= 0 { writeHere(mutation, table, plan, operation, timeoutMilliseconds) }
@@ -141,12 +149,13 @@ public final class WriteCoordinator: @unchecked Sendable {
         _ mutation: RawSpan, appliedAt position: LogPosition, _ ticket: WriteTicket, _ plan: ReplicaPlan,
         _ level: Consistency,
         _ kind: WriteKind, timeoutMilliseconds: UInt32, observer: any WriteObserver, tag: UInt64,
-        trace: RequestTrace? = nil
+        change: PendingChange? = nil, trace: RequestTrace? = nil
     ) {
         let plan: ReplicaPlan = plan.placement == view.placementEpoch ? plan : renewed(plan, mutation)
         let operation: WriteOperation = begin(
             mutation, ticket, plan, plan.writeRule(level), level, kind, timeoutMilliseconds, observer,
             tag: tag, trace)
+        operation.change = change
         if plan.localPosition < 0 {
             // This node has lost the partition since.
         } else if !replica.wait(
@@ -363,6 +372,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         guard node != view.local else {
             return operation.mutation.withUnsafeBytes { hints.missedHere(unsafe RawSpan(_unsafeBytes: $0)) }
         }
+        if let change = operation.change, operation.level != .any { return change.missingReplicas.append(node) }
         operation.trace?.add("Writing hint for \(view.messages.traceText(of: node))")
         #if PLANTS
         if Plant.isOn(.forgetHint) { return }

@@ -39,6 +39,8 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     var mutation = ByteWriter(capacity: 512)
     /// What the replicas check the mutation against.
     var ticket = WriteTicket(.client)
+    /// Set if the table has a change feed.
+    var change: PendingChange?
     /// Nil once the client has been answered.
     private(set) var observer: (any WriteObserver)?
     private var tag: UInt64 = 0
@@ -255,6 +257,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     private func finishIfOver() {
         guard isActive, quorum.isOver, quorum.isDecided else { return }
+        if change != nil { coordinator.endChange(of: self) }
         isActive = false
         plan = nil
         if observer != nil { observer.take()?.holds(byteCount: 0 &- mutation.count) }

@@ -1,3 +1,4 @@
+import Coordination
 import Primitives
 
 /// What a check, or a part of it, has fixed.

@@ -115,6 +115,7 @@ package final class Login: @unchecked Sendable {
         if isUnlimited { return }
         switch statement.plan {
         case .select(let plan): try require([.select], on: plan.table)
+        case .changes(let plan): try require([.select], on: plan.table)
         case .explain(let explained): try require([.select], on: explained.plan.table)
         case .modification(let plan): try check(plan)
         case .batch(let batch): for plan in batch.plans { try check(plan) }

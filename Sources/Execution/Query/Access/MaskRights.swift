@@ -48,7 +48,7 @@ extension RequestContext {
         return shown
     }
 
-    private func check(
+    func check(
         _ columns: [CompiledColumn], of table: CompiledTable, _ rights: MaskRights
     ) throws(CQLError) {
         guard rights == .masked, !columns.isEmpty else { return }

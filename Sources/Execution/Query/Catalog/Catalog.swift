@@ -34,15 +34,17 @@ package final class Catalog: Sendable {
             let allViews: [String: TableViews] = TableViews.all(in: keyspace)
             tables[name] = definitions.mapValues { definition in
                 let views: TableViews = allViews[definition.name] ?? TableViews()
+                let hasImages: Bool =
+                    keyspace.changeLog(of: definition) != nil && definition.options.changes.hasImages && !definition.isCounter
                 if let same = known[definition.name], same.definition == definition, same.replicas == replicas,
-                    same.replication == keyspace.replication, functions.hasMaskFunctions(of: same), same.views == views
+                    same.replication == keyspace.replication, functions.hasMaskFunctions(of: same), same.views == views, same.hasChangeImages == hasImages
                 {
                     return same
                 }
                 let isComputed: Bool = keyspace.isVirtual || SystemTables.isComputed(name, definition.name)
                 return CompiledTable(
                     definition, replicas: replicas, replication: keyspace.replication, isComputed: isComputed,
-                    functions: functions, views: views)
+                    functions: functions, views: views, hasChangeImages: hasImages)
             }
         }
         self.tables = tables
@@ -63,7 +65,7 @@ package final class Catalog: Sendable {
         guard let inside = tables[keyspace] else {
             throw .invalid(message: "keyspace \(keyspace) does not exist")
         }
-        guard let table = inside[name] else { throw .invalid(message: "table \(name) does not exist") }
+        guard let table = inside[name], !table.definition.isChangeLog else { throw .invalid(message: "table \(name) does not exist") }
         return table
     }
 

@@ -96,6 +96,8 @@ public final class CompiledTable: Sendable {
     package let readPolicy: ReadPolicy
     let indexes: [CompiledIndex]
     let views: TableViews
+    /// Whether coordinators add the old rows to its mutations. For counters their leaders do.
+    let hasChangeImages: Bool
     private let heldVerdict = Mutex<ResultMetadata?>(nil)
     private let byName: [String: CompiledColumn]
     /// For each column id its place among the regular (or static) columns; −1 for dropped columns and ids never given.
@@ -104,7 +106,7 @@ public final class CompiledTable: Sendable {
 
     package init(
         _ definition: TableDefinition, replicas: ReplicaCounts, replication: [String: String], isComputed: Bool = false,
-        functions: FunctionCatalog = FunctionCatalog(), views: TableViews = TableViews()
+        functions: FunctionCatalog = FunctionCatalog(), views: TableViews = TableViews(), hasChangeImages: Bool = false
     ) {
         func compiled(_ columns: [ColumnDefinition]) -> [CompiledColumn] {
             columns.enumerated().map { offset, column in
@@ -133,6 +135,7 @@ public final class CompiledTable: Sendable {
         self.isComputed = isComputed
         self.replicas = replicas
         self.views = views
+        self.hasChangeImages = hasChangeImages
         self.replication = replication
         self.tableReplication = TableReplication(
             keyspace: definition.keyspace, replication: replication, counts: replicas,

@@ -21,11 +21,13 @@ struct TableFeatures: OptionSet, Sendable {
     static let viewKeys: TableFeatures = TableFeatures(rawValue: 1 << 10)
     /// Reads must apply `ViewKeyPadding`.
     static let paddedKeys: TableFeatures = TableFeatures(rawValue: 1 << 11)
+    /// Writes read the old rows for the change feed.
+    static let changeImages: TableFeatures = TableFeatures(rawValue: 1 << 12)
 
     /// Plans exclude single statements besides: those that name a static column or an indexed vector, for example.
     static let hotWrites: TableFeatures = [.staticColumns, .masks, .indexes]
     static let hotReads: TableFeatures = [
-        .counters, .staticColumns, .masks, .checks, .indexes, .writtenKeys, .viewKeys,
+        .counters, .staticColumns, .masks, .checks, .indexes, .writtenKeys, .viewKeys, .changeImages,
     ]
 
     /// Extensions that concern only storage, or that plans have taken into account, such as compact storage.
@@ -43,6 +45,7 @@ extension TableFeatures {
         if table.hasMasks { insert(.masks) }
         if !table.views.keyLimits.isEmpty { insert(.viewKeys) }
         if !table.views.paddedPositions.isEmpty { insert(.paddedKeys) }
+        if table.hasChangeImages { insert(.changeImages) }
         if table.hasChecks { insert(.checks) }
         if !table.indexes.isEmpty { insert(.indexes) }
         if table.keepsWrittenKeys { insert(.writtenKeys) }

@@ -240,7 +240,7 @@ extension TableOptions {
             "allow_auto_snapshot = \(allowAutoSnapshot)",
             "bloom_filter_fp_chance = \(JavaText.double(bloomFilterFalsePositiveChance))",
             "caching = \(StatementText.map(caching))",
-            "cdc = \(cdc)",
+            "cdc = \(changeFeedText)",
             "comment = \(StatementText.quoted(comment))",
             "compaction = \(StatementText.map(compaction))",
             "compression = \(StatementText.map(compression))",

@@ -1,3 +1,4 @@
+import Coordination
 package import CQL
 package import DataModel
 
@@ -84,7 +85,7 @@ package struct SchemaDescriber {
             let keyspace = try keyspace(name)
             return elements(
                 isOnly ? [element(keyspace)] : contents(of: keyspace, withInternals: internals))
-        case .tables: return list(try listed(kind: "table") { $0.tables.values.filter { !$0.isView }.map(\.name) })
+        case .tables: return list(try listed(kind: "table") { $0.visibleTables.filter { !$0.isView }.map(\.name) })
         case .types: return list(try listed(kind: "type") { $0.types.values.map(\.name) })
         case .functions, .aggregates:
             let isAggregate: Bool = statement.target == .aggregates
@@ -151,7 +152,7 @@ package struct SchemaDescriber {
         contents += keyspace.typesInDependencyOrder.map { element($0) }
         contents += functions(of: keyspace, isAggregate: false) + functions(of: keyspace, isAggregate: true)
         let views: [String: TableViews] = TableViews.all(in: keyspace)
-        for table in sorted(keyspace.tables.values.filter { !$0.isView }, by: \.name) {
+        for table in sorted(keyspace.visibleTables.filter { !$0.isView }, by: \.name) {
             contents += [element(table, in: keyspace, withInternals: withInternals)] + indexElements(of: table)
             contents += sorted(views[table.name]?.dependents ?? [], by: \.name)
                 .compactMap { viewElement($0.name, in: keyspace, withInternals: withInternals) }
@@ -193,7 +194,7 @@ package struct SchemaDescriber {
     private func tableElements(
         _ name: String, in keyspace: KeyspaceDefinition, withInternals: Bool
     ) throws(CQLError) -> [Element] {
-        guard let table = keyspace.tables[name], !table.isView else {
+        guard let table = keyspace.tables[name], !table.isView, !table.isChangeLog else {
             throw .invalid(message: "Table '\(name)' not found in keyspace '\(keyspace.name)'")
         }
         return [element(table, in: keyspace, withInternals: withInternals)] + indexElements(of: table)

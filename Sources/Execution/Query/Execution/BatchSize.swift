@@ -1,3 +1,4 @@
+import Coordination
 import CQL
 import DataModel
 import Primitives

@@ -1,3 +1,4 @@
+import Coordination
 package import CQL
 package import DataModel
 package import Primitives

@@ -1,3 +1,4 @@
+import Coordination
 import CQL
 import DataModel
 import Environment
@@ -22,7 +23,7 @@ struct PartitionWork: Sendable {
     /// Whether the client is shown masks instead of values when a condition does not hold.
     var showsMasks = false
 
-    var needsRead: Bool { steps.contains { $0.plan.needsRead } }
+    var needsRead: Bool { table.hasChangeImages || steps.contains { $0.plan.needsRead } }
 
     init(table: CompiledTable, key: [UInt8], steps: [ModificationExecution]) {
         self.table = table
@@ -43,7 +44,7 @@ struct PartitionWork: Sendable {
     func encoded(after found: StoredPartition) throws -> [UInt8] {
         var update = PartitionUpdate(table: table, key: key)
         var current: StoredPartition = found
-        let isSeenByLater: Bool = steps.count > 1 && needsRead
+        let isSeenByLater: Bool = steps.count > 1 && steps.contains { $0.plan.needsRead }
         for step in steps {
             let now: Int64 = step.times.nowSeconds
             if !step.plan.staticChanges.isEmpty {
@@ -62,7 +63,7 @@ struct PartitionWork: Sendable {
         guard !update.isEmpty else { return [] }
         var writer = ByteWriter()
         try update.write(to: &writer)
-        return writer.array()
+        return table.hasChangeImages ? try found.attached(to: writer.array()) : writer.array()
     }
 
     func clusteringKeys() throws -> [[UInt8]] {

@@ -131,6 +131,8 @@ public final class ShardExecutor: @unchecked Sendable {
         case .access(let statement): return try await changeAccess(statement, in: keyspace, context)
         case .select(let plan):
             return try await reader.select(plan, values, context, text: statement.text).prepending(warnings)
+        case .changes(let plan):
+            return try await ChangesRun(plan: plan, executor: self, context: context).run(bindings(values, context))
         case .explain(let explained):
             return try await SelectExplainer(reader: reader, makeTrace: makeTrace).explain(explained, values, context)
                 .prepending(warnings)

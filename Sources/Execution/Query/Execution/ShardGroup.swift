@@ -102,6 +102,7 @@ extension ShardExecutor {
     func take(_ catalog: Catalog) {
         configuration.catalog = catalog
         replica.views?.take(catalog.schema)
+        replica.changes?.take(catalog.schema)
         replica.reachSchema(epoch: catalog.epoch)
         placements.forget()
         fastStatements.forget()

@@ -31,7 +31,7 @@ extension ShardWriter {
     ) async throws -> [PartitionWrite] {
         var writes: [PartitionWrite] = []
         for work in works where !work.needsRead {
-            ShardWriter.add(try work.mutation ?? work.encoded(after: StoredPartition()), of: work, to: &writes)
+            try add(work.mutation ?? work.encoded(after: StoredPartition()), of: work, to: &writes)
         }
         let reading: [PartitionWork] = works.filter(\.needsRead)
         guard !reading.isEmpty else { return writes }
@@ -57,13 +57,19 @@ extension ShardWriter {
                 ? try await stored(work, table)
                 : try await proxy.readReplicas(
                     work.table, work.key, clustering: try work.clusteringKeys(), plan, level, deadline, trace)
-            ShardWriter.add(try work.encoded(after: found), of: work, to: &writes)
+            try add(work.encoded(after: found), of: work, to: &writes)
         }
         return writes
     }
 
-    private static func add(_ mutation: [UInt8], of work: PartitionWork, to writes: inout [PartitionWrite]) {
+    /// Nil unless the table has a change feed.
+    func stamper(of work: PartitionWork) -> ChangeStamper? {
+        replica.changes.flatMap { $0.log(of: work.table.definition.id) == nil ? nil : $0.stamper }
+    }
+
+    private func add(_ mutation: [UInt8], of work: PartitionWork, to writes: inout [PartitionWrite]) throws {
         if mutation.isEmpty { return }
+        let mutation: [UInt8] = try stamper(of: work)?.identified(mutation) ?? mutation
         writes.append(PartitionWrite(mutation: mutation, replication: work.table.tableReplication))
     }
 }

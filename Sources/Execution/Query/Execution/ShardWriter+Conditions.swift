@@ -70,7 +70,8 @@ extension ShardWriter {
             key: work.key, plan: try placements.replicaPlan(of: work.table, work.token), serial: levels.serial,
             commit: levels.commit, read: read, isOnePage: wantsFirst,
             timeouts: configuration.timeouts.paxos(requested: levels.timeout), trace: trace)
-        var written: [UInt8] = []
+        var (written, changes): ([UInt8], [PendingChange]) = ([], [])
+        defer { for change in changes { change.end() } }
         do {
             let rows: QueryRows = try await coordination.paxos.decide(request) { pages, ballot in
                 // Contention repeats the evaluation, and must not make it exceed the limit.
@@ -95,7 +96,11 @@ extension ShardWriter {
                     throw coordination.view.refusal(.staleSchema, work.table, .compareAndSet, levels.serial)
                 }
                 written = mutation
-                return PaxosChoice(mutation: mutation, result: decision.rows)
+                if !mutation.isEmpty, let stamper = stamper(of: work) {
+                    changes.append(try stamper.begin(mutation.span.bytes))
+                    written = changes[changes.count - 1].bytes
+                }
+                return PaxosChoice(mutation: written, result: decision.rows)
             }
             if !written.isEmpty { try await confirmSchema(of: written, levels) }
             return rows

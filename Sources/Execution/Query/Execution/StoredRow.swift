@@ -46,24 +46,13 @@ final class StoredRow: CurrentRow {
     }
 }
 
-/// A partition's static row and some of its rows, read whole for one request.
-struct StoredPartition {
-    var staticRow: [UInt8] = []
-    var rows: [[UInt8]: [UInt8]] = [:]
-
+extension StoredPartition {
     /// Takes in what a statement changes, so that the next one of the same request sees it.
     mutating func absorb(_ update: PartitionUpdate) throws {
         for body in update.changes.statics { staticRow = try StoredPartition.merged(staticRow, body) }
         for row in update.changes.rows {
             rows[row.clustering] = try StoredPartition.merged(rows[row.clustering] ?? [], row.body)
         }
-    }
-
-    static func merged(_ old: [UInt8], _ new: [UInt8]) throws(DecodingError) -> [UInt8] {
-        if old.isEmpty { return new }
-        var writer = ByteWriter(capacity: old.count + new.count)
-        try RowMerge.merge(old.span.bytes, new.span.bytes, to: &writer)
-        return writer.array()
     }
 
     /// Rows that are asked for at once.
@@ -80,18 +69,6 @@ struct StoredPartition {
         var slices: [ClusteringSlice] = []
         for key in ordered where slices.last?.start != key { slices.append(.row(key)) }
         return ReadCommand(partitions: .one(token: Token(ofKey: key.span.bytes), key: key), slices: slices)
-    }
-
-    /// Takes in what a cursor has; false when it waits for the disk.
-    mutating func take(_ cursor: ReadCursor) throws -> Bool {
-        while true {
-            switch try cursor.step() {
-            case .end: return true
-            case .blocked: return false
-            case .partition: staticRow = [UInt8](cursor.staticRow)
-            case .row: rows[[UInt8](cursor.clustering)] = [UInt8](cursor.row)
-            }
-        }
     }
 
     func current(_ bytes: [UInt8]?, now: Int64) -> StoredRow? {

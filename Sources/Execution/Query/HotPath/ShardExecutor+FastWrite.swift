@@ -34,7 +34,9 @@ extension ShardExecutor {
         }
         do throws(ReplicaError) {
             // Planned and applied in one turn of the loop, so the ticket needs no epochs.
-            return .written(try replica.write(buffers.mutation.span, to: statement.store, WriteTicket(.client)))
+            var ticket: WriteTicket = WriteTicket(.client)
+            ticket.isSoleReplica = true
+            return .written(try replica.write(buffers.mutation.span, to: statement.store, ticket))
         } catch {
             if case .storage(.overloaded) = error { return .noRoom }
             if case .needsRead = error { return .notFast }

@@ -1,3 +1,4 @@
+import Coordination
 package import CQL
 package import DataModel
 
@@ -34,6 +35,7 @@ package struct SchemaDifference: Equatable, Sendable {
         compareTypes(name, before, after)
         compareFunctions(before, after)
         func tell(_ change: SchemaChange.Change, _ table: TableDefinition) {
+            if table.isChangeLog { return }
             events.append(SchemaChange(change, keyspace: name, target: .table(table.name)))
         }
         for table in tables.dropped { tell(.dropped, table) }

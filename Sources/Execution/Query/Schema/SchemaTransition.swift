@@ -58,7 +58,8 @@ package struct SchemaTransition: Equatable, Sendable {
         case .dropAggregate(let statement): change = try functions.dropFunction(statement, isAggregate: true)
         default: return nil
         }
-        return SchemaTransition(from: schema, change)
+        return SchemaTransition(
+            from: schema, try ChangeLogRules(applier: applier).updatingLogs(after: change, of: statement))
     }
 
     private init(from schema: Schema, _ change: SchemaChangeApplier.Outcome) {

@@ -29,7 +29,7 @@ extension TableOptions {
         if let comment = try properties.text("comment") { options.comment = comment }
         options.allowAutoSnapshot = try properties.bool("allow_auto_snapshot") ?? options.allowAutoSnapshot
         options.incrementalBackups = try properties.bool("incremental_backups") ?? options.incrementalBackups
-        options.cdc = try properties.bool("cdc") ?? options.cdc
+        try options.setChangeFeed(properties)
         try properties.checkNames(TableOptions.propertyNames)
         try options.check()
         return options

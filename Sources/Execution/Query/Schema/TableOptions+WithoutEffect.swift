@@ -16,7 +16,6 @@ extension TableOptions {
         var options: [String: String] = [
             "additional_write_policy": additionalWritePolicy,
             "caching": "\(caching["keys"] ?? "") \(caching["rows_per_partition"] ?? "")",
-            "cdc": String(cdc),
             "crc_check_chance": String(crcCheckChance),
             "expired_sstable_check_frequency_seconds": compaction["expired_sstable_check_frequency_seconds"] ?? "600",
             "incremental_backups": String(incrementalBackups),

@@ -4,6 +4,7 @@ package import DataModel
 /// What a statement comes to once it has been checked against the schema.
 package enum StatementPlan: Sendable {
     case select(SelectPlan)
+    case changes(ChangesPlan)
     case modification(ModificationPlan)
     case batch(BatchPlan)
     case truncate(CompiledTable)
@@ -91,6 +92,9 @@ public final class PreparedStatement: Sendable {
             result = .empty
             self.table = modification.table
             if isPlain { fastWrite = modification.fast }
+        case .changes(let changes):
+            result = changes.metadata
+            self.table = changes.table
         case .explain(let explained):
             result = Explanation.metadata
             self.table = explained.plan.table
@@ -118,7 +122,7 @@ public final class PreparedStatement: Sendable {
     /// Whether it only reads data, and so can be stopped at any point.
     package var isCancellable: Bool {
         switch plan {
-        case .select, .explain: true
+        case .select, .changes, .explain: true
         default: false
         }
     }
@@ -137,6 +141,7 @@ public final class PreparedStatement: Sendable {
         case .explain(let explained):
             let table: CompiledTable = explained.plan.table
             return catalog.table(table.keyspace, table.name) === table
+        case .changes(let plan): return catalog.table(plan.table.keyspace, plan.table.name) === plan.table
         case .modification(let plan): return catalog.table(plan.table.keyspace, plan.table.name) === plan.table
         case .batch(let batch):
             return batch.plans.allSatisfy { catalog.table($0.table.keyspace, $0.table.name) === $0.table }

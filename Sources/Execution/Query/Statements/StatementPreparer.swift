@@ -44,6 +44,7 @@ package struct StatementPreparer {
         let table: CompiledTable?
         switch plan {
         case .select(let select): table = select.table
+        case .changes(let changes): table = changes.table
         case .explain(let explained): table = explained.plan.table
         case .modification(let modification): table = modification.table
         case .batch(let batch): table = batch.plans.first?.table
@@ -61,6 +62,9 @@ package struct StatementPreparer {
 
     private func plan(_ statement: Statement, _ markers: inout MarkerSpecifications) throws(CQLError) -> StatementPlan {
         switch statement {
+        case .select(let select) where select.readsChanges: return .changes(try changes(select, &markers))
+        case .explain(let explain) where explain.select.readsChanges:
+            throw .invalid(message: "EXPLAIN does not support change feeds")
         case .select(let select): return .select(try self.select(select, &markers))
         case .explain(let explain):
             return .explain(ExplainedSelect(statement: explain, plan: try self.select(explain.select, &markers)))
@@ -105,6 +109,14 @@ package struct StatementPreparer {
             table, TermBinder(markers: markers, table: table, keyspace: keyspace), keyspace: keyspace)
         let plan = try planner.plan(statement)
         markers = planner.binder.markers
+        return plan
+    }
+
+    private func changes(_ statement: SelectStatement, _ markers: inout MarkerSpecifications) throws(CQLError) -> ChangesPlan {
+        let table: CompiledTable = try self.table(statement.table)
+        var binder: TermBinder = TermBinder(markers: markers, table: table, keyspace: try keyspace(table))
+        let plan: ChangesPlan = try ChangesPlan(statement, table, &binder)
+        markers = binder.markers
         return plan
     }
 

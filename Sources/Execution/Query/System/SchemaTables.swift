@@ -33,7 +33,7 @@ enum SchemaTables {
     }
 
     private static func tables(_ context: SystemContext) -> [TableDefinition] {
-        keyspaces(context).flatMap(\.sortedTables)
+        keyspaces(context).flatMap(\.visibleTables)
     }
 
     private static func row(_ keyspace: KeyspaceDefinition) -> ComputedRows.Row {

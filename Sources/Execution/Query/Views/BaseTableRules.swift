@@ -1,3 +1,4 @@
+import Coordination
 import CQL
 import DataModel
 
@@ -13,6 +14,7 @@ struct BaseTableRules {
             (name.keyspace ?? applier.context.keyspace).flatMap { applier.schema.table($0, name.name) }
         }
         func refuseView(_ name: QualifiedName, _ message: String) throws(CQLError) {
+            if table(name)?.isChangeLog == true { throw .invalid(message: "table \(name.name) does not exist") }
             if table(name)?.isView == true { throw .invalid(message: message) }
         }
         switch statement {

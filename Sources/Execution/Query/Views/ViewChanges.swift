@@ -29,7 +29,7 @@ struct ViewChanges {
         guard var keyspace = applier.schema.keyspaces[keyspaceName] else {
             throw .invalid(message: "Keyspace '\(keyspaceName)' doesn't exist")
         }
-        guard let base = keyspace.tables[statement.table.name], !base.isView else {
+        guard let base = keyspace.tables[statement.table.name], !base.isView, !base.isChangeLog else {
             throw .invalid(message: "Base table '\(statement.table.name)' doesn't exist")
         }
         if let existing = keyspace.tables[name] {

@@ -94,6 +94,16 @@ public struct MutationReader: ~Escapable {
         return Range(start: start, end: end, deletion: deletion)
     }
 
+    /// Where the partition key begins in a mutation.
+    package static var keyOffset: Int { 26 }
+
+    /// Skips the remaining rows and ranges, and returns the size of the mutation. Other data may follow it.
+    package mutating func skipToEnd() throws(DecodingError) -> Int {
+        while try nextRow() != nil {}
+        while try nextRange() != nil {}
+        return reader.offset
+    }
+
     /// Reads the whole mutation once, so that a damaged one is refused before any of it is applied.
     public static func validate(_ bytes: RawSpan) throws(DecodingError) {
         var mutation = try MutationReader(bytes)

@@ -233,3 +233,11 @@ public enum ComparableEncoder {
         InvalidValue("\(count) bytes are not a value of type \(kind)")
     }
 }
+
+extension ComparableEncoder {
+    /// Appends the component of an ascending bigint column.
+    package static func append(bigint value: Int64, to writer: inout ByteWriter) {
+        writer.write(valueHeader)
+        writer.write(UInt64(bitPattern: value) ^ (1 << 63))
+    }
+}

@@ -1,7 +1,7 @@
 /// Hexadecimal digits and bytes.
-enum Hexadecimal {
+package enum Hexadecimal {
     /// The bytes that pairs of digits stand for; nil for an odd number of digits or anything that is not a digit.
-    static func bytes(of digits: some Collection<UInt8>) -> [UInt8]? {
+    package static func bytes(of digits: some Collection<UInt8>) -> [UInt8]? {
         guard digits.count % 2 == 0 else { return nil }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(digits.count / 2)

@@ -6,13 +6,16 @@ extension CQLType {
     ///
     /// Numbers that JSON does not have (`NaN`, the infinities) are `null`; empty values are empty strings. Bytes that
     /// are no value of the type are a string of hexadecimal digits.
-    public func json(of bytes: RawSpan?) -> String {
+    public func json(of bytes: RawSpan?) -> String { json(of: bytes, isLossless: false) }
+
+    /// - Parameter isLossless: whether `NaN` and the infinities become strings, which `fromJson` accepts.
+    package func json(of bytes: RawSpan?, isLossless: Bool) -> String {
         guard let bytes else { return "null" }
         switch kind {
         case .text, .ascii: return JSONValue.quoted(String(decoding: [UInt8](copying: bytes), as: UTF8.self))
         case .blob, .custom: return "\"0x\(bytes.hexadecimal)\""
         case .list, .set, .map, .tuple, .userDefined, .vector:
-            return (try? jsonOfParts(bytes)) ?? "\"0x\(bytes.hexadecimal)\""
+            return (try? jsonOfParts(bytes, isLossless)) ?? "\"0x\(bytes.hexadecimal)\""
         case .timestamp where bytes.byteCount == 8:
             return "\"\(TimestampText.text(Int64(bitPattern: bytes.uint64(at: 0)), separator: " "))\""
         default: break
@@ -21,7 +24,9 @@ extension CQLType {
         guard let text = scalarText(of: bytes) else { return "\"0x\(bytes.hexadecimal)\"" }
         switch kind {
         case .date, .duration, .inet, .time, .timeuuid, .timestamp, .uuid: return "\"\(text)\""
-        case .float, .double: return text.hasSuffix("N") || text.hasSuffix("y") ? "null" : text
+        case .float, .double:
+            guard text.hasSuffix("N") || text.hasSuffix("y") else { return text }
+            return isLossless ? "\"\(text)\"" : "null"
         default: return text
         }
     }
@@ -37,7 +42,7 @@ extension CQLType {
         return max(key.parts.isEmpty ? 0 : key.quotedKeyDepth + 1, value.quotedKeyDepth)
     }
 
-    private func jsonOfParts(_ bytes: RawSpan) throws -> String {
+    private func jsonOfParts(_ bytes: RawSpan, _ isLossless: Bool) throws -> String {
         var texts: [String] = []
         switch self {
         case .list(let element, _):
@@ -46,12 +51,12 @@ extension CQLType {
             var reader = TupleReader(bytes.extracting(4..<bytes.byteCount))
             for _ in 0..<count {
                 if reader.isAtEnd { throw DecodingError.invalid(offset: bytes.byteCount, what: "too few elements") }
-                texts.append(element.json(of: try reader.next()))
+                texts.append(element.json(of: try reader.next(), isLossless: isLossless))
             }
             return "[\(texts.joined(separator: ", "))]"
         case .set(let element, _):
             var reader = try CollectionReader(bytes)
-            while let part = try reader.next() { texts.append(element.json(of: part)) }
+            while let part = try reader.next() { texts.append(element.json(of: part, isLossless: isLossless)) }
             return "[\(texts.joined(separator: ", "))]"
         case .map(let key, let value, _):
             guard key.parts.isEmpty || bytes.byteCount <= jsonByteLimit else {
@@ -59,26 +64,26 @@ extension CQLType {
             }
             var reader = try CollectionReader(bytes, isMap: true)
             while let keyBytes = try reader.next(), let valueBytes = try reader.next() {
-                let name: String = key.json(of: keyBytes)
+                let name: String = key.json(of: keyBytes, isLossless: isLossless)
                 let isString: Bool = name.utf8.first == UInt8(ascii: "\"")
-                texts.append("\(isString ? name : JSONValue.quoted(name)): \(value.json(of: valueBytes))")
+                texts.append("\(isString ? name : JSONValue.quoted(name)): \(value.json(of: valueBytes, isLossless: isLossless))")
             }
             return "{\(texts.joined(separator: ", "))}"
         case .tuple(let fields):
             var reader = TupleReader(bytes)
-            for field in fields where !reader.isAtEnd { texts.append(field.json(of: try reader.next())) }
+            for field in fields where !reader.isAtEnd { texts.append(field.json(of: try reader.next(), isLossless: isLossless)) }
             return "[\(texts.joined(separator: ", "))]"
         case .userDefined(let type, _):
             var reader = TupleReader(bytes)
             for (name, field) in zip(type.fieldNames, type.fieldTypes) {
                 let shown: String = name == name.lowercased() ? name : "\"\(name)\""
-                texts.append("\(JSONValue.quoted(shown)): \(field.json(of: try reader.next()))")
+                texts.append("\(JSONValue.quoted(shown)): \(field.json(of: try reader.next(), isLossless: isLossless))")
             }
             return "{\(texts.joined(separator: ", "))}"
         case .vector(let element, let dimension):
             var reader = VectorReader(
                 bytes, elementByteCount: element.vectorElementByteCount ?? 0, dimension: dimension)
-            while let part = try reader.next() { texts.append(element.json(of: part)) }
+            while let part = try reader.next() { texts.append(element.json(of: part, isLossless: isLossless)) }
             return "[\(texts.joined(separator: ", "))]"
         default: return "null"
         }

@@ -52,9 +52,11 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let containsInViews: Formats = Formats(rawValue: 8)
     /// View rows keep the bytes of a base partition key that their clustering key changes.
     package static let exactViewKeys: Formats = Formats(rawValue: 9)
+    /// Tables have change logs, and their mutations carry change stamps.
+    package static let changeFeeds: Formats = Formats(rawValue: 10)
 
     /// The newest that this release knows.
-    package static let newest: Formats = exactViewKeys
+    package static let newest: Formats = changeFeeds
 
     package static func needed(for view: ViewDefinition) -> Formats {
         view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views

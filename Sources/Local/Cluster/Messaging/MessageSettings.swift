@@ -82,13 +82,14 @@ extension Verb {
         switch self {
         case .ping, .gossipSyn, .gossipAck, .hello, .goodbye, .clock, .hears, .metadataFetch, .metadataPrepare,
             .metadataAccept, .metadataCommit, .ringBarrier, .ringPull, .ringArrival, .ringClear, .metricHistory,
-            .backupProgress, .viewStatus:
+            .backupProgress, .viewStatus, .changeStatus:
             .control
         case .mutation, .readRow, .readRepair, .counterMutation, .forwardedMutation, .truncate, .paxosPrepare,
-            .paxosPropose, .paxosCommit, .batchStore, .batchRemove, .checkedMutation, .checkedForwardedMutation:
+            .paxosPropose, .paxosCommit, .batchStore, .batchRemove, .checkedMutation, .checkedForwardedMutation,
+            .changePublish:
             .data
         case .readRange, .findPlaces, .hint, .streamOpen, .streamFile, .streamRows, .streamClose, .streamTruncated,
-            .streamDeletions, .backupTask, .viewCheck, .repairCut,
+            .streamDeletions, .backupTask, .viewCheck, .changeRead, .repairCut,
             .repairLeaves, .repairUnits, .repairFetch, .repairApply, .repairMark, .repairFetchPart, .repairHold:
             .bulk
         }

@@ -79,6 +79,11 @@ public enum Verb: UInt8, Sendable, CaseIterable {
     // Materialized views.
     case viewStatus = 192
     case viewCheck = 193
+
+    // Change feeds.
+    case changeStatus = 208
+    case changeRead = 209
+    case changePublish = 210
 }
 
 extension Verb {

@@ -53,6 +53,8 @@ public final class TableStore: @unchecked Sendable {
     private(set) var simpleColumns: [UInt16] = []
     /// Set by the layer that maintains materialized views.
     public var readsBeforeWriting: Bool = false
+    /// Set for a table with a change feed and for its change log, by the layer that maintains them.
+    public var capturesChanges: Bool = false
 
     var writeCount = 0
     var readCount = 0

@@ -69,17 +69,18 @@ extension TableStore {
                 }
                 var search = PlaceSearch(command, index, self)
                 return try await search.run()
-            } catch .damaged(let path, let offset, let reason) {
-                let damage = StorageError.damaged(file: path, offset: offset, reason: reason)
-                guard IndexFileName.isFile(path) else { throw damage }
-                // Another search may have found it first.
-                if let broken = index.files.first(where: { $0.value.path == path }) {
-                    shard.health.report(.indexFailed(table: title, index: index.definition.name, damage))
-                    shard.directory.retire(index.remove([broken.key]), isReplaced: true)
-                    shard.maintenance.indexBuilder.requestIndexing(self)
-                }
-            }
+            } catch { try discardFile(of: index, after: error) }
         }
+    }
+
+    /// Has a corrupt index file rebuilt, so that a search can be repeated without it. Rethrows every other error.
+    func discardFile(of index: TableIndex, after error: StorageError) throws(StorageError) {
+        guard case .damaged(let path, _, _) = error, IndexFileName.isFile(path) else { throw error }
+        // Another search may have found it first.
+        guard let broken = index.files.first(where: { $0.value.path == path }) else { return }
+        shard.health.report(.indexFailed(table: title, index: index.definition.name, error))
+        shard.directory.retire(index.remove([broken.key]), isReplaced: true)
+        shard.maintenance.indexBuilder.requestIndexing(self)
     }
 }
 

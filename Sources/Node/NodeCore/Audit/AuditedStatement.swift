@@ -18,6 +18,7 @@ struct AuditedStatement: Equatable {
     init(_ prepared: PreparedStatement) {
         switch prepared.plan {
         case .select(let plan): self.init(.select, plan.table.keyspace, plan.table.name)
+        case .changes(let plan): self.init(.select, plan.table.keyspace, plan.table.name)
         case .explain(let explained):
             self.init(.select, explained.plan.table.keyspace, explained.plan.table.name)
         case .modification(let plan): self.init(plan)

@@ -1,3 +1,4 @@
+import Changes
 import AntiEntropy
 import Backup
 import Cluster
@@ -29,6 +30,7 @@ actor MetadataFollower {
         var ring: RingOperations
         var seeds: SeedDirectory
         var views: NodeViews
+        var changes: NodeChanges
         var access: NodeAccess
         var backups: BackupService
         var missed: MissedRangeMarker
@@ -136,6 +138,7 @@ actor MetadataFollower {
             return tryAgainLater(parts)
         }
         await parts.views.follow(metadata)
+        parts.changes.follow(metadata.schema)
         applied.reached(metadata.epoch)
         parts.gossip.publish(.schema, metadata.schema.version.description)
         parts.gossip.publish(.metadataEpoch, String(metadata.epoch))

@@ -1,3 +1,4 @@
+import Changes
 import AntiEntropy
 import Cluster
 import Coordination
@@ -76,7 +77,7 @@ extension NodeStart {
             engine: engine, host: host, messenger: place.messages.service, settings: settings,
             paxosTable: SystemTables.paxos.id, knownEpoch: { metadata.epoch },
             name: { metadata.current?.member($0)?.internode.description ?? "\($0)" }, truncations: truncations,
-            watermarks: repair.watermarks)
+            watermarks: repair.watermarks, afterFetch: { try await data.changes.inherit($0, from: $1) })
         return NodeStreams(
             source: source, receiver: receiver, engine: engine, metadata: metadata, local: NodeID(local.hostID),
             applied: applied, holds: repair.watermarks.holds, host: host)

@@ -1,3 +1,4 @@
+import Changes
 import AntiEntropy
 import Backup
 import CQL
@@ -67,6 +68,8 @@ struct NodeStart {
         let (schema, engine, staging) = try await openTables(local, place, repair)
         let catalog = Catalog(schema, localDatacenter: local.dataCenter, functions: configuration.functionCatalog)
         let data = try await coordinate(local, place, engine, repair)
+        open.add(.changes) { data.changes.stop() }
+        try await data.changes.start(schema)
         let views: NodeViews = try await startViews(data, schema)
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
         let ring = makeRing(local, place, data, streams, repair)
@@ -89,7 +92,7 @@ struct NodeStart {
         await place.follower.attach(
             MetadataFollower.Parts(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
-                schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds, views: views,
+                schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds, views: views, changes: data.changes,
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
         // Before gossip, so that nobody sees this node up without hearing that it is incomplete.
@@ -305,6 +308,7 @@ struct NodeStart {
         let hints: HintStore
         let delivery: HintDelivery
         let condition: ConditionKeeper
+        let changes: NodeChanges
     }
 
     private func coordinate(
@@ -350,7 +354,8 @@ struct NodeStart {
         )
         return DataParts(
             coordination: coordination, gossip: gossip, hints: hints, delivery: delivery,
-            condition: ConditionKeeper(gossip, log))
+            condition: ConditionKeeper(gossip, log),
+            changes: NodeChanges(coordination, directory: repair.directory, log: logs.logger("changes")))
     }
 
     private func beginGossip(_ data: DataParts, _ place: Place, _ watch: ClusterWatch) async {

@@ -8,7 +8,7 @@ final class OpenParts: Sendable {
     enum Part: Int, CaseIterable {
         case guardrails
         case history, chores, load, backups, clients, audit, clocks, repair, batchLog, gossip, hintDelivery, ring,
-            mender, streams, views, metadata
+            mender, streams, views, changes, metadata
         case messages, archive, hints, storage, folder
     }
 

@@ -3,7 +3,12 @@ extension StatementParser {
     mutating func selectStatement() throws(CQLSyntaxError) -> SelectStatement {
         try expect(.select)
         let head = try selectHead()
-        let table = try tableName()
+        var table = try tableName()
+        let readsChanges: Bool = table == QualifiedName(name: "changes") && accept(.leftParenthesis)
+        if readsChanges {
+            table = try tableName()
+            try expect(.rightParenthesis)
+        }
         let whereClause = try optionalWhereClause()
         var groupBy: [Selector] = []
         if accept(.group) {
@@ -27,7 +32,7 @@ extension StatementParser {
         return SelectStatement(
             table: table, isJSON: head.isJSON, isDistinct: head.isDistinct, selection: head.selection,
             whereClause: whereClause, groupBy: groupBy, orderBy: orderBy, perPartitionLimit: perPartitionLimit,
-            limit: limit, allowsFiltering: allowsFiltering, timeout: try usingTimeout())
+            limit: limit, allowsFiltering: allowsFiltering, timeout: try usingTimeout(), readsChanges: readsChanges)
     }
 
     mutating func optionalWhereClause() throws(CQLSyntaxError) -> WhereClause {

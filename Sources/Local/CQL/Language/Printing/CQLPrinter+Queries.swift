@@ -4,7 +4,8 @@ extension CQLPrinter {
         var text = "SELECT "
         if statement.isJSON { text += "JSON " }
         if statement.isDistinct { text += "DISTINCT " }
-        text += selection(statement.selection) + " FROM " + qualified(statement.table)
+        let table: String = qualified(statement.table)
+        text += selection(statement.selection) + " FROM " + (statement.readsChanges ? "changes(\(table))" : table)
         text += whereClause(statement.whereClause)
         if !statement.groupBy.isEmpty { text += " GROUP BY " + list(statement.groupBy, selector) }
         if !statement.orderBy.isEmpty { text += " ORDER BY " + list(statement.orderBy, ordering) }

@@ -14,6 +14,8 @@ package struct SelectStatement: Hashable, Sendable {
     package let allowsFiltering: Bool
     /// USING TIMEOUT: a literal or a bind marker.
     package let timeout: Term?
+    /// Whether it reads `changes(table)`.
+    package var readsChanges: Bool = false
 }
 
 /// What a SELECT or a view takes from a table.

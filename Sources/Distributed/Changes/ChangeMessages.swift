@@ -1,0 +1,181 @@
+import Coordination
+import DataModel
+import Primitives
+import Storage
+
+/// Asks a node how far its changes have come, and moves its clock to `time`. See docs/formats/changes.md.
+struct StatusRequest: Sendable {
+    let log: UUID
+    let base: UUID
+    let time: Int64
+
+    var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: 40)
+        writer.writeIdentifier(log)
+        writer.writeIdentifier(base)
+        writer.write(time)
+        return writer.array()
+    }
+}
+
+/// The state of one feed on one node, or on several together.
+struct FeedStatus: Sendable {
+    var now: Int64
+    /// No change up to this time is still on its way to a replica.
+    var settled: Int64
+    var closed: Int64
+    /// The time of the newest stored change.
+    var newest: Int64
+    /// Changes up to this time may have been deleted.
+    var horizon: Int64
+    var truncation: Int64
+
+    func merged(with other: FeedStatus) -> FeedStatus {
+        FeedStatus(
+            now: max(now, other.now), settled: min(settled, other.settled), closed: max(closed, other.closed),
+            newest: max(newest, other.newest), horizon: max(horizon, other.horizon),
+            truncation: max(truncation, other.truncation))
+    }
+
+    var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: 48)
+        for time in [now, settled, closed, newest, horizon, truncation] { writer.write(time) }
+        return writer.array()
+    }
+}
+
+/// Has a replica close the time `through`, and asks for its changes from `start` to that time.
+struct ReadRequest: Sendable {
+    let log: UUID
+    let placementEpoch: UInt64
+    let start: Int64
+    let through: Int64
+    let limit: Int
+    let tokens: TokenRanges
+
+    var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        writer.writeIdentifier(log)
+        writer.write(placementEpoch)
+        writer.write(start)
+        writer.write(through)
+        writer.write(UInt32(clamping: limit))
+        writer.write(tokens: tokens)
+        return writer.array()
+    }
+}
+
+/// A replica's changes, oldest first.
+struct ReadAnswer: Sendable {
+    /// No change up to this time was left out.
+    var through: Int64
+    var horizon: Int64 = 0
+    var schemaEpoch: UInt64 = 0
+    /// The tokens for which this answer does not count.
+    var incomplete: TokenRanges = .none
+    var records: [(time: Int64, bytes: [UInt8])] = []
+
+    var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: records.reduce(64) { $0 + $1.bytes.count + 12 })
+        writer.write(through)
+        writer.write(horizon)
+        writer.write(schemaEpoch)
+        writer.write(tokens: incomplete)
+        for record in records {
+            writer.write(record.time)
+            writer.writeSized(record.bytes)
+        }
+        return writer.array()
+    }
+}
+
+/// Has a replica store a late change under a new time. The answer is empty, or the later time that it has closed.
+struct PublishRequest: Sendable {
+    let log: UUID
+    let placementEpoch: UInt64
+    let record: ChangeRecord
+
+    var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        writer.writeIdentifier(log)
+        writer.write(placementEpoch)
+        writer.write(record.bytes)
+        return writer.array()
+    }
+}
+
+extension StatusRequest {
+    init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        self.init(log: try reader.readIdentifier(), base: try reader.readIdentifier(), time: try reader.readTime())
+    }
+}
+
+extension FeedStatus {
+    init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        self.init(
+            now: try reader.readTime(), settled: try reader.readTime(), closed: try reader.readTime(),
+            newest: try reader.readTime(), horizon: try reader.readTime(), truncation: try reader.readTime())
+    }
+}
+
+extension ReadRequest {
+    init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        self.init(
+            log: try reader.readIdentifier(), placementEpoch: try reader.readUInt64(), start: try reader.readTime(),
+            through: try reader.readTime(), limit: Int(try reader.readUInt32()), tokens: try reader.readTokens())
+    }
+}
+
+extension ReadAnswer {
+    init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        self.init(
+            through: try reader.readTime(), horizon: try reader.readTime(), schemaEpoch: try reader.readUInt64(),
+            incomplete: try reader.readTokens())
+        while !reader.isAtEnd { records.append((try reader.readTime(), try reader.readSized())) }
+    }
+}
+
+extension PublishRequest {
+    init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        (log, placementEpoch) = (try reader.readIdentifier(), try reader.readUInt64())
+        record = try ChangeRecord(bytes.span.bytes.extracting(droppingFirst: reader.offset))
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func write(tokens: TokenRanges) {
+        writeLength(tokens.runs.count)
+        for run in tokens.runs { write(run: run) }
+    }
+
+    mutating func write(run: ClosedRange<Token>) {
+        write(run.lowerBound.value)
+        write(run.upperBound.value)
+    }
+}
+
+extension ByteReader {
+    /// Reads microseconds since 1970, within bounds that keep arithmetic on them from overflowing.
+    mutating func readTime() throws(DecodingError) -> Int64 {
+        let time: Int64 = try readInt64()
+        guard time.magnitude < 1 << 62 else { throw .invalid(offset: offset, what: "a time that is out of range") }
+        return time
+    }
+
+    mutating func readRun() throws(DecodingError) -> ClosedRange<Token> {
+        let (first, last): (Token, Token) = (Token(try readInt64()), Token(try readInt64()))
+        guard first <= last else { throw .invalid(offset: offset, what: "an empty token range") }
+        return first...last
+    }
+
+    fileprivate mutating func readTokens() throws(DecodingError) -> TokenRanges {
+        var runs: [ClosedRange<Token>] = []
+        for _ in 0..<(try readLength()) { runs.append(try readRun()) }
+        return TokenRanges(runs)
+    }
+}

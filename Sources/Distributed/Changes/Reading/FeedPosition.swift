@@ -1,0 +1,97 @@
+package import Coordination
+package import DataModel
+package import Primitives
+
+/// How far a reader has come. It names no node, so any node can go on from it.
+package struct FeedPosition: Hashable, Sendable {
+    /// The last event that was read among the changes of one time.
+    package struct Event: Hashable, Sendable {
+        package let id: UUID
+        /// Its place among the events of its change.
+        package let index: UInt32
+    }
+
+    package enum Snapshot: Hashable, Sendable {
+        case from(Token)
+        case after(ReadMark)
+    }
+
+    package let log: UUID
+    /// Every change up to this time has been read, or with `event`, every change before it.
+    package internal(set) var time: Int64
+    package internal(set) var event: Event?
+    package internal(set) var history: ChangeRecord.History
+    package internal(set) var tokens: ClosedRange<Token>
+    /// Set once only one datacenter's replicas were read. Others may have changes behind this position that it lacks.
+    package internal(set) var datacenter: String?
+    /// Set until the table's rows have been read.
+    package internal(set) var snapshot: Snapshot?
+
+    private static let version: UInt8 = 1
+    private static let allTokens: ClosedRange<Token> = Token.minimum...Token.maximum
+
+    /// The first time of which changes may be unread.
+    var nextTime: Int64 { event == nil ? time + 1 : time }
+    /// Every change up to this time has been read.
+    package var completeTime: Int64 { nextTime - 1 }
+
+    /// The first unread event of a change; nil if it is behind this position.
+    func firstUnreadIndex(of stamp: ChangeStamp) -> Int? {
+        guard let event, stamp.time == time else { return stamp.time > time ? 0 : nil }
+        if stamp.id == event.id { return Int(event.index) + 1 }
+        return (stamp.id.high, stamp.id.low) > (event.id.high, event.id.low) ? 0 : nil
+    }
+
+    package var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: 96)
+        writer.write(FeedPosition.version)
+        writer.writeIdentifier(log)
+        writer.write(time)
+        writer.write(history.truncation)
+        writer.write(history.eventCount)
+        writer.writeFlag(event != nil)
+        if let event {
+            writer.writeIdentifier(event.id)
+            writer.write(event.index)
+        }
+        writer.writeFlag(tokens != FeedPosition.allTokens)
+        if tokens != FeedPosition.allTokens { writer.write(run: tokens) }
+        writer.writeSized((datacenter ?? "").utf8)
+        switch snapshot {
+        case nil: writer.write(UInt8(0))
+        case .from(let token):
+            writer.write(UInt8(1))
+            writer.write(token.value)
+        case .after(let mark):
+            writer.write(UInt8(2))
+            mark.write(to: &writer)
+        }
+        let checksum: UInt32 = FeedPosition.checksum(writer.span)
+        writer.write(checksum)
+        return writer.array()
+    }
+
+    private static func checksum(_ bytes: RawSpan) -> UInt32 { UInt32(truncatingIfNeeded: Token(ofKey: bytes).value) }
+}
+
+extension FeedPosition {
+    package init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        guard try reader.readUInt8() == FeedPosition.version else { throw .invalid(offset: 0, what: "an unknown version") }
+        (log, time) = (try reader.readIdentifier(), try reader.readTime())
+        history = ChangeRecord.History(truncation: try reader.readTime(), eventCount: try reader.readUInt32())
+        event = try reader.readFlag() ? Event(id: try reader.readIdentifier(), index: try reader.readUInt32()) : nil
+        tokens = try reader.readFlag() ? try reader.readRun() : FeedPosition.allTokens
+        let name: String = try reader.readSizedText()
+        datacenter = name.isEmpty ? nil : name
+        switch try reader.readUInt8() {
+        case 0: snapshot = nil
+        case 1: snapshot = .from(Token(try reader.readInt64()))
+        default: snapshot = .after(try ReadMark(from: &reader))
+        }
+        let expected: UInt32 = FeedPosition.checksum(bytes.span.bytes.extracting(0..<reader.offset))
+        guard try reader.readUInt32() == expected, reader.isAtEnd else {
+            throw .invalid(offset: reader.offset, what: "a wrong checksum")
+        }
+    }
+}

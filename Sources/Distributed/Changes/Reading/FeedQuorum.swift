@@ -1,0 +1,143 @@
+import AntiEntropy
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Closes a time on the replicas of a token range and reads their changes. Used on the shard's loop.
+struct FeedQuorum {
+    typealias Part = (tokens: ClosedRange<Token>, plan: ReplicaPlan)
+
+    struct Outcome {
+        var records: [ChangeRecord] = []
+        /// No change up to this time was left out.
+        var through: Int64
+        var schemaEpoch: UInt64 = 0
+        /// The nodes that have closed the time.
+        var nodes: Set<NodeID> = []
+    }
+
+    let node: NodeCoordination
+    let shard: ShardCoordination
+    let replication: TableReplication
+    let level: Consistency
+    let timeout: Duration
+
+    private static let attemptLimit: Int = 6
+    /// A replica returns at least this many changes, in case the others have few.
+    private static let smallestShare: Int = 256
+
+    /// The ranges of the ring within some tokens, in ascending order.
+    func parts(of tokens: ClosedRange<Token>) throws -> [Part] {
+        try shard.view.placement(of: replication).scanRanges.flatMap { placed in
+            TokenRanges([placed.range]).clamped(to: tokens).runs.map { run -> Part in
+                (run, shard.view.plan(for: placed.replicas, replication.counts))
+            }
+        }
+    }
+
+    /// The local datacenter, if the level leaves out replicas in others.
+    func soleDatacenter(of tokens: ClosedRange<Token>) throws -> String? {
+        guard level == .localQuorum else { return nil }
+        return try parts(of: tokens).first { $0.plan.writeRule(level).members != $0.plan.everybody }?.plan.set.local
+            .datacenter
+    }
+
+    /// Whether a datacenter has all replicas of some tokens.
+    func isAll(in datacenter: String, _ tokens: ClosedRange<Token>) throws -> Bool {
+        try parts(of: tokens).allSatisfy { part in
+            (0..<part.plan.set.count).allSatisfy { part.plan.set.datacenter(at: $0) == datacenter }
+        }
+    }
+
+    func requireQuorums(of tokens: ClosedRange<Token>, without silent: Set<NodeID>) throws {
+        _ = try targets(parts(of: tokens), silent)
+    }
+
+    /// - Parameter silent: nodes that are not to be asked.
+    func read(after position: FeedPosition, through: Int64, limit: Int, silent: Set<NodeID>) async throws -> Outcome {
+        var attempt: Int = 1
+        while true {
+            do {
+                return try await readOnce(after: position, through: through, limit: limit, silent: silent)
+            } catch let failure as CoordinationFailure {
+                // Nodes learn of a ring change or a new feed at slightly different times.
+                guard case .readFailed(_, _, _, _, let reasons) = failure, attempt < FeedQuorum.attemptLimit,
+                    reasons.values.contains(where: { $0 == .otherPlacement || $0 == .incompatibleSchema })
+                else { throw failure }
+                try await node.parts.host.time.sleep(for: .milliseconds(10 << attempt))
+                attempt += 1
+            }
+        }
+    }
+
+    private func readOnce(after position: FeedPosition, through: Int64, limit: Int, silent: Set<NodeID>) async throws
+        -> Outcome
+    {
+        let parts: [Part] = try parts(of: position.tokens)
+        let whole: Double = TokenRanges([position.tokens]).share
+        let requests: [(node: NodeID, body: [UInt8])] = try targets(parts, silent).map { target, tokens in
+            let share: Int = whole > 0 ? Int(Double(limit) * min(1, tokens.share / whole)) : limit
+            let request: ReadRequest = ReadRequest(
+                log: position.log, placementEpoch: shard.view.placementEpoch, start: position.nextTime, through: through,
+                limit: min(limit, max(FeedQuorum.smallestShare, share)), tokens: tokens)
+            return (target, request.bytes)
+        }
+        let results: [NodeID: Result<[UInt8], MessageFailure>] = await Fanout.ask(
+            .changeRead, requests, timeout: timeout, node, on: shard.replica.store.loop)
+        var answers: [NodeID: ReadAnswer] = [:]
+        var failures: [NodeID: ReplicaFailure] = [:]
+        for (target, result) in results {
+            switch result {
+            case .success(let bytes): answers[target] = try ReadAnswer(bytes)
+            case .failure(.refused(_, let code, _)): failures[target] = ReplicaFailure(rawValue: code) ?? .unknown
+            case .failure: break
+            }
+        }
+        for part in parts { try check(part, answers, failures, from: position.nextTime) }
+        var outcome: Outcome = Outcome(through: answers.values.reduce(through) { min($0, $1.through) })
+        for (target, answer) in answers.sorted(by: { $0.key < $1.key }) {
+            outcome.nodes.insert(target)
+            outcome.schemaEpoch = max(outcome.schemaEpoch, answer.schemaEpoch)
+            for (time, bytes) in answer.records where time <= outcome.through {
+                outcome.records.append(try ChangeRecord(bytes.span.bytes))
+            }
+        }
+        return outcome
+    }
+
+    /// All replicas that respond are read, so that readers also get writes that have reached only one of them.
+    private func targets(_ parts: [Part], _ silent: Set<NodeID>) throws(CoordinationFailure) -> [(NodeID, TokenRanges)] {
+        var runs: [NodeID: [ClosedRange<Token>]] = [:]
+        for (tokens, plan) in parts {
+            let alive: UInt64 = plan.positions { !silent.contains($0) } & plan.writeRule(level).members
+            if let shortage = shortage(plan, alive) {
+                throw .unavailable(level, required: shortage.required, alive: shortage.alive)
+            }
+            for target in plan.nodes(at: alive) { runs[target, default: []].append(tokens) }
+        }
+        return runs.sorted { $0.key < $1.key }.map { ($0.key, TokenRanges($0.value)) }
+    }
+
+    /// Closing a time is a write, so during a ring change it needs the future replicas too.
+    private func shortage(_ plan: ReplicaPlan, _ positions: UInt64) -> (required: Int, alive: Int)? {
+        plan.readRule(level).shortage(alive: positions) ?? plan.writeRule(level).shortage(alive: positions)
+    }
+
+    private func check(_ part: Part, _ answers: [NodeID: ReadAnswer], _ failures: [NodeID: ReplicaFailure], from: Int64)
+        throws
+    {
+        let plan: ReplicaPlan = part.plan
+        let complete: UInt64 = plan.positions { answers[$0]?.incomplete.intersects(part.tokens) == false }
+        let expired: UInt64 = plan.positions { answers[$0].map { $0.horizon >= from } ?? false }
+        guard let missing = shortage(plan, complete & ~expired) else { return }
+        if expired != 0, shortage(plan, plan.everybody & ~expired) != nil { throw FeedFailure.expired }
+        var reasons: [NodeID: ReplicaFailure] = failures.filter { plan.set.contains($0.key) }
+        for target in plan.nodes(at: ~complete | expired) where answers[target] != nil { reasons[target] = .unknown }
+        throw reasons.isEmpty
+            ? CoordinationFailure.readTimedOut(level, received: missing.alive, required: missing.required, hasData: false)
+            : .readFailed(level, received: missing.alive, required: missing.required, hasData: false, failures: reasons)
+    }
+}

@@ -1,0 +1,192 @@
+import Cluster
+package import Coordination
+package import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// What one page of a feed is asked for with.
+package struct FeedRequest: Sendable {
+    package enum Start: Sendable {
+        case oldest, now, snapshot
+        case time(Int64)
+        case after(FeedPosition)
+    }
+
+    package var start: Start = .oldest
+    /// Nil for those of the position, or all.
+    package var tokens: ClosedRange<Token>?
+    package var limit: Int = 5_000
+    /// How long to wait if there is no event.
+    package var wait: Duration = .zero
+    package var level: Consistency = .quorum
+    /// For each request to replicas.
+    package var timeout: Duration = .seconds(5)
+
+    package init() {}
+}
+
+/// Reads one page of a change feed, as its coordinator. Used on the shard's loop.
+///
+///     all nodes: which time is settled? ─▶ replicas: close it and return the changes up to it ─▶ FeedPage
+package struct FeedReader {
+    let request: FeedRequest
+    let quorum: FeedQuorum
+    let base: TableDefinition
+    private let log: UUID
+    private let checkCancellation: () throws -> Void
+    /// The members that did not answer the last request for their status.
+    private(set) var silent: Set<NodeID> = []
+    private var latestTime: Int64 = 0
+
+    /// A node that takes longer counts as failed, and the changes that it is sending may be repeated.
+    private static let statusTimeout: Duration = .seconds(2)
+    /// How long a read waits for writes in flight. A replica that hangs holds them for the write timeout.
+    private static let settleWait: Duration = .seconds(3)
+    private static let longestPause: Duration = .milliseconds(100)
+
+    package init(
+        _ request: FeedRequest, of base: TableDefinition, replication: TableReplication, _ node: NodeCoordination,
+        _ shard: ShardCoordination, checkCancellation: @escaping () throws -> Void
+    ) throws(FeedFailure) {
+        guard let log = shard.replica.changes?.log(of: base.id) else { throw .otherFeed }
+        (self.request, self.base, self.log, self.checkCancellation) = (request, base, log, checkCancellation)
+        quorum = FeedQuorum(
+            node: node, shard: shard, replication: replication, level: request.level, timeout: request.timeout)
+    }
+
+    var time: any TimeSource { quorum.node.parts.host.time }
+    private var now: Duration { .nanoseconds(time.monotonicNanoseconds) }
+
+    /// - Throws: `FeedFailure` and `CoordinationFailure`.
+    package mutating func read() async throws -> FeedPage {
+        let deadline: Duration = now + request.wait
+        var eventCount: UInt32 = try feed().eventCount
+        var status: FeedStatus = try await probe()
+        var page: FeedPage = FeedPage(after: try await start(&status), limit: request.limit)
+        if page.position.snapshot != nil { return try await readSnapshot(into: page) }
+        var pause: Duration = .milliseconds(5)
+        while true {
+            let history: ChangeRecord.History = ChangeRecord.History(
+                truncation: status.truncation, eventCount: eventCount)
+            let (seen, next): (ChangeRecord.History, Int64) = (page.position.history, page.position.nextTime)
+            if max(status.newest, status.horizon) >= next || seen.merged(with: history) != seen || now >= deadline {
+                try await fill(&page, status, history)
+                if !page.events.isEmpty || !page.isCaughtUp || now >= deadline { return page }
+            }
+            try await time.sleep(for: max(.zero, min(pause, deadline - now)))
+            pause = min(pause * 2, FeedReader.longestPause)
+            eventCount = try feed().eventCount
+            status = try await probe()
+        }
+    }
+
+    private mutating func fill(_ page: inout FeedPage, _ status: FeedStatus, _ history: ChangeRecord.History)
+        async throws
+    {
+        // A reader with a backlog has enough to do without the writes in flight.
+        let hasBacklog: Bool = .microseconds(status.settled - page.position.time) > FeedReader.settleWait
+        var through: Int64 = hasBacklog ? status.settled : try await settle(status)
+        guard try await add(to: &page, through: through) else { return }
+        if hasBacklog, through < status.newest {
+            through = try await settle(status)
+            guard try await add(to: &page, through: through) else { return }
+        }
+        if through >= status.newest { page.isCaughtUp = try page.addEvents(upTo: history, of: feed()) }
+    }
+
+    /// Returns whether the page has reached the time.
+    private func add(to page: inout FeedPage, through: Int64) async throws -> Bool {
+        let outcome: FeedQuorum.Outcome = try await quorum.read(
+            after: page.position, through: through, limit: max(1, request.limit - page.events.count), silent: silent)
+        try await reachSchema(outcome.schemaEpoch)
+        return try page.add(outcome.records, through: outcome.through, of: feed()) && outcome.through == through
+    }
+
+    /// Changes can have columns that this node has yet to hear of.
+    private func reachSchema(_ epoch: UInt64) async throws(CoordinationFailure) {
+        do { try await quorum.shard.replica.waitForSchema(epoch) } catch {
+            throw .readTimedOut(request.level, received: 0, required: 1, hasData: false)
+        }
+    }
+
+    /// Waits until the newest change of a status is settled, and returns the settled time.
+    private mutating func settle(_ status: FeedStatus) async throws -> Int64 {
+        let deadline: Duration = now + min(FeedReader.settleWait, request.timeout)
+        var (settled, pause): (Int64, Duration) = (status.settled, .milliseconds(1))
+        while settled < status.newest, now < deadline {
+            try await time.sleep(for: pause)
+            pause = min(pause * 2, FeedReader.longestPause)
+            settled = try await probe().settled
+        }
+        return settled
+    }
+
+    /// Asks all nodes, because any of them can be coordinating a write.
+    private mutating func probe() async throws -> FeedStatus {
+        try checkCancellation()
+        let view: ClusterView = quorum.shard.view
+        let members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)
+        let body: [UInt8] = StatusRequest(log: log, base: base.id, time: max(latestTime, view.clock.data.current)).bytes
+        let answers: [NodeID: [UInt8]] = await Fanout.ask(
+            .changeStatus, members.filter(view.responds).map { ($0, body) },
+            timeout: min(FeedReader.statusTimeout, request.timeout), quorum.node, on: quorum.shard.replica.store.loop
+        ).compactMapValues { try? $0.get() }
+        silent = Set(members).subtracting(answers.keys)
+        // The newest change is only known for certain if a quorum of each range has answered.
+        if !silent.isEmpty { try quorum.requireQuorums(of: request.tokens ?? startTokens, without: silent) }
+        let statuses: [FeedStatus] = try answers.values.map { try FeedStatus($0) }
+        guard let first = statuses.first else { throw CoordinationFailure.unavailable(request.level, required: 1, alive: 0) }
+        let status: FeedStatus = statuses.reduce(first) { $0.merged(with: $1) }
+        latestTime = max(latestTime, status.now)
+        return status
+    }
+
+    private var startTokens: ClosedRange<Token> {
+        if case .after(let position) = request.start { position.tokens } else { Token.minimum...Token.maximum }
+    }
+
+    private func feed() throws(FeedFailure) -> ChangeFeed {
+        guard let feed = quorum.shard.replica.store.table(log)?.definition.changeFeed else { throw .otherFeed }
+        return feed
+    }
+
+    private mutating func start(_ status: inout FeedStatus) async throws -> FeedPosition {
+        let feed: ChangeFeed = try feed()
+        var position: FeedPosition
+        switch request.start {
+        case .after(let given): position = given
+        case .oldest: position = self.position(at: status.horizon, in: feed)
+        case .time(let time): position = self.position(at: max(0, time - 1), in: feed)
+        case .now, .snapshot:
+            position = self.position(at: try await settle(status), in: feed)
+            position.history = ChangeRecord.History(truncation: status.truncation, eventCount: feed.eventCount)
+            status.settled = position.time
+        }
+        guard position.log == log else { throw FeedFailure.otherFeed }
+        // Clients must not be able to move the clock of all feeds.
+        guard position.time <= latestTime else { throw FeedFailure.future }
+        if let tokens = request.tokens {
+            guard TokenRanges([position.tokens]).contains(tokens) else { throw FeedFailure.widerRange }
+            position.tokens = tokens
+        }
+        if case .snapshot = request.start { position.snapshot = .from(position.tokens.lowerBound) }
+        let datacenter: String? = try quorum.soleDatacenter(of: position.tokens)
+        if let bound = position.datacenter, bound != datacenter, try !quorum.isAll(in: bound, position.tokens) {
+            throw FeedFailure.otherDatacenter(bound)
+        }
+        position.datacenter = datacenter
+        // A later write from a node whose clock is behind must not fall behind the new position.
+        if case .now = request.start {
+            _ = try await quorum.read(after: position, through: position.time, limit: 1, silent: silent)
+        }
+        return position
+    }
+
+    private func position(at time: Int64, in feed: ChangeFeed) -> FeedPosition {
+        let eventCount: UInt32 = feed.expiredEventCount + UInt32(feed.events.prefix { $0.time <= time }.count)
+        let history: ChangeRecord.History = ChangeRecord.History(
+            truncation: max(time, feed.createdAt), eventCount: eventCount)
+        return FeedPosition(log: log, time: time, history: history, tokens: Token.minimum...Token.maximum)
+    }
+}

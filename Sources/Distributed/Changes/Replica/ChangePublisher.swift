@@ -1,0 +1,51 @@
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+
+/// Stores a late change on a quorum, under a time that none of its replicas has closed. Used on the shard's loop.
+struct ChangePublisher {
+    let node: NodeCoordination
+    let shard: ShardCoordination
+    let clock: ChangeClock
+
+    private static let attemptLimit: Int = 4
+    private static let timeout: Duration = .seconds(1)
+    /// How far a repeated attempt goes ahead of the closed time, to outrun a reader that cannot reach this node.
+    private static let leadMicroseconds: Int64 = 200_000
+    private static let pause: Duration = .milliseconds(50)
+
+    /// The caller holds the record's time, which keeps readers behind the later ones too.
+    func publish(_ record: ChangeRecord, to log: UUID) async -> Bool {
+        var record: ChangeRecord = record
+        for attempt in 1...ChangePublisher.attemptLimit {
+            guard let table = node.tables.find(log), let plan = try? shard.view.plan(for: table, record.token) else {
+                return false
+            }
+            let targets: UInt64 = plan.positions(where: shard.view.responds)
+            let body: [UInt8] = PublishRequest(log: log, placementEpoch: plan.placement, record: record).bytes
+            let answers: [NodeID: [UInt8]] = await Fanout.ask(
+                .changePublish, plan.nodes(at: targets).map { ($0, body) }, timeout: ChangePublisher.timeout, node,
+                on: shard.replica.store.loop
+            ).compactMapValues { try? $0.get() }
+            let stored: UInt64 = plan.positions { answers[$0] == [] }
+            let (global, local): (AnswerRule, AnswerRule) = (plan.writeRule(.quorum), plan.writeRule(.localQuorum))
+            if [global, local].allSatisfy({ $0.isMet(by: stored) || !$0.isMet(by: targets) }) {
+                return global.isMet(by: stored)
+            }
+            if let closed = answers.values.compactMap(ChangePublisher.closedTime).max() {
+                let time: Int64 = closed + Int64(attempt) * ChangePublisher.leadMicroseconds
+                record.stamp.time = clock.next(atLeast: time, isHeld: false)
+            } else {
+                do { try await node.parts.host.time.sleep(for: ChangePublisher.pause) } catch { return false }
+            }
+        }
+        return false
+    }
+
+    private static func closedTime(in answer: [UInt8]) -> Int64? {
+        var reader: ByteReader = ByteReader(answer.span.bytes)
+        return try? reader.readTime()
+    }
+}

@@ -1,0 +1,126 @@
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Answers the requests of readers and publishers. It keeps nothing between them.
+struct ChangeReplica: Sendable {
+    let node: NodeCoordination
+    let ledger: ChangeLedger
+
+    private static var byteLimit: Int { internalLimit(2 << 20, small: 4 << 10) }
+    /// A shard reads at least this many changes, in case the others have few.
+    private static let smallestShare: Int = 256
+    private static let rowsPerTurn: Int = 128
+
+    func status(_ request: StatusRequest) async -> FeedStatus {
+        // In this order, every change from before the truncation is at most `newest`.
+        let truncation: Int64 = node.parts.truncations.begun(request.base)
+        var newest: Int64 = 0
+        for shard in node.replica.shards {
+            let read: @Sendable () -> Int64 = { shard.store.table(request.log)?.newestTimestamp ?? 0 }
+            newest = max(newest, shard.store.loop.isCurrent ? read() : await shard.store.loop.value(read))
+        }
+        let clock: ChangeClock = ledger.clock
+        let (now, settled): (Int64, Int64) = clock.advance(to: max(request.time, newest, node.parts.clock.data.current))
+        return FeedStatus(
+            now: now, settled: settled, closed: clock.closed, newest: newest, horizon: clock.horizons[request.log] ?? 0,
+            truncation: truncation)
+    }
+
+    func store(_ request: PublishRequest) async throws -> [UInt8] {
+        do {
+            try await node.replica.run(on: node.replica.slices.shard(of: request.record.token)) { shard in
+                guard let changes = shard.changes else { throw StorageError.closed }
+                try await changes.store(request.record, in: request.log, placementEpoch: request.placementEpoch)
+            }
+            return []
+        } catch ReplicaError.lateChange {
+            var writer: ByteWriter = ByteWriter(capacity: 8)
+            writer.write(ledger.clock.closed)
+            return writer.array()
+        }
+    }
+
+    func read(_ request: ReadRequest) async throws -> ReadAnswer {
+        try await ledger.close(request.through)
+        let slices: ShardSlices = node.replica.slices
+        let shards: [Int] = node.shards.indices.filter { request.tokens.intersects(slices.tokens(of: $0)) }
+        let limit: Int = min(request.limit, max(ChangeReplica.smallestShare, request.limit / max(1, shards.count)))
+        let works: [LoopWork<ReadAnswer, any Error>] = shards.map { index in
+            let shard: ShardCoordination = node.shards[index]
+            return LoopWork("read changes", on: shard.replica.store.loop, of: node.parts.host) {
+                try await ChangeReplica.read(request, limit: limit, on: shard)
+            }
+        }
+        var answer: ReadAnswer = ReadAnswer(through: request.through)
+        for work in works {
+            let part: ReadAnswer = try await work.value()
+            answer.through = min(answer.through, part.through)
+            answer.schemaEpoch = max(answer.schemaEpoch, part.schemaEpoch)
+            answer.incomplete = answer.incomplete.union(part.incomplete)
+            answer.records += part.records
+        }
+        answer.records.sort { $0.time < $1.time }
+        var byteCount: Int = 0
+        for record in answer.records where byteCount < ChangeReplica.byteLimit {
+            byteCount += record.bytes.count
+            if byteCount >= ChangeReplica.byteLimit { answer.through = min(answer.through, record.time) }
+        }
+        answer.records.removeAll { [through = answer.through] in $0.time > through }
+        // Last, because changes can expire during the read.
+        answer.horizon = ledger.clock.horizons[request.log] ?? 0
+        return answer
+    }
+
+    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws -> ReadAnswer {
+        let store: ShardStore = shard.replica.store
+        guard let log = store.table(request.log), log.capturesChanges else { throw ReplicaError.unknownTable(request.log) }
+        guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }
+        var answer: ReadAnswer = ReadAnswer(through: request.through, incomplete: log.incompleteRanges)
+        guard request.start <= request.through else { return answer }
+        let tokens: TokenRanges = TokenRanges(request.tokens.runs.flatMap { answer.incomplete.missing(in: $0) })
+        if tokens.isEmpty { return answer }
+        let page: TimelinePage = try await log.timeline(request.start...request.through, in: tokens, limit: limit)
+        let position: LogPosition = store.log.lastPosition
+        answer.through = page.through
+        var scratch: ByteWriter = ByteWriter()
+        var byteCount: Int = 0
+        for (index, entry) in page.entries.enumerated() where entry.time <= answer.through {
+            guard let bytes = try await record(at: entry.place, in: log, &scratch) else { continue }
+            answer.records.append((entry.time, bytes))
+            byteCount += bytes.count
+            if byteCount >= byteLimit { answer.through = entry.time }
+            if (index + 1) % rowsPerTurn == 0 { await Task.yield() }
+        }
+        if !answer.records.isEmpty { try await shard.replica.waitUntilDurable(position) }
+        // Rows that were missing may have been cleaned up, dropped or lost meanwhile.
+        guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }
+        if log.isDropped { throw ReplicaError.unknownTable(request.log) }
+        answer.incomplete = answer.incomplete.union(log.incompleteRanges)
+        answer.schemaEpoch = shard.replica.schemaEpoch
+        return answer
+    }
+
+    private static func record(at place: IndexPlace, in log: TableStore, _ scratch: inout ByteWriter) async throws
+        -> [UInt8]?
+    {
+        let (key, clustering): ([UInt8], [UInt8]) = (place.key, place.clustering)
+        scratch.removeAll()
+        switch try log.readRow(
+            token: place.token, key: key.span.bytes, clustering: clustering.span.bytes, columns: nil, scratch: &scratch)
+        {
+        case .none: return nil
+        case .row(let row): return try ChangeRecord.bytes(inRow: unsafe RawSpan(_unsafeBytes: row))
+        case .needsCursor: break
+        }
+        let cursor: ReadCursor = log.unmeteredCursor(
+            ReadCommand(partitions: .one(token: place.token, key: key), slices: [.row(clustering)]))
+        var found: StoredPartition = StoredPartition()
+        while try !found.take(cursor) { try await cursor.load() }
+        guard let row = found.rows[clustering] else { return nil }
+        return try ChangeRecord.bytes(inRow: row.span.bytes)
+    }
+}

@@ -1,0 +1,206 @@
+import Cluster
+package import DataModel
+import Environment
+package import Primitives
+import Storage
+
+/// Adds one shard's writes to the change logs of their tables, in the same commit log record.
+///
+/// A replica acknowledges a change only if it has stored it before a reader closed its time, or has published it to a
+/// quorum under a later time. So every quorum of a reader meets every change that a quorum has acknowledged.
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+package final class ChangeCapture: @unchecked Sendable {
+    typealias Write = (mutation: [UInt8], table: TableStore)
+    /// Stores a record on a quorum of a change log's replicas, and returns whether it has.
+    package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID) async -> Bool
+
+    private struct Feed {
+        let log: UUID
+        let eventCount: UInt32
+    }
+
+    package let stamper: ChangeStamper
+    private unowned let replica: ReplicaShard
+    private let publish: Publisher
+    /// By the ID of the base table.
+    private var feeds: [UUID: Feed] = [:]
+    private var encoder: ChangeRowEncoder = ChangeRowEncoder()
+    /// Paxos decisions that are in the feed: contention commits them again. Two generations bound the memory.
+    private var decisions: (recent: Set<UUID>, older: Set<UUID>) = ([], [])
+
+    private static let decisionLimit: Int = 8_192
+    private static let attemptLimit: Int = 8
+
+    package init(_ shard: ShardCoordination, clock: ChangeClock, publish: @escaping Publisher) {
+        (self.replica, self.publish) = (shard.replica, publish)
+        stamper = ChangeStamper(
+            clock: clock, wall: shard.view.clock.data, entropy: shard.replica.host.entropy,
+            mutationLimit: shard.replica.admission.byteLimit)
+    }
+
+    package func take(_ schema: Schema) {
+        func mark(_ value: Bool) {
+            for id in feeds.flatMap({ [$0.key, $0.value.log] }) { replica.store.table(id)?.capturesChanges = value }
+        }
+        mark(false)
+        feeds = [:]
+        for (base, log) in schema.changeFeeds {
+            feeds[base.id] = Feed(log: log.id, eventCount: log.changeFeed?.eventCount ?? 0)
+        }
+        mark(true)
+    }
+
+    /// The change log into which writes to a table go.
+    package func log(of base: UUID) -> UUID? { feeds[base]?.log }
+
+    /// Applies an admitted mutation together with its change log row.
+    ///
+    /// - Throws: `.lateChange` if it needs another stamp; nothing was applied then.
+    func write(_ change: RawSpan, to table: TableStore, _ ticket: WriteTicket, with derived: [Write])
+        throws(ReplicaError) -> LogPosition
+    {
+        let store: ShardStore = replica.store
+        do throws(StorageError) {
+            guard let feed = feeds[table.id] else { return try writeUnexpired(change, to: table) }
+            let layout: ChangeLayout = try ChangeStamper.layout(of: change)
+            var writes: [Write] = [([UInt8](copying: change.extracting(layout.mutation)), table)] + derived
+            guard isNew(layout.stamp, ticket), let log = store.table(feed.log), !log.isDropped else {
+                return try store.apply(together: writes)
+            }
+            if let stamp = try admittedStamp(layout, ticket) {
+                let row: [UInt8] = encoder.mutation(change, layout, stamp, history(of: table.id), in: feed.log)
+                if writes.reduce(row.count + 32, { $0 + $1.mutation.count + 8 }) <= stamper.mutationLimit {
+                    writes.append((row, log))
+                } else {
+                    // View updates have filled the record. A crash in between repeats an unacknowledged change at worst.
+                    _ = try store.apply(row.span.bytes, to: log)
+                }
+                let position: LogPosition = try store.apply(together: writes)
+                if ticket.origin == .paxos { remember(stamp.id) }
+                return position
+            }
+        } catch { throw .storage(error) }
+        throw .lateChange
+    }
+
+    /// Applies a change that is late, or may become so while it waits for views.
+    func apply(_ change: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) -> LogPosition
+    {
+        var pending: PendingChange?
+        defer { pending?.end() }
+        for _ in 0..<ChangeCapture.attemptLimit {
+            let position: LogPosition
+            do throws(ReplicaError) {
+                position = try await applyOnce(pending?.bytes ?? change, to: table, ticket)
+            } catch {
+                guard error == .lateChange || error == .needsRead else { throw error }
+                if error == .needsRead { continue }
+                pending?.end()
+                do { pending = try stamper.restamp(change) } catch { throw .storage(error) }
+                continue
+            }
+            if let pending { try await publish(pending.bytes, of: table, ticket) }
+            return position
+        }
+        throw .storage(.overloaded)
+    }
+
+    /// Adds only the change log row, for a hint or a replayed batch whose values are applied separately.
+    func record(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
+        guard let feed = feeds[table.id], let record = try? ChangeRecord(change, history(of: table.id)) else { return }
+        do throws(ReplicaError) {
+            try await store(record, in: feed.log, placementEpoch: nil)
+        } catch {
+            guard error == .lateChange else { throw error }
+            let pending: PendingChange
+            do { pending = try stamper.restamp(change) } catch { throw .storage(error) }
+            defer { pending.end() }
+            try await publish(pending.bytes, of: table, ticket)
+        }
+    }
+
+    /// Stores a record durably.
+    ///
+    /// - Throws: `.lateChange` if its time is closed, and `.otherPlacement` unless this node is at `placementEpoch`.
+    package func store(_ record: ChangeRecord, in id: UUID, placementEpoch: UInt64?) async throws(ReplicaError) {
+        guard let log = replica.store.table(id) else { throw .unknownTable(id) }
+        let change: [UInt8] = record.change
+        let row: [UInt8] = encoder.mutation(change.span.bytes, record.layout, record.stamp, record.history, in: id)
+        let position: LogPosition = try await replica.applyWithPatience(row, to: log, WriteTicket(.repair)) {
+            [self] () throws(ReplicaError) -> [Write] in
+            if let placementEpoch, placementEpoch != replica.admission.view?.placementEpoch { throw .otherPlacement }
+            guard admits(record.stamp) else { throw .lateChange }
+            return []
+        }
+        do { try await replica.waitUntilDurable(position) } catch { throw .storage(error) }
+    }
+
+    private func applyOnce(_ change: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
+        -> LogPosition
+    {
+        if table.readsBeforeWriting, let views = replica.views { return try await views.apply(change, to: table, ticket) }
+        return try await replica.applyWithPatience(change, to: table, ticket) { () throws(ReplicaError) -> [Write] in
+            if table.readsBeforeWriting { throw .needsRead }
+            return []
+        }
+    }
+
+    private func publish(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
+        guard let feed = feeds[table.id] else { return }
+        let record: ChangeRecord
+        do { record = try ChangeRecord(change, history(of: table.id)) } catch { throw .storage(.decoding(error)) }
+        decisions.recent.remove(record.stamp.id)
+        decisions.older.remove(record.stamp.id)
+        // No quorum counts a hint, and refusing it would hold up the hints of other tables.
+        guard await publish(record, feed.log) || ticket.origin == .hint else { throw .lateChange }
+        if ticket.origin == .paxos { remember(record.stamp.id) }
+    }
+
+    /// False for rows that are only being copied between replicas.
+    private func isNew(_ stamp: ChangeStamp?, _ ticket: WriteTicket) -> Bool {
+        switch ticket.origin {
+        case .readRepair, .repair: false
+        case .hint, .batchLog: stamp != nil
+        case .paxos: stamp.map { !decisions.recent.contains($0.id) && !decisions.older.contains($0.id) } ?? true
+        case .client, .counter, .import: true
+        }
+    }
+
+    private func admittedStamp(_ layout: ChangeLayout, _ ticket: WriteTicket) throws(StorageError) -> ChangeStamp? {
+        if ticket.isSoleReplica { return try stamper.localStamp(layout) }
+        return layout.stamp.flatMap { admits($0) ? $0 : nil }
+    }
+
+    private func admits(_ stamp: ChangeStamp) -> Bool {
+        #if PLANTS
+        if Plant.isOn(.storeChangeBehindClosedTime), stamp.time > 0 { return true }
+        #endif
+        return stamper.clock.admits(stamp.time) || stamp.isPublished
+    }
+
+    private func history(of base: UUID) -> ChangeRecord.History {
+        ChangeRecord.History(
+            truncation: replica.admission.truncationStamp(of: base), eventCount: feeds[base]?.eventCount ?? 0)
+    }
+
+    private func remember(_ decision: UUID) {
+        if decisions.recent.count >= ChangeCapture.decisionLimit { decisions = ([], decisions.recent) }
+        decisions.recent.insert(decision)
+    }
+
+    /// Writes to a change log itself. Without the filter, repair would copy expired changes back and forth forever.
+    private func writeUnexpired(_ mutation: RawSpan, to log: TableStore) throws(StorageError) -> LogPosition {
+        guard let horizon = stamper.clock.horizons[log.id] else { return try replica.store.apply(mutation, to: log) }
+        var kept: ByteWriter = ByteWriter(capacity: mutation.byteCount)
+        do throws(DecodingError) {
+            var image: StoredPartition = try StoredPartition(mutation)
+            for (clustering, row) in image.rows {
+                if try RowReader(row.span.bytes).baseTimestamp <= horizon { image.rows[clustering] = nil }
+            }
+            if image.rows.isEmpty { return .start }
+            try image.write(like: mutation, to: &kept)
+        } catch { throw .decoding(error) }
+        return try replica.store.apply(kept.span, to: log)
+    }
+}

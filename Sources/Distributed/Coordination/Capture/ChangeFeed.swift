@@ -1,0 +1,150 @@
+package import DataModel
+package import Primitives
+
+/// The settings of the table option `cdc`.
+package struct ChangeOptions: Hashable, Sendable {
+    package var retentionSeconds: UInt32 = 86_400
+    /// Whether a change comes with its row before and after it.
+    package var hasImages: Bool = false
+
+    package init() {}
+}
+
+/// What makes a hidden table the change log of another one. It is stored among its extensions (docs/formats/changes.md).
+package struct ChangeFeed: Hashable, Sendable {
+    package struct SchemaEvent: Hashable, Sendable {
+        package let time: Int64
+        package let statement: String
+    }
+
+    package let baseID: UUID
+    /// In microseconds since 1970.
+    package let createdAt: Int64
+    /// How many schema events have been removed from the front of `events`.
+    package private(set) var expiredEventCount: UInt32 = 0
+    package private(set) var events: [SchemaEvent] = []
+
+    /// Bounds what a feed adds to the cluster metadata. The newest event is always kept.
+    private static let eventByteLimit: Int = 256 << 10
+
+    package init(baseID: UUID, createdAt: Int64) {
+        (self.baseID, self.createdAt) = (baseID, createdAt)
+    }
+
+    package var eventCount: UInt32 { expiredEventCount &+ UInt32(events.count) }
+
+    package mutating func addEvent(_ statement: String, at time: Int64, retentionSeconds: UInt32) {
+        events.append(SchemaEvent(time: time, statement: statement))
+        var byteCount: Int = events.reduce(0) { $0 + $1.statement.utf8.count }
+        let cutoff: Int64 = time - Int64(retentionSeconds) * 1_000_000
+        while events.count > 1, events[0].time < cutoff || byteCount > ChangeFeed.eventByteLimit {
+            byteCount -= events.removeFirst().statement.utf8.count
+            expiredEventCount &+= 1
+        }
+    }
+
+    /// The hidden table that stores the changes of `base`. Its partition key has the same bytes, and so the same token.
+    package func log(of base: TableDefinition, id: UUID) -> TableDefinition {
+        let name: String = base.changeLogName
+        var options: TableOptions = TableOptions()
+        options.compression = base.options.compression
+        options.allowAutoSnapshot = false
+        options.compaction = [
+            "class": "org.apache.cassandra.db.compaction.TimeWindowCompactionStrategy",
+            "compaction_window_unit": "MINUTES",
+            "compaction_window_size": "\(max(1, base.options.changes.retentionSeconds / 60 / 24))",
+        ]
+        options.extensions[TableOptions.changeFeedName] = bytes
+        let columns: [ColumnDefinition] = [
+            ColumnDefinition(name: "key", kind: .partitionKey, type: .blob),
+            ColumnDefinition(name: "stamp", kind: .clustering, position: 0, type: .bigint),
+            ColumnDefinition(name: "id_high", kind: .clustering, position: 1, type: .bigint),
+            ColumnDefinition(name: "id_low", kind: .clustering, position: 2, type: .bigint),
+            ColumnDefinition(
+                name: "time", id: ChangeRecord.timeColumn, kind: .regular, type: .bigint,
+                indexes: [IndexDefinition(name: name, id: 1)]),
+            ColumnDefinition(name: "change", id: ChangeRecord.changeColumn, kind: .regular, type: .blob),
+        ]
+        return TableDefinition(
+            keyspace: base.keyspace, name: name, id: id, columns: columns, options: options, nextColumnID: 3)
+    }
+
+    fileprivate init(_ bytes: [UInt8]) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        baseID = try reader.readIdentifier()
+        createdAt = try reader.readInt64()
+        expiredEventCount = try reader.readUInt32()
+        while !reader.isAtEnd {
+            events.append(SchemaEvent(time: try reader.readInt64(), statement: try reader.readSizedText()))
+        }
+    }
+
+    private var bytes: [UInt8] {
+        var writer: ByteWriter = ByteWriter()
+        writer.writeIdentifier(baseID)
+        writer.write(createdAt)
+        writer.write(expiredEventCount)
+        for event in events {
+            writer.write(event.time)
+            writer.writeSized(event.statement.utf8)
+        }
+        return writer.array()
+    }
+}
+
+extension TableOptions {
+    static let changeOptionsName: String = "martlet_cdc"
+    package static let changeFeedName: String = "martlet_change_feed"
+
+    package var changes: ChangeOptions {
+        get {
+            var options: ChangeOptions = ChangeOptions()
+            guard let bytes = extensions[TableOptions.changeOptionsName], bytes.count == 5 else { return options }
+            options.retentionSeconds = bytes[..<4].reduce(0) { $0 << 8 | UInt32($1) }
+            options.hasImages = bytes[4] != 0
+            return options
+        }
+        set {
+            var writer: ByteWriter = ByteWriter(capacity: 8)
+            writer.write(newValue.retentionSeconds)
+            writer.writeFlag(newValue.hasImages)
+            extensions[TableOptions.changeOptionsName] = newValue == ChangeOptions() ? nil : writer.array()
+        }
+    }
+}
+
+extension TableDefinition {
+    private static let changeLogSuffix: String = "$changes"
+
+    /// No statement can create a table with this name.
+    package var changeLogName: String { name + TableDefinition.changeLogSuffix }
+    package var isChangeLog: Bool { name.hasSuffix(TableDefinition.changeLogSuffix) }
+
+    /// Nil unless this is a change log.
+    package var changeFeed: ChangeFeed? {
+        isChangeLog ? options.extensions[TableOptions.changeFeedName].flatMap { try? ChangeFeed($0) } : nil
+    }
+}
+
+extension KeyspaceDefinition {
+    /// The tables and views that clients see, in ascending order of name.
+    package var visibleTables: [TableDefinition] { sortedTables.filter { !$0.isChangeLog } }
+
+    package func changeLog(of base: TableDefinition) -> TableDefinition? {
+        guard base.options.cdc, let log = tables[base.changeLogName], log.changeFeed?.baseID == base.id else {
+            return nil
+        }
+        return log
+    }
+}
+
+extension Schema {
+    /// The tables that have a change feed, ordered by keyspace and name.
+    package var changeFeeds: [(base: TableDefinition, log: TableDefinition)] {
+        sortedKeyspaces.flatMap { keyspace in
+            keyspace.tables.values.filter(\.options.cdc).sorted { $0.name < $1.name }.compactMap { base in
+                keyspace.changeLog(of: base).map { (base, $0) }
+            }
+        }
+    }
+}

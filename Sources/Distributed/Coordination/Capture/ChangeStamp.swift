@@ -1,0 +1,65 @@
+import DataModel
+package import Primitives
+
+/// Identifies a change and places it in its feed. It follows the mutation, so hints, batches and Paxos carry it along.
+///
+///     change := mutation · [ID (16) · time i64 · is published u8 · [image]]
+package struct ChangeStamp: Hashable, Sendable {
+    package var id: UUID
+    /// Microseconds on the `ChangeClock`; 0 until the change is sent to its replicas.
+    package var time: Int64 = 0
+    /// Set in a hint once quorums have the change, so that its late arrival does not repeat it.
+    package var isPublished: Bool = false
+
+    static let byteCount: Int = 25
+    static let noID: UUID = UUID(high: 0, low: 0)
+
+    package init(id: UUID, time: Int64 = 0) {
+        (self.id, self.time) = (id, time)
+    }
+
+    package func write(to writer: inout ByteWriter) {
+        writer.write(id.high)
+        writer.write(id.low)
+        writer.write(time)
+        writer.writeFlag(isPublished)
+    }
+}
+
+/// Where the parts of a change are in its bytes.
+package struct ChangeLayout: Sendable {
+    package let mutation: Range<Int>
+    package let key: Range<Int>
+    package let stamp: ChangeStamp?
+    /// A mutation with the rows as they were before; empty if the change has none.
+    package let image: Range<Int>
+
+    package init(_ change: RawSpan) throws(DecodingError) {
+        var mutation: MutationReader = try MutationReader(change)
+        key = MutationReader.keyOffset..<MutationReader.keyOffset + mutation.key.byteCount
+        let end: Int = try mutation.skipToEnd()
+        self.mutation = 0..<end
+        guard end < change.byteCount else {
+            (stamp, image) = (nil, end..<end)
+            return
+        }
+        var reader: ByteReader = ByteReader(change.extracting(droppingFirst: end))
+        var stamp: ChangeStamp = ChangeStamp(id: try reader.readIdentifier(), time: try reader.readInt64())
+        stamp.isPublished = try reader.readFlag()
+        self.stamp = stamp
+        image = end + ChangeStamp.byteCount..<change.byteCount
+    }
+
+    /// Appends the same change with another stamp.
+    func write(_ change: RawSpan, stamped stamp: ChangeStamp, to writer: inout ByteWriter) {
+        writer.write(change.extracting(mutation))
+        stamp.write(to: &writer)
+        writer.write(change.extracting(image))
+    }
+
+    func bytes(of change: RawSpan, stamped stamp: ChangeStamp) -> [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: change.byteCount + ChangeStamp.byteCount)
+        write(change, stamped: stamp, to: &writer)
+        return writer.array()
+    }
+}

@@ -1,0 +1,77 @@
+import Cluster
+import Environment
+package import Primitives
+package import Storage
+
+/// Gives changes their IDs and times before they go to their replicas.
+package struct ChangeStamper {
+    let clock: ChangeClock
+    let wall: DataClock
+    let entropy: any Entropy
+    /// The largest mutation that the commit log takes.
+    let mutationLimit: Int
+
+    /// What a change log row and its commit log record add to a change, besides its key.
+    private static let overheadByteCount: Int = 256
+
+    /// Gives a change its ID, for a logged batch that may be sent more than once.
+    package func identified(_ change: [UInt8]) throws(StorageError) -> [UInt8] {
+        let layout: ChangeLayout = try checked(change.span.bytes)
+        return layout.bytes(of: change.span.bytes, stamped: ChangeStamp(id: id(in: layout)))
+    }
+
+    /// Stamps a change with the present time. It keeps its ID if it has one.
+    package func begin(_ change: RawSpan) throws(StorageError) -> PendingChange {
+        let layout: ChangeLayout = try checked(change)
+        return try begin(change, layout, id: id(in: layout))
+    }
+
+    /// Holds the time that a change has; nil if it has no stamp.
+    func resume(_ change: [UInt8]) -> PendingChange? {
+        guard let layout = try? ChangeLayout(change.span.bytes), let stamp = layout.stamp else { return nil }
+        clock.hold(stamp.time)
+        return PendingChange(change, layout, stamp, clock: clock)
+    }
+
+    /// Stamps a change that has reached a replica late. If its coordinator did not know of the feed, all replicas derive
+    /// the same ID from its bytes.
+    func restamp(_ change: [UInt8]) throws(StorageError) -> PendingChange {
+        let layout: ChangeLayout = try ChangeStamper.layout(of: change.span.bytes)
+        var id: UUID = layout.stamp?.id ?? ChangeStamp.noID
+        if id == ChangeStamp.noID { id = UUID(MD5.digest(change).span.bytes) ?? id }
+        return try begin(change.span.bytes, layout, id: id)
+    }
+
+    /// The stamp for a change that this node stores at once, as its only replica.
+    func localStamp(_ layout: ChangeLayout) throws(StorageError) -> ChangeStamp {
+        try checkSize(layout)
+        return ChangeStamp(id: id(in: layout), time: clock.next(atLeast: wall.current, isHeld: false))
+    }
+
+    static func layout(of change: RawSpan) throws(StorageError) -> ChangeLayout {
+        do { return try ChangeLayout(change) } catch { throw .decoding(error) }
+    }
+
+    private func begin(_ change: RawSpan, _ layout: ChangeLayout, id: UUID) throws(StorageError) -> PendingChange {
+        let stamp: ChangeStamp = ChangeStamp(id: id, time: clock.next(atLeast: wall.current, isHeld: true))
+        let bytes: [UInt8] = layout.bytes(of: change, stamped: stamp)
+        return PendingChange(bytes, try ChangeStamper.layout(of: bytes.span.bytes), stamp, clock: clock)
+    }
+
+    private func id(in layout: ChangeLayout) -> UUID {
+        if let id = layout.stamp?.id, id != ChangeStamp.noID { return id }
+        return UUID(high: entropy.next(), low: entropy.next() | 1)
+    }
+
+    private func checked(_ change: RawSpan) throws(StorageError) -> ChangeLayout {
+        let layout: ChangeLayout = try ChangeStamper.layout(of: change)
+        try checkSize(layout)
+        return layout
+    }
+
+    private func checkSize(_ layout: ChangeLayout) throws(StorageError) {
+        let byteCount: Int =
+            2 * layout.mutation.count + layout.image.count + layout.key.count + ChangeStamper.overheadByteCount
+        guard byteCount <= mutationLimit else { throw .tooLarge(byteCount: byteCount, limit: mutationLimit) }
+    }
+}

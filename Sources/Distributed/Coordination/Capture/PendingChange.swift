@@ -1,0 +1,39 @@
+import Cluster
+import DataModel
+import Primitives
+
+/// A change on its way to its replicas. It holds its time on the `ChangeClock` until `end`.
+///
+/// Confined to its loop.
+package final class PendingChange {
+    package let bytes: [UInt8]
+    /// Replicas whose hints wait until it is known whether quorums have the change.
+    var missingReplicas: [NodeID] = []
+    private let layout: ChangeLayout
+    private let stamp: ChangeStamp
+    private var clock: ChangeClock?
+
+    /// Takes over a hold on the stamp's time.
+    init(_ bytes: [UInt8], _ layout: ChangeLayout, _ stamp: ChangeStamp, clock: ChangeClock) {
+        (self.bytes, self.layout, self.stamp, self.clock) = (bytes, layout, stamp, clock)
+    }
+
+    /// Lets readers pass it. Further calls have no effect.
+    package func end() { clock.take()?.release(stamp.time) }
+
+    /// The change as a hint. It is published if readers at QUORUM and in the replica's datacenter do not depend on it.
+    func hint(for node: NodeID, _ plan: ReplicaPlan, confirmed: UInt64) -> [UInt8] {
+        guard let position = plan.set.position(of: node), plan.writeRule(.quorum).isMet(by: confirmed) else {
+            return bytes
+        }
+        let datacenter: String = plan.set.datacenter(at: position)
+        let replicas: ReplicaCount = plan.set.count(in: datacenter)
+        let confirmedCount: Int = (0..<plan.set.count).count {
+            confirmed >> UInt64($0) & 1 != 0 && plan.set.datacenter(at: $0) == datacenter
+        }
+        var stamp: ChangeStamp = stamp
+        stamp.isPublished = confirmedCount > replicas.natural / 2 + replicas.pending
+        let bytes: [UInt8] = bytes
+        return layout.bytes(of: bytes.span.bytes, stamped: stamp)
+    }
+}

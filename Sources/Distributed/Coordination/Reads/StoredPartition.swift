@@ -1,0 +1,97 @@
+package import DataModel
+package import Primitives
+package import Storage
+
+/// Some rows of one partition, with the deletions that cover them: a decoded mutation, or what one writes over.
+package struct StoredPartition: Sendable {
+    package var deletion: Deletion = .none
+    package var ranges: [RangeDeletion] = []
+    package var staticRow: [UInt8] = []
+    /// By clustering key.
+    package var rows: [[UInt8]: [UInt8]] = [:]
+
+    package init() {}
+
+    /// Decodes a mutation, and merges the rows that it has more than once.
+    package init(_ mutation: RawSpan) throws(DecodingError) {
+        var reader: MutationReader = try MutationReader(mutation)
+        deletion = reader.partitionDeletion
+        staticRow = [UInt8](copying: reader.staticRow)
+        while let row = try reader.nextRow() {
+            let clustering: [UInt8] = [UInt8](copying: row.clustering)
+            rows[clustering] = try StoredPartition.merged(rows[clustering] ?? [], [UInt8](copying: row.body))
+        }
+        while let range = try reader.nextRange() {
+            let (start, end): ([UInt8], [UInt8]) = ([UInt8](copying: range.start), [UInt8](copying: range.end))
+            ranges.append(RangeDeletion(start: start, end: end, deletion: range.deletion))
+        }
+    }
+
+    /// Takes in what a cursor has; false when it waits for the disk.
+    package mutating func take(_ cursor: ReadCursor) throws(StorageError) -> Bool {
+        while true {
+            switch try cursor.step() {
+            case .end: return true
+            case .blocked: return false
+            case .partition:
+                (staticRow, deletion) = ([UInt8](cursor.staticRow), cursor.partitionDeletion)
+                ranges += cursor.rangeDeletions
+            case .row: rows[[UInt8](cursor.clustering)] = [UInt8](cursor.row)
+            }
+        }
+    }
+
+    package static func merged(_ old: [UInt8], _ new: [UInt8]) throws(DecodingError) -> [UInt8] {
+        if old.isEmpty { return new }
+        var writer: ByteWriter = ByteWriter(capacity: old.count + new.count)
+        try RowMerge.merge(old.span.bytes, new.span.bytes, to: &writer)
+        return writer.array()
+    }
+
+    package var sortedRows: [(key: [UInt8], value: [UInt8])] { rows.sorted { ByteOrder.precedes($0.key, $1.key) } }
+
+    /// A row, or for nil the static row; empty if there is none.
+    package func row(_ clustering: [UInt8]?) -> [UInt8] { clustering.map { rows[$0] ?? [] } ?? staticRow }
+
+    /// The strongest deletion that covers a row, or for nil the static row.
+    package func shadow(of clustering: [UInt8]?) -> Deletion {
+        guard let clustering else { return deletion }
+        return ranges.reduce(deletion) { found, range in
+            let covers: Bool = !ByteOrder.precedes(clustering, range.start) && ByteOrder.precedes(clustering, range.end)
+            return covers ? found.merged(with: range.deletion) : found
+        }
+    }
+
+    /// Appends it as a mutation of the partition that another mutation writes to.
+    package func write(like other: RawSpan, to output: inout ByteWriter) throws(DecodingError) {
+        let head: MutationReader = try MutationReader(other)
+        var mutation: MutationWriter = MutationWriter(table: head.table, token: head.token, key: head.key, to: &output)
+        if !deletion.isNone { mutation.partitionDeletion(deletion, to: &output) }
+        if !staticRow.isEmpty {
+            let start: Int = mutation.beginStaticRow(&output)
+            output.write(staticRow)
+            mutation.endBody(start, &output)
+        }
+        mutation.beginRows(&output)
+        for (clustering, body) in sortedRows {
+            let start: Int = mutation.beginRow(clustering: clustering.span.bytes, to: &output)
+            output.write(body)
+            mutation.endBody(start, &output)
+        }
+        mutation.beginRanges(&output)
+        for range in ranges {
+            let (start, end): ([UInt8], [UInt8]) = (range.start, range.end)
+            mutation.range(start: start.span.bytes, end: end.span.bytes, range.deletion, to: &output)
+        }
+        mutation.finish(&output)
+    }
+
+    /// A change that has this image, and no ID or time yet.
+    package func attached(to mutation: [UInt8]) throws(DecodingError) -> [UInt8] {
+        var writer: ByteWriter = ByteWriter(capacity: 2 * mutation.count)
+        writer.write(mutation)
+        ChangeStamp(id: ChangeStamp.noID).write(to: &writer)
+        try write(like: mutation.span.bytes, to: &writer)
+        return writer.array()
+    }
+}

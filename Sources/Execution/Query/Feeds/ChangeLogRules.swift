@@ -1,0 +1,48 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Primitives
+
+/// Creates, updates and drops change logs together with their tables.
+struct ChangeLogRules {
+    typealias Outcome = SchemaChangeApplier.Outcome
+
+    let applier: SchemaChangeApplier
+
+    func updatingLogs(after outcome: Outcome, of statement: Statement) throws(CQLError) -> Outcome {
+        guard var keyspace = outcome.keyspace, let before = applier.schema.keyspace(keyspace.name) else { return outcome }
+        let (difference, context): (TableDifference, SchemaContext) = (
+            TableDifference(from: before, to: keyspace), applier.context
+        )
+        let touched: [TableDefinition] = difference.dropped + difference.altered.map(\.after) + difference.created
+        if let log = touched.first(where: { $0.options.extensions[TableOptions.changeFeedName] != nil }) {
+            throw .invalid(message: "\(log.name) stores a change feed. Use the option cdc of its table instead")
+        }
+        var result: Outcome = outcome
+        for table in difference.dropped { keyspace.tables[table.changeLogName] = nil }
+        for (old, new) in difference.altered {
+            guard let log = before.changeLog(of: old), var feed = log.changeFeed else { continue }
+            feed.addEvent(
+                statement.description, at: context.nowMicroseconds, retentionSeconds: new.options.changes.retentionSeconds)
+            keyspace.tables[log.name] = new.options.cdc ? feed.log(of: new, id: log.id) : nil
+        }
+        if case .table(let name) = outcome.event.target, let table = keyspace.tables[name], table.options.cdc,
+            keyspace.changeLog(of: table) == nil
+        {
+            if table.isView {
+                result.warnings.append("A materialized view has no change feed. Read that of its base table")
+            } else if context.formats < .changeFeeds {
+                result.warnings.append(
+                    "The change feed needs formats \(Formats.changeFeeds). Once all nodes are upgraded, "
+                        + "run ALTER TABLE \(table.keyspace).\(name) WITH cdc = true")
+            } else {
+                let id: UUID = UUID(high: context.newTableID.high, low: context.newTableID.low ^ 0xCDC)
+                let feed: ChangeFeed = ChangeFeed(baseID: table.id, createdAt: context.nowMicroseconds)
+                keyspace.tables[table.changeLogName] = feed.log(of: table, id: id)
+            }
+        }
+        result.keyspace = keyspace
+        return result
+    }
+}

@@ -1,0 +1,147 @@
+import Changes
+import Coordination
+import DataModel
+import Primitives
+
+/// Encodes the events of a feed as result rows (docs/changes.md).
+struct ChangeText {
+    private struct Fields {
+        var operation: String
+        var key: String?
+        var data: String?
+        var details: String?
+        var before: String?
+        var after: String?
+    }
+
+    private let values: ChangeValues
+
+    init(_ values: ChangeValues) {
+        self.values = values
+    }
+
+    /// Returns false, and writes nothing, for a row of a snapshot that is not live.
+    func write(_ event: FeedEvent, _ columns: [ChangeColumn], to output: inout ByteWriter) throws -> Bool {
+        guard let fields = try fields(of: event, columns) else { return false }
+        let id: [UInt8] = event.id.bytes
+        ChangeText.write(
+            fields, id: "\(id.span.bytes.hexadecimal)-\(event.index)", time: event.time, event.position, columns,
+            to: &output)
+        return true
+    }
+
+    /// The last row of every result.
+    static func writeProgress(
+        _ position: FeedPosition, isCaughtUp: Bool, _ columns: [ChangeColumn], to output: inout ByteWriter
+    ) {
+        let fields: Fields = Fields(operation: "progress", details: ChangeValues.object([("caught_up", "\(isCaughtUp)")]))
+        write(fields, id: nil, time: position.snapshot == nil ? position.completeTime : nil, position, columns, to: &output)
+    }
+
+    private static func write(
+        _ fields: Fields, id: String?, time: Int64?, _ position: FeedPosition, _ columns: [ChangeColumn],
+        to output: inout ByteWriter
+    ) {
+        for column in columns {
+            let text: String?
+            switch column {
+            case .operation: text = fields.operation
+            case .key: text = fields.key
+            case .data: text = fields.data
+            case .details: text = fields.details
+            case .before: text = fields.before
+            case .after: text = fields.after
+            case .id: text = id
+            case .position:
+                let bytes: [UInt8] = position.bytes
+                text = bytes.span.bytes.hexadecimal
+            case .time:
+                output.write(Int32(time == nil ? -1 : 8))
+                if let time { output.write(time / 1_000) }
+                continue
+            }
+            output.write(Int32(clamping: text?.utf8.count ?? -1))
+            if let text { output.writeUTF8(text) }
+        }
+    }
+
+    private func fields(of event: FeedEvent, _ columns: [ChangeColumn]) throws -> Fields? {
+        switch event.content {
+        case .write(let partition, let clustering, let row):
+            let changed: ChangedRow = try ChangedRow(row, isStatic: clustering == nil, liveAt: nil, values)
+            let source: [UInt8] = values.table.isCounter ? try merged(partition, clustering) : row
+            let decoded: CurrentPosition = try values.decoded(source, key: partition.key, clustering: clustering, now: 0)
+            var fields: Fields = Fields(operation: changed.marker == nil ? "update" : "insert")
+            fields.key = try values.object(values.keyColumns(hasRow: clustering != nil), in: decoded)
+            if columns.contains(.data) { fields.data = try values.object(changed.replacedColumns, in: decoded) }
+            if columns.contains(.details) { fields.details = try changed.details(decoded) }
+            return try addingImages(to: fields, partition, clustering, at: event.time)
+        case .rowDeletion(let partition, let clustering, let deletion):
+            let fields: Fields = try self.deletion("delete", partition, clustering, deletion)
+            return try addingImages(to: fields, partition, clustering, at: event.time)
+        case .rangeDeletion(let partition, let range):
+            let bounds: [(String, String)] = [
+                ("start", try values.bound(range.start, isStart: true)),
+                ("end", try values.bound(range.end, isStart: false)),
+            ]
+            return try deletion("range_delete", partition, nil, range.deletion, bounds)
+        case .partitionDeletion(let partition, let deletion):
+            return try self.deletion("partition_delete", partition, nil, deletion)
+        case .snapshot(let partition, let clustering, let row): return try snapshot(row, partition, clustering, columns)
+        case .truncation: return Fields(operation: "truncate")
+        case .schema(let statement):
+            return Fields(operation: "schema", details: ChangeValues.object([("statement", JSONValue.quoted(statement))]))
+        }
+    }
+
+    private func snapshot(_ row: [UInt8], _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ columns: [ChangeColumn])
+        throws -> Fields?
+    {
+        let now: Int64 = values.bindings.nowSeconds
+        let changed: ChangedRow = try ChangedRow(row, isStatic: clustering == nil, liveAt: now, values)
+        if changed.isEmpty { return nil }
+        let decoded: CurrentPosition = try values.decoded(row, key: partition.key, clustering: clustering, now: now)
+        return Fields(
+            operation: "snapshot", key: try values.object(values.keyColumns(hasRow: clustering != nil), in: decoded),
+            data: try values.object(valueColumns(clustering), in: decoded),
+            details: columns.contains(.details) ? try changed.details(decoded) : nil)
+    }
+
+    private func deletion(
+        _ operation: String, _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ deletion: Deletion,
+        _ bounds: [(String, String)] = []
+    ) throws -> Fields {
+        let decoded: CurrentPosition = try values.decoded([], key: partition.key, clustering: clustering, now: 0)
+        return Fields(
+            operation: operation, key: try values.object(values.keyColumns(hasRow: clustering != nil), in: decoded),
+            details: ChangeValues.object([("timestamp", "\(deletion.timestamp)")] + bounds))
+    }
+
+    private func addingImages(to fields: Fields, _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, at time: Int64)
+        throws -> Fields
+    {
+        guard let before = partition.before else { return fields }
+        func image(_ row: [UInt8]) throws -> String {
+            let decoded: CurrentPosition = try values.decoded(
+                row, key: partition.key, clustering: clustering, now: time / 1_000_000)
+            guard clustering == nil ? decoded.statics.isLive : decoded.regulars.isLive else { return "null" }
+            return try values.object(values.keyColumns(hasRow: clustering != nil) + valueColumns(clustering), in: decoded)
+        }
+        var fields: Fields = fields
+        (fields.before, fields.after) = (try image(before.row(clustering)), try image(merged(partition, clustering)))
+        return fields
+    }
+
+    /// The row once the whole change is applied.
+    private func merged(_ partition: FeedEvent.Partition, _ clustering: [UInt8]?) throws -> [UInt8] {
+        let (before, written): (StoredPartition, StoredPartition) = (partition.before ?? StoredPartition(), partition.written)
+        let row: [UInt8] = try StoredPartition.merged(before.row(clustering), written.row(clustering))
+        let shadow: Deletion = before.shadow(of: clustering).merged(with: written.shadow(of: clustering))
+        var writer: ByteWriter = ByteWriter(capacity: row.count)
+        return try RowMerge.apply(shadow, to: row.span.bytes, writer: &writer) ? writer.array() : []
+    }
+
+    private func valueColumns(_ clustering: [UInt8]?) -> [CompiledColumn] {
+        clustering == nil ? values.table.statics : values.table.regulars
+    }
+}

@@ -1,0 +1,66 @@
+import CQL
+import DataModel
+import Primitives
+
+/// Converts keys and values to JSON for one reader. Every value of a feed passes through it, and so through its mask.
+struct ChangeValues {
+    let table: CompiledTable
+    let showsMasks: Bool
+    let bindings: Bindings
+
+    static func object(_ members: [(name: String, value: String)]) -> String {
+        var text: String = "{"
+        for (index, member) in members.enumerated() {
+            if index > 0 { text += ", " }
+            text += JSONValue.quoted(member.name)
+            text += ": "
+            text += member.value
+        }
+        return text + "}"
+    }
+
+    static func json(_ bytes: [UInt8]?, as type: CQLType) -> String {
+        guard let bytes else { return "null" }
+        return type.json(of: bytes.span.bytes, isLossless: true)
+    }
+
+    func isMasked(_ column: CompiledColumn) -> Bool { showsMasks && column.mask != nil }
+
+    func json(_ bytes: [UInt8]?, of column: CompiledColumn) throws -> String {
+        guard showsMasks, let mask = column.mask else { return ChangeValues.json(bytes, as: column.type) }
+        bindings.work.reset()
+        return ChangeValues.json(try mask.call([bytes], bindings), as: column.type)
+    }
+
+    /// Decodes a row, or for a nil clustering key the static row. Cells that have expired at `now` are null.
+    func decoded(_ row: [UInt8], key: [UInt8], clustering: [UInt8]?, now: Int64) throws -> CurrentPosition {
+        let position: CurrentPosition = CurrentPosition(table)
+        try position.keep(
+            key: key, staticRow: clustering == nil ? row : [], clustering: clustering, row: clustering == nil ? [] : row,
+            now: now)
+        return position
+    }
+
+    func object(_ columns: [CompiledColumn], in row: CurrentPosition) throws -> String {
+        let shown: [CompiledColumn] = table.isCompact ? columns.filter { table.column($0.name) != nil } : columns
+        return ChangeValues.object(try shown.map { ($0.name, try json(row.array($0), of: $0)) })
+    }
+
+    func keyColumns(hasRow: Bool) -> [CompiledColumn] { hasRow ? table.partitionKey + table.clustering : table.partitionKey }
+
+    /// One end of a range of rows, in clustering order; `null` if it is open.
+    func bound(_ bytes: [UInt8], isStart: Bool) throws -> String {
+        var reader: ByteReader = ByteReader(bytes.span.bytes)
+        var members: [(name: String, value: String)] = []
+        for column in table.clustering {
+            if reader.isAtEnd || bytes[reader.offset] == ClusteringBound.afterEverything[0] { break }
+            var value: ByteWriter = ByteWriter()
+            let isValue: Bool = try ComparableDecoder.decode(
+                &reader, form: column.form, descending: column.definition.isDescending, into: &value)
+            members.append((column.name, try json(isValue ? value.array() : nil, of: column)))
+        }
+        if members.isEmpty { return "null" }
+        // Any further byte puts the bound after the rows with this prefix.
+        return ChangeValues.object([("key", ChangeValues.object(members)), ("inclusive", "\(reader.isAtEnd == isStart)")])
+    }
+}

@@ -1,0 +1,101 @@
+import DataModel
+import Primitives
+
+/// The cells that an event writes to one row, under the table's present columns.
+struct ChangedRow {
+    private typealias Member = (name: String, value: String)
+
+    let marker: RowMarker?
+    private let bytes: [UInt8]
+    private let values: ChangeValues
+    private var cells: [(cell: Cell, column: CompiledColumn)] = []
+    /// Map keys with decimals as they were written, by the path of their hidden cell.
+    private var writtenKeys: [[UInt8]: [UInt8]] = [:]
+
+    /// - Parameter liveAt: for a snapshot, the second at which cells must be live.
+    init(_ bytes: [UInt8], isStatic: Bool, liveAt: Int64?, _ values: ChangeValues) throws(DecodingError) {
+        (self.bytes, self.values) = (bytes, values)
+        let table: CompiledTable = values.table
+        let (slots, columns): ([Int], [CompiledColumn]) =
+            isStatic ? (table.staticSlots, table.statics) : (table.regularSlots, table.regulars)
+        var reader: RowReader = try RowReader(bytes.span.bytes)
+        marker = reader.marker.flatMap { $0.expiresSeconds > liveAt ?? .min ? $0 : nil }
+        while let cell = try reader.next() {
+            if cell.column == HiddenColumn.writtenValues, !cell.isTombstone { writtenKeys[path(cell)] = value(cell) }
+            if let liveAt, !cell.isLive(at: liveAt) { continue }
+            guard Int(cell.column) < slots.count, case let slot = slots[Int(cell.column)], slot >= 0,
+                cell.timestamp > columns[slot].droppedAt
+            else { continue }
+            cells.append((cell, columns[slot]))
+        }
+    }
+
+    var isEmpty: Bool { marker == nil && cells.isEmpty }
+
+    /// The columns that get a whole new value.
+    var replacedColumns: [CompiledColumn] {
+        cells.filter { !$0.column.isMultiCell || $0.cell.flags.contains(.columnDeletion) }.map(\.column)
+    }
+
+    /// - Parameter row: supplies the values of single-cell columns, which for counters are totals.
+    func details(_ row: CurrentPosition) throws -> String {
+        var texts: [String] = []
+        var lastMasked: CompiledColumn?
+        for (cell, column) in cells {
+            var members: [Member] = [("column", JSONValue.quoted(column.name))]
+            if column.isMultiCell, values.isMasked(column) {
+                // A mask takes the whole collection. Even the number of its elements stays hidden.
+                if lastMasked !== column { texts.append(ChangeValues.object(members + [("masked", "true")])) }
+                lastMasked = column
+                continue
+            }
+            if cell.flags.contains(.path) {
+                members += try element(cell, of: column)
+            } else if !cell.isTombstone || values.isMasked(column) {
+                members.append(("value", try values.json(row.array(column), of: column)))
+            }
+            if cell.isTombstone, !values.isMasked(column) { members.append(("deleted", "true")) }
+            texts.append(ChangeValues.object(members + ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds)))
+        }
+        let own: [Member] = marker.map { ChangedRow.times($0.timestamp, $0.ttl, $0.expiresSeconds) } ?? []
+        return ChangeValues.object(own + [("cells", "[" + texts.joined(separator: ", ") + "]")])
+    }
+
+    private static func times(_ timestamp: Int64, _ ttl: UInt32, _ expires: Int64) -> [Member] {
+        [("timestamp", "\(timestamp)")] + (ttl == 0 ? [] : [("ttl", "\(ttl)"), ("expires", "\(expires)")])
+    }
+
+    private func element(_ cell: Cell, of column: CompiledColumn) throws(DecodingError) -> [Member] {
+        let (path, value): ([UInt8], [UInt8]) = (path(cell), value(cell))
+        let (name, valueType): (String, CQLType?)
+        switch column.type {
+        case .set(let type, _):
+            (name, valueType) = (ChangeValues.json(value.isEmpty ? try key(path, column) : value, as: type), nil)
+        case .map(let keyType, let type, _):
+            let written: [UInt8]? = writtenKeys[HiddenColumn.path(of: path, in: cell.column)]
+            let decoded: [UInt8] = try key(path, column)
+            (name, valueType) = (ChangeValues.json(written ?? decoded, as: keyType), type)
+        case .list(let type, _): (name, valueType) = (JSONValue.quoted(path.span.bytes.hexadecimal), type)
+        case .userDefined(let type, _):
+            let index: Int = path.reduce(0) { $0 << 8 | Int($1) }
+            guard type.fieldNames.indices.contains(index) else { throw .invalid(offset: 0, what: "an unknown field") }
+            (name, valueType) = (JSONValue.quoted(type.fieldNames[index]), type.fieldTypes[index])
+        default: throw .invalid(offset: cell.pathOffset, what: "an element of a column that has none")
+        }
+        guard let valueType, !cell.isTombstone else { return [("element", name)] }
+        return [("element", name), ("value", ChangeValues.json(value, as: valueType))]
+    }
+
+    private func key(_ path: [UInt8], _ column: CompiledColumn) throws(DecodingError) -> [UInt8] {
+        var reader: ByteReader = ByteReader(path.span.bytes)
+        var value: ByteWriter = ByteWriter()
+        _ = try ComparableDecoder.decode(&reader, form: column.elementForm, descending: false, into: &value)
+        return value.array()
+    }
+
+    private func path(_ cell: Cell) -> [UInt8] { [UInt8](bytes[cell.pathOffset..<cell.pathOffset + cell.pathByteCount]) }
+
+    private func value(_ cell: Cell) -> [UInt8] {
+        cell.isTombstone ? [] : [UInt8](bytes[cell.valueOffset..<cell.valueOffset + cell.valueByteCount])
+    }
+}

@@ -1,0 +1,126 @@
+import CQL
+import Changes
+import Coordination
+import DataModel
+import Environment
+import Primitives
+
+/// Executes one page of a SELECT from `changes(table)`. Used on the executor's loop.
+///
+///     paging state := remaining limit i64 · position
+struct ChangesRun {
+    let plan: ChangesPlan
+    let executor: ShardExecutor
+    let context: RequestContext
+
+    private static let largestPageCount: Int = 5_000
+    private static let pageByteLimit: Int = 4 << 20
+    private static let eventsPerTurn: Int = 64
+
+    private var name: String {
+        [plan.table.keyspace, plan.table.name].map { CQLIdentifier.quotedIfNeeded($0) }.joined(separator: ".")
+    }
+
+    func run(_ bindings: Bindings) async throws -> QueryResult {
+        guard executor.replica.changes?.log(of: plan.table.definition.id) != nil else {
+            throw CQLError.invalid(message: "\(name) has no change feed. Start one with ALTER TABLE \(name) WITH cdc = true")
+        }
+        var request: FeedRequest = try plan.request(bindings)
+        if let state = context.pagingState { try resume(&request, from: state) }
+        let remaining: Int = request.limit
+        request.limit = min(remaining, ChangesRun.largestPageCount, context.pageSize > 0 ? context.pageSize : .max)
+        request.level = try level()
+        request.timeout = context.timeout ?? executor.configuration.timeouts.read
+        let page: FeedPage = try await read(request)
+        // Columns and masks may have changed during the wait.
+        guard let table = executor.catalog.table(plan.table.keyspace, plan.table.name),
+            table.definition.id == plan.table.definition.id
+        else { throw refusal(.otherFeed) }
+        let rights: MaskRights = context.maskRights(on: table)
+        try checkMaskedKeys(of: table, rights, request, page.position)
+        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: rights != .clear, bindings: bindings))
+        return QueryResult(.rows(try await rows(of: page, text, remaining: remaining)))
+    }
+
+    private func read(_ request: FeedRequest) async throws -> FeedPage {
+        do {
+            var reader: FeedReader = try FeedReader(
+                request, of: plan.table.definition, replication: plan.table.tableReplication, executor.group.coordination,
+                executor.coordination, checkCancellation: { try context.cancellation?.check() })
+            return try await reader.read()
+        } catch let failure as FeedFailure {
+            throw refusal(failure)
+        } catch { throw executor.coordination.view.told(error) }
+    }
+
+    private func rows(of page: FeedPage, _ text: ChangeText, remaining: Int) async throws -> QueryRows {
+        var output: ByteWriter = ByteWriter()
+        var (count, position, isCaughtUp): (Int, FeedPosition, Bool) = (0, page.position, page.isCaughtUp)
+        for (index, event) in page.events.enumerated() {
+            if try text.write(event, plan.columns, to: &output) { count += 1 }
+            if output.count >= ChangesRun.pageByteLimit, index + 1 < page.events.count {
+                (position, isCaughtUp) = (event.position, false)
+                break
+            }
+            if (index + 1) % ChangesRun.eventsPerTurn == 0 { await Task.yield() }
+        }
+        guard isCaughtUp || count >= remaining || context.pageSize <= 0 else {
+            var state: ByteWriter = ByteWriter()
+            state.write(Int64(remaining - count))
+            state.write(position.bytes)
+            return QueryRows(metadata: plan.metadata, rowCount: count, taking: &output, pagingState: state.array())
+        }
+        ChangeText.writeProgress(position, isCaughtUp: isCaughtUp, plan.columns, to: &output)
+        return QueryRows(metadata: plan.metadata, rowCount: count + 1, taking: &output)
+    }
+
+    private func resume(_ request: inout FeedRequest, from state: [UInt8]) throws(CQLError) {
+        var reader: ByteReader = ByteReader(state.span.bytes)
+        guard let remaining = try? reader.readInt64(), remaining > 0,
+            let position = try? FeedPosition([UInt8](state.dropFirst(8)))
+        else { throw .protocolError(message: "Invalid value for the paging state") }
+        (request.start, request.limit, request.wait) = (.after(position), Int(remaining), .zero)
+    }
+
+    /// Fewer replicas than a quorum could skip changes for good, so the levels that drivers default to are raised.
+    private func level() throws(CQLError) -> Consistency {
+        switch context.consistency {
+        case .all, .eachQuorum, .localQuorum: return context.consistency
+        case .one, .two, .three, .localOne, .quorum: return .quorum
+        default: throw .invalid(message: "Read a change feed at QUORUM, LOCAL_QUORUM, EACH_QUORUM or ALL")
+        }
+    }
+
+    /// Snapshot positions contain keys, and token ranges reveal them.
+    private func checkMaskedKeys(of table: CompiledTable, _ rights: MaskRights, _ request: FeedRequest, _ end: FeedPosition)
+        throws(CQLError)
+    {
+        if rights == .clear { return }
+        if end.tokens != Token.minimum...Token.maximum {
+            try context.check(table.partitionKey.filter { $0.mask != nil }, of: table, rights)
+        }
+        guard table.columns.contains(where: { $0.isPrimaryKey && $0.mask != nil }) else { return }
+        switch request.start {
+        case .snapshot: break
+        case .after(let position) where position.snapshot != nil: break
+        default: return
+        }
+        throw .unauthorized(message: "A snapshot of \(name) needs the UNMASK permission, because its primary key is masked")
+    }
+
+    private func refusal(_ failure: FeedFailure) -> CQLError {
+        let restart: String = "Start again with position = 'snapshot', or accept the gap with 'oldest'"
+        let message: String =
+            switch failure {
+            case .expired: "The position has expired: changes of \(name) after it have been deleted. \(restart)"
+            case .otherFeed:
+                "The position is not from the current change feed of \(name): it belongs to another table, "
+                    + "or the table was recreated or restored, or cdc was turned off. \(restart)"
+            case .otherDatacenter(let datacenter):
+                "The position was read at LOCAL_QUORUM in \(datacenter), and is only valid there at that level. \(restart)"
+            case .widerRange: "The token range must be within the one that the position was read for"
+            case .future: "The position is in the future"
+            }
+        return .invalid(message: message)
+    }
+}
