@@ -21,5 +21,7 @@ extension ByteReader {
 
     package mutating func readSized() throws(DecodingError) -> [UInt8] { try readArray(try readLength()) }
 
-    package mutating func readSizedText() throws(DecodingError) -> String { String(decoding: try readSized(), as: UTF8.self) }
+    package mutating func readSizedText() throws(DecodingError) -> String {
+        String(decoding: try readSized(), as: UTF8.self)
+    }
 }

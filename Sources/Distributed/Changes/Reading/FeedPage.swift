@@ -59,7 +59,8 @@ package struct FeedPage: Sendable {
     /// Adds a row of the table itself.
     mutating func addSnapshot(of row: [UInt8], clustering: [UInt8]?, in partition: FeedEvent.Partition, id: UUID) {
         let key: [UInt8] = partition.key
-        position.snapshot = .after(ReadMark(token: Token(ofKey: key.span.bytes), key: key, clustering: clustering ?? []))
+        position.snapshot = .after(
+            ReadMark(token: Token(ofKey: key.span.bytes), key: key, clustering: clustering ?? []))
         append(.snapshot(partition, clustering: clustering, row: row), id: id, index: 0, time: position.time)
     }
 

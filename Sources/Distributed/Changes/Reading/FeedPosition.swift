@@ -77,7 +77,9 @@ package struct FeedPosition: Hashable, Sendable {
 extension FeedPosition {
     package init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
-        guard try reader.readUInt8() == FeedPosition.version else { throw .invalid(offset: 0, what: "an unknown version") }
+        guard try reader.readUInt8() == FeedPosition.version else {
+            throw .invalid(offset: 0, what: "an unknown version")
+        }
         (log, time) = (try reader.readIdentifier(), try reader.readTime())
         history = ChangeRecord.History(truncation: try reader.readTime(), eventCount: try reader.readUInt32())
         event = try reader.readFlag() ? Event(id: try reader.readIdentifier(), index: try reader.readUInt32()) : nil

@@ -81,7 +81,8 @@ struct FeedQuorum {
         let requests: [(node: NodeID, body: [UInt8])] = try targets(parts, silent).map { target, tokens in
             let share: Int = whole > 0 ? Int(Double(limit) * min(1, tokens.share / whole)) : limit
             let request: ReadRequest = ReadRequest(
-                log: position.log, placementEpoch: shard.view.placementEpoch, start: position.nextTime, through: through,
+                log: position.log, placementEpoch: shard.view.placementEpoch, start: position.nextTime,
+                through: through,
                 limit: min(limit, max(FeedQuorum.smallestShare, share)), tokens: tokens)
             return (target, request.bytes)
         }
@@ -109,7 +110,8 @@ struct FeedQuorum {
     }
 
     /// All replicas that respond are read, so that readers also get writes that have reached only one of them.
-    private func targets(_ parts: [Part], _ silent: Set<NodeID>) throws(CoordinationFailure) -> [(NodeID, TokenRanges)] {
+    private func targets(_ parts: [Part], _ silent: Set<NodeID>) throws(CoordinationFailure) -> [(NodeID, TokenRanges)]
+    {
         var runs: [NodeID: [ClosedRange<Token>]] = [:]
         for (tokens, plan) in parts {
             let alive: UInt64 = plan.positions { !silent.contains($0) } & plan.writeRule(level).members
@@ -137,7 +139,8 @@ struct FeedQuorum {
         var reasons: [NodeID: ReplicaFailure] = failures.filter { plan.set.contains($0.key) }
         for target in plan.nodes(at: ~complete | expired) where answers[target] != nil { reasons[target] = .unknown }
         throw reasons.isEmpty
-            ? CoordinationFailure.readTimedOut(level, received: missing.alive, required: missing.required, hasData: false)
+            ? CoordinationFailure.readTimedOut(
+                level, received: missing.alive, required: missing.required, hasData: false)
             : .readFailed(level, received: missing.alive, required: missing.required, hasData: false, failures: reasons)
     }
 }

@@ -36,14 +36,17 @@ extension FeedReader {
         return page
     }
 
-    private func read(_ part: FeedQuorum.Part, after mark: ReadMark?, from nodes: Set<NodeID>) async throws -> MergedPage {
+    private func read(_ part: FeedQuorum.Part, after mark: ReadMark?, from nodes: Set<NodeID>) async throws
+        -> MergedPage
+    {
         let whole: ReadCommand = ReadCommand(
             partitions: .range(start: .before(part.tokens.lowerBound), end: .after(part.tokens.upperBound)))
         let seconds: Int64 = time.wallSeconds
         let wanted: PageRequest = PageRequest(
             table: base.id, command: mark.map(whole.after) ?? whole, nowSeconds: seconds,
             graceStart: seconds - Int64(base.options.gcGraceSeconds), rowLimit: request.limit)
-        let policy: ReadPolicy = ReadPolicy(speculation: SpeculativeRetry(base.options.speculativeRetry), repairs: false)
+        let policy: ReadPolicy = ReadPolicy(
+            speculation: SpeculativeRetry(base.options.speculativeRetry), repairs: false)
         return try await quorum.shard.reads.page(
             wanted, part.plan, request.level, policy,
             timeoutMilliseconds: UInt32(max(1, request.timeout / .milliseconds(1))),

@@ -136,7 +136,9 @@ package struct FeedReader {
         // The newest change is only known for certain if a quorum of each range has answered.
         if !silent.isEmpty { try quorum.requireQuorums(of: request.tokens ?? startTokens, without: silent) }
         let statuses: [FeedStatus] = try answers.values.map { try FeedStatus($0) }
-        guard let first = statuses.first else { throw CoordinationFailure.unavailable(request.level, required: 1, alive: 0) }
+        guard let first = statuses.first else {
+            throw CoordinationFailure.unavailable(request.level, required: 1, alive: 0)
+        }
         let status: FeedStatus = statuses.reduce(first) { $0.merged(with: $1) }
         latestTime = max(latestTime, status.now)
         return status

@@ -3,6 +3,7 @@ import Coordination
 import DataModel
 import Environment
 import Primitives
+import Storage
 
 /// Stores a late change on a quorum, under a time that none of its replicas has closed. Used on the shard's loop.
 struct ChangePublisher {

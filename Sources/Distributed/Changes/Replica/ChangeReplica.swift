@@ -75,9 +75,12 @@ struct ChangeReplica: Sendable {
         return answer
     }
 
-    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws -> ReadAnswer {
+    private static func read(_ request: ReadRequest, limit: Int, on shard: ShardCoordination) async throws -> ReadAnswer
+    {
         let store: ShardStore = shard.replica.store
-        guard let log = store.table(request.log), log.capturesChanges else { throw ReplicaError.unknownTable(request.log) }
+        guard let log = store.table(request.log), log.capturesChanges else {
+            throw ReplicaError.unknownTable(request.log)
+        }
         guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }
         var answer: ReadAnswer = ReadAnswer(through: request.through, incomplete: log.incompleteRanges)
         guard request.start <= request.through else { return answer }

@@ -139,7 +139,9 @@ package final class ChangeCapture: @unchecked Sendable {
     private func applyOnce(_ change: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
         -> LogPosition
     {
-        if table.readsBeforeWriting, let views = replica.views { return try await views.apply(change, to: table, ticket) }
+        if table.readsBeforeWriting, let views = replica.views {
+            return try await views.apply(change, to: table, ticket)
+        }
         return try await replica.applyWithPatience(change, to: table, ticket) { () throws(ReplicaError) -> [Write] in
             if table.readsBeforeWriting { throw .needsRead }
             return []

@@ -80,6 +80,14 @@ struct ChangeRowEncoder: ~Copyable {
             output.removeAll(keepingAtMost: ChangeRowEncoder.keptByteCount)
             scratch.removeAll(keepingAtMost: ChangeRowEncoder.keptByteCount)
         }
+        ChangeRowEncoder.write(change, layout, stamp, history, in: log, to: &output, &scratch)
+        return output.array()
+    }
+
+    private static func write(
+        _ change: RawSpan, _ layout: ChangeLayout, _ stamp: ChangeStamp, _ history: ChangeRecord.History, in log: UUID,
+        to output: inout ByteWriter, _ scratch: inout ByteWriter
+    ) {
         var mutation: MutationWriter = MutationWriter(
             table: log, token: Token(ofMutation: change) ?? .minimum, key: change.extracting(layout.key), to: &output)
         mutation.beginRows(&output)
@@ -98,6 +106,5 @@ struct ChangeRowEncoder: ~Copyable {
         mutation.endBody(start, &output)
         mutation.beginRanges(&output)
         mutation.finish(&output)
-        return output.array()
     }
 }

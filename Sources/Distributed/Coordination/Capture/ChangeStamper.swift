@@ -1,6 +1,6 @@
 import Cluster
 import Environment
-package import Primitives
+import Primitives
 package import Storage
 
 /// Gives changes their IDs and times before they go to their replicas.

@@ -170,7 +170,9 @@ package final class CounterCoordinator: @unchecked Sendable {
     /// Reads, adds and applies, while nobody else counts in the partition.
     private func count(
         _ deltas: CounterDeltas, _ table: TableStore, _ deadline: UInt64, _ outcome: CounterOutcome
-    ) async throws(CoordinationFailure) -> (mutation: [UInt8], position: LogPosition, ticket: WriteTicket, change: PendingChange?) {
+    ) async throws(CoordinationFailure) -> (
+        mutation: [UInt8], position: LogPosition, ticket: WriteTicket, change: PendingChange?
+    ) {
         let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
         guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.late }
         defer { locks.leave(deltas.token) }

@@ -89,7 +89,8 @@ package final class ReadCoordinator: @unchecked Sendable {
     ) async throws -> MergedPage {
         do {
             return try await attempt(
-                request, plan, level, policy, timeoutMilliseconds: timeoutMilliseconds, excluded: excluded, trace: trace)
+                request, plan, level, policy, timeoutMilliseconds: timeoutMilliseconds, excluded: excluded, trace: trace
+            )
         } catch let stale as StalePlan {
             guard await hasMoved(since: plan.placement, within: timeoutMilliseconds / 2) else { throw stale.failure }
             guard case .one(let token, _) = request.command.partitions else { throw PlacementMoved() }

@@ -1,5 +1,5 @@
-import Coordination
 import Cluster
+import Coordination
 import Primitives
 
 /// A request with the verb `viewStatus` (docs/formats/views.md).

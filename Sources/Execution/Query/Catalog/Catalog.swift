@@ -35,9 +35,11 @@ package final class Catalog: Sendable {
             tables[name] = definitions.mapValues { definition in
                 let views: TableViews = allViews[definition.name] ?? TableViews()
                 let hasImages: Bool =
-                    keyspace.changeLog(of: definition) != nil && definition.options.changes.hasImages && !definition.isCounter
+                    keyspace.changeLog(of: definition) != nil && definition.options.changes.hasImages
+                    && !definition.isCounter
                 if let same = known[definition.name], same.definition == definition, same.replicas == replicas,
-                    same.replication == keyspace.replication, functions.hasMaskFunctions(of: same), same.views == views, same.hasChangeImages == hasImages
+                    same.replication == keyspace.replication, functions.hasMaskFunctions(of: same), same.views == views,
+                    same.hasChangeImages == hasImages
                 {
                     return same
                 }
@@ -65,7 +67,9 @@ package final class Catalog: Sendable {
         guard let inside = tables[keyspace] else {
             throw .invalid(message: "keyspace \(keyspace) does not exist")
         }
-        guard let table = inside[name], !table.definition.isChangeLog else { throw .invalid(message: "table \(name) does not exist") }
+        guard let table = inside[name], !table.definition.isChangeLog else {
+            throw .invalid(message: "table \(name) does not exist")
+        }
         return table
     }
 

@@ -1,5 +1,5 @@
-import Coordination
 package import CQL
+import Coordination
 package import DataModel
 
 /// What DESCRIBE CLUSTER says besides the schema.

@@ -1,5 +1,5 @@
-import Coordination
 import CQL
+import Coordination
 import DataModel
 import Primitives
 

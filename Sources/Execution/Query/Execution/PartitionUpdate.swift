@@ -1,5 +1,5 @@
-import Coordination
 package import CQL
+import Coordination
 package import DataModel
 package import Primitives
 

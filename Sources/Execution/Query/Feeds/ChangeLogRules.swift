@@ -11,7 +11,9 @@ struct ChangeLogRules {
     let applier: SchemaChangeApplier
 
     func updatingLogs(after outcome: Outcome, of statement: Statement) throws(CQLError) -> Outcome {
-        guard var keyspace = outcome.keyspace, let before = applier.schema.keyspace(keyspace.name) else { return outcome }
+        guard var keyspace = outcome.keyspace, let before = applier.schema.keyspace(keyspace.name) else {
+            return outcome
+        }
         let (difference, context): (TableDifference, SchemaContext) = (
             TableDifference(from: before, to: keyspace), applier.context
         )
@@ -24,7 +26,8 @@ struct ChangeLogRules {
         for (old, new) in difference.altered {
             guard let log = before.changeLog(of: old), var feed = log.changeFeed else { continue }
             feed.addEvent(
-                statement.description, at: context.nowMicroseconds, retentionSeconds: new.options.changes.retentionSeconds)
+                statement.cqlText, at: context.nowMicroseconds,
+                retentionSeconds: new.options.changes.retentionSeconds)
             keyspace.tables[log.name] = new.options.cdc ? feed.log(of: new, id: log.id) : nil
         }
         if case .table(let name) = outcome.event.target, let table = keyspace.tables[name], table.options.cdc,

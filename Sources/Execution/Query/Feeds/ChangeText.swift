@@ -34,8 +34,11 @@ struct ChangeText {
     static func writeProgress(
         _ position: FeedPosition, isCaughtUp: Bool, _ columns: [ChangeColumn], to output: inout ByteWriter
     ) {
-        let fields: Fields = Fields(operation: "progress", details: ChangeValues.object([("caught_up", "\(isCaughtUp)")]))
-        write(fields, id: nil, time: position.snapshot == nil ? position.completeTime : nil, position, columns, to: &output)
+        let fields: Fields = Fields(
+            operation: "progress", details: ChangeValues.object([("caught_up", "\(isCaughtUp)")]))
+        write(
+            fields, id: nil, time: position.snapshot == nil ? position.completeTime : nil, position, columns,
+            to: &output)
     }
 
     private static func write(
@@ -70,7 +73,8 @@ struct ChangeText {
         case .write(let partition, let clustering, let row):
             let changed: ChangedRow = try ChangedRow(row, isStatic: clustering == nil, liveAt: nil, values)
             let source: [UInt8] = values.table.isCounter ? try merged(partition, clustering) : row
-            let decoded: CurrentPosition = try values.decoded(source, key: partition.key, clustering: clustering, now: 0)
+            let decoded: CurrentPosition = try values.decoded(
+                source, key: partition.key, clustering: clustering, now: 0)
             var fields: Fields = Fields(operation: changed.marker == nil ? "update" : "insert")
             fields.key = try values.object(values.keyColumns(hasRow: clustering != nil), in: decoded)
             if columns.contains(.data) { fields.data = try values.object(changed.replacedColumns, in: decoded) }
@@ -90,11 +94,14 @@ struct ChangeText {
         case .snapshot(let partition, let clustering, let row): return try snapshot(row, partition, clustering, columns)
         case .truncation: return Fields(operation: "truncate")
         case .schema(let statement):
-            return Fields(operation: "schema", details: ChangeValues.object([("statement", JSONValue.quoted(statement))]))
+            return Fields(
+                operation: "schema", details: ChangeValues.object([("statement", JSONValue.quoted(statement))]))
         }
     }
 
-    private func snapshot(_ row: [UInt8], _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ columns: [ChangeColumn])
+    private func snapshot(
+        _ row: [UInt8], _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ columns: [ChangeColumn]
+    )
         throws -> Fields?
     {
         let now: Int64 = values.bindings.nowSeconds
@@ -117,7 +124,9 @@ struct ChangeText {
             details: ChangeValues.object([("timestamp", "\(deletion.timestamp)")] + bounds))
     }
 
-    private func addingImages(to fields: Fields, _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, at time: Int64)
+    private func addingImages(
+        to fields: Fields, _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, at time: Int64
+    )
         throws -> Fields
     {
         guard let before = partition.before else { return fields }
@@ -125,7 +134,8 @@ struct ChangeText {
             let decoded: CurrentPosition = try values.decoded(
                 row, key: partition.key, clustering: clustering, now: time / 1_000_000)
             guard clustering == nil ? decoded.statics.isLive : decoded.regulars.isLive else { return "null" }
-            return try values.object(values.keyColumns(hasRow: clustering != nil) + valueColumns(clustering), in: decoded)
+            return try values.object(
+                values.keyColumns(hasRow: clustering != nil) + valueColumns(clustering), in: decoded)
         }
         var fields: Fields = fields
         (fields.before, fields.after) = (try image(before.row(clustering)), try image(merged(partition, clustering)))
@@ -134,7 +144,9 @@ struct ChangeText {
 
     /// The row once the whole change is applied.
     private func merged(_ partition: FeedEvent.Partition, _ clustering: [UInt8]?) throws -> [UInt8] {
-        let (before, written): (StoredPartition, StoredPartition) = (partition.before ?? StoredPartition(), partition.written)
+        let (before, written): (StoredPartition, StoredPartition) = (
+            partition.before ?? StoredPartition(), partition.written
+        )
         let row: [UInt8] = try StoredPartition.merged(before.row(clustering), written.row(clustering))
         let shadow: Deletion = before.shadow(of: clustering).merged(with: written.shadow(of: clustering))
         var writer: ByteWriter = ByteWriter(capacity: row.count)

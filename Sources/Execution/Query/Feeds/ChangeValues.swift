@@ -36,7 +36,8 @@ struct ChangeValues {
     func decoded(_ row: [UInt8], key: [UInt8], clustering: [UInt8]?, now: Int64) throws -> CurrentPosition {
         let position: CurrentPosition = CurrentPosition(table)
         try position.keep(
-            key: key, staticRow: clustering == nil ? row : [], clustering: clustering, row: clustering == nil ? [] : row,
+            key: key, staticRow: clustering == nil ? row : [], clustering: clustering,
+            row: clustering == nil ? [] : row,
             now: now)
         return position
     }
@@ -46,7 +47,9 @@ struct ChangeValues {
         return ChangeValues.object(try shown.map { ($0.name, try json(row.array($0), of: $0)) })
     }
 
-    func keyColumns(hasRow: Bool) -> [CompiledColumn] { hasRow ? table.partitionKey + table.clustering : table.partitionKey }
+    func keyColumns(hasRow: Bool) -> [CompiledColumn] {
+        hasRow ? table.partitionKey + table.clustering : table.partitionKey
+    }
 
     /// One end of a range of rows, in clustering order; `null` if it is open.
     func bound(_ bytes: [UInt8], isStart: Bool) throws -> String {
@@ -61,6 +64,8 @@ struct ChangeValues {
         }
         if members.isEmpty { return "null" }
         // Any further byte puts the bound after the rows with this prefix.
-        return ChangeValues.object([("key", ChangeValues.object(members)), ("inclusive", "\(reader.isAtEnd == isStart)")])
+        return ChangeValues.object([
+            ("key", ChangeValues.object(members)), ("inclusive", "\(reader.isAtEnd == isStart)"),
+        ])
     }
 }

@@ -93,7 +93,9 @@ struct ChangedRow {
         return value.array()
     }
 
-    private func path(_ cell: Cell) -> [UInt8] { [UInt8](bytes[cell.pathOffset..<cell.pathOffset + cell.pathByteCount]) }
+    private func path(_ cell: Cell) -> [UInt8] {
+        [UInt8](bytes[cell.pathOffset..<cell.pathOffset + cell.pathByteCount])
+    }
 
     private func value(_ cell: Cell) -> [UInt8] {
         cell.isTombstone ? [] : [UInt8](bytes[cell.valueOffset..<cell.valueOffset + cell.valueByteCount])

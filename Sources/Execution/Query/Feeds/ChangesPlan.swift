@@ -80,7 +80,9 @@ package final class ChangesPlan: Sendable {
                 last = min(last, comparison == .less ? value - 1 : value)
             }
         }
-        guard first <= last else { throw .invalid(message: "The token range is empty. Split a range that wraps around") }
+        guard first <= last else {
+            throw .invalid(message: "The token range is empty. Split a range that wraps around")
+        }
         return Token(Int64(first))...Token(Int64(last))
     }
 
@@ -96,9 +98,13 @@ package final class ChangesPlan: Sendable {
         case "snapshot": return .snapshot
         default: break
         }
-        if let bytes = Hexadecimal.bytes(of: text.utf8), let position = try? FeedPosition(bytes) { return .after(position) }
+        if let bytes = Hexadecimal.bytes(of: text.utf8), let position = try? FeedPosition(bytes) {
+            return .after(position)
+        }
         // A truncated position can consist of digits, which must not be taken for milliseconds.
-        if text.contains("-"), let milliseconds = try? TimestampText.milliseconds(text), milliseconds.magnitude < 1 << 50 {
+        if text.contains("-"), let milliseconds = try? TimestampText.milliseconds(text),
+            milliseconds.magnitude < 1 << 50
+        {
             return .time(milliseconds * 1_000)
         }
         throw .invalid(

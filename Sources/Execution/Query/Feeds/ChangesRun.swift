@@ -23,7 +23,8 @@ struct ChangesRun {
 
     func run(_ bindings: Bindings) async throws -> QueryResult {
         guard executor.replica.changes?.log(of: plan.table.definition.id) != nil else {
-            throw CQLError.invalid(message: "\(name) has no change feed. Start one with ALTER TABLE \(name) WITH cdc = true")
+            throw CQLError.invalid(
+                message: "\(name) has no change feed. Start one with ALTER TABLE \(name) WITH cdc = true")
         }
         var request: FeedRequest = try plan.request(bindings)
         if let state = context.pagingState { try resume(&request, from: state) }
@@ -45,7 +46,8 @@ struct ChangesRun {
     private func read(_ request: FeedRequest) async throws -> FeedPage {
         do {
             var reader: FeedReader = try FeedReader(
-                request, of: plan.table.definition, replication: plan.table.tableReplication, executor.group.coordination,
+                request, of: plan.table.definition, replication: plan.table.tableReplication,
+                executor.group.coordination,
                 executor.coordination, checkCancellation: { try context.cancellation?.check() })
             return try await reader.read()
         } catch let failure as FeedFailure {
@@ -92,7 +94,9 @@ struct ChangesRun {
     }
 
     /// Snapshot positions contain keys, and token ranges reveal them.
-    private func checkMaskedKeys(of table: CompiledTable, _ rights: MaskRights, _ request: FeedRequest, _ end: FeedPosition)
+    private func checkMaskedKeys(
+        of table: CompiledTable, _ rights: MaskRights, _ request: FeedRequest, _ end: FeedPosition
+    )
         throws(CQLError)
     {
         if rights == .clear { return }
@@ -105,7 +109,8 @@ struct ChangesRun {
         case .after(let position) where position.snapshot != nil: break
         default: return
         }
-        throw .unauthorized(message: "A snapshot of \(name) needs the UNMASK permission, because its primary key is masked")
+        throw .unauthorized(
+            message: "A snapshot of \(name) needs the UNMASK permission, because its primary key is masked")
     }
 
     private func refusal(_ failure: FeedFailure) -> CQLError {

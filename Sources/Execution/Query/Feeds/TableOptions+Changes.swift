@@ -19,12 +19,15 @@ extension TableOptions {
             case ("ttl", _):
                 guard let seconds = UInt32(value), seconds > 0, seconds <= TableOptions.maximumTimeToLive else {
                     throw .configError(
-                        message: "The cdc option ttl must be from 1 to \(TableOptions.maximumTimeToLive) seconds (got \(value))")
+                        message:
+                            "The cdc option ttl must be from 1 to \(TableOptions.maximumTimeToLive) seconds (got \(value))"
+                    )
                 }
                 options.retentionSeconds = seconds
             default:
                 throw .configError(
-                    message: "Invalid cdc option '\(name)': '\(value)'. The options are enabled, preimage and postimage "
+                    message:
+                        "Invalid cdc option '\(name)': '\(value)'. The options are enabled, preimage and postimage "
                         + "(true or false), and ttl (seconds)")
             }
         }

@@ -112,7 +112,9 @@ package struct StatementPreparer {
         return plan
     }
 
-    private func changes(_ statement: SelectStatement, _ markers: inout MarkerSpecifications) throws(CQLError) -> ChangesPlan {
+    private func changes(_ statement: SelectStatement, _ markers: inout MarkerSpecifications) throws(CQLError)
+        -> ChangesPlan
+    {
         let table: CompiledTable = try self.table(statement.table)
         var binder: TermBinder = TermBinder(markers: markers, table: table, keyspace: try keyspace(table))
         let plan: ChangesPlan = try ChangesPlan(statement, table, &binder)

@@ -1,5 +1,5 @@
-import Coordination
 import CQL
+import Coordination
 import DataModel
 
 /// What materialized views mean for statements about tables.

@@ -66,12 +66,16 @@ extension CQLType {
             while let keyBytes = try reader.next(), let valueBytes = try reader.next() {
                 let name: String = key.json(of: keyBytes, isLossless: isLossless)
                 let isString: Bool = name.utf8.first == UInt8(ascii: "\"")
-                texts.append("\(isString ? name : JSONValue.quoted(name)): \(value.json(of: valueBytes, isLossless: isLossless))")
+                texts.append(
+                    "\(isString ? name : JSONValue.quoted(name)): \(value.json(of: valueBytes, isLossless: isLossless))"
+                )
             }
             return "{\(texts.joined(separator: ", "))}"
         case .tuple(let fields):
             var reader = TupleReader(bytes)
-            for field in fields where !reader.isAtEnd { texts.append(field.json(of: try reader.next(), isLossless: isLossless)) }
+            for field in fields where !reader.isAtEnd {
+                texts.append(field.json(of: try reader.next(), isLossless: isLossless))
+            }
             return "[\(texts.joined(separator: ", "))]"
         case .userDefined(let type, _):
             var reader = TupleReader(bytes)

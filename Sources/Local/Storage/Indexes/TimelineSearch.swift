@@ -1,4 +1,4 @@
-package import DataModel
+import DataModel
 import Environment
 import Primitives
 
@@ -101,7 +101,8 @@ extension TableStore {
     }
 
     /// Finds about `limit` rows of a timeline, oldest first. The caller leaves out incomplete ranges.
-    package func timeline(_ times: ClosedRange<Int64>, in tokens: TokenRanges, limit: Int) async throws -> TimelinePage {
+    package func timeline(_ times: ClosedRange<Int64>, in tokens: TokenRanges, limit: Int) async throws -> TimelinePage
+    {
         while true {
             guard let index = indexes.first else { throw StorageError.closed }
             let wanted: [LiveSSTable] = sstables.filter {
@@ -145,6 +146,7 @@ extension TableStore {
         guard let newest = expired.first?.maximumTimestamp, compactionBarrierCount == 0 else { return }
         try await record(newest)
         if shard.isClosed || isDropped { return }
-        try await change(nil) { () throws(StorageError) in try await shard.maintenance.compactor.drop(expired, of: self) }
+        try await change(nil) { () throws(StorageError) in try await shard.maintenance.compactor.drop(expired, of: self)
+        }
     }
 }

@@ -1,6 +1,6 @@
-import Changes
 import AntiEntropy
 import Backup
+import Changes
 import Cluster
 import Coordination
 import DataModel

@@ -1,5 +1,5 @@
-import Changes
 import AntiEntropy
+import Changes
 import Cluster
 import Coordination
 import DataModel

@@ -1,7 +1,7 @@
-import Changes
 import AntiEntropy
 import Backup
 import CQL
+import Changes
 import Cluster
 import Coordination
 import DataModel
@@ -92,7 +92,8 @@ struct NodeStart {
         await place.follower.attach(
             MetadataFollower.Parts(
                 coordination: data.coordination, gossip: data.gossip, hints: data.hints, delivery: data.delivery,
-                schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds, views: views, changes: data.changes,
+                schema: live, storage: engine, watch: watch, ring: ring, seeds: place.seeds, views: views,
+                changes: data.changes,
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
         // Before gossip, so that nobody sees this node up without hearing that it is incomplete.

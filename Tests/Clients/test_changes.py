@@ -1,0 +1,186 @@
+"""Change feeds through the Python driver."""
+
+import json
+import pathlib
+import re
+import time
+
+import pytest
+from cassandra import InvalidRequest
+from cassandra.protocol import ConfigurationException
+from cassandra.query import SimpleStatement
+
+CDC = "WITH cdc = true"
+IMAGES = "WITH cdc = {'preimage': true}"
+
+
+def read(session, table, position="oldest", more="", page=5000):
+    """The changes after a position, and the next position."""
+    text = f"SELECT * FROM changes({table}) WHERE position = '{position}' {more}"
+    *changes, progress = session.execute(SimpleStatement(text, fetch_size=page))
+    assert progress.operation == "progress"
+    return changes, progress.position
+
+
+def run(session, table, *statements):
+    for statement in statements:
+        session.execute(statement.replace("@", table))
+
+
+def ids(changes):
+    return [change.id for change in changes]
+
+
+def decoded(changes, column):
+    return [json.loads(getattr(change, column) or "null") for change in changes]
+
+
+def test_every_kind_of_write_arrives_in_order_whatever_its_timestamp(session, new_table):
+    table = new_table("k int, c int, s int static, v double, PRIMARY KEY (k, c)", CDC)
+    run(
+        session,
+        table,
+        "INSERT INTO @ (k, c, v) VALUES (1, 2, NaN) USING TIMESTAMP 90",
+        "UPDATE @ USING TIMESTAMP 80 SET s = 4 WHERE k = 1",
+        "DELETE v FROM @ USING TIMESTAMP 70 WHERE k = 1 AND c = 2",
+        "DELETE FROM @ USING TIMESTAMP 60 WHERE k = 1 AND c = 2",
+        "DELETE FROM @ USING TIMESTAMP 50 WHERE k = 1 AND c > 2 AND c <= 5",
+        "DELETE FROM @ USING TIMESTAMP 40 WHERE k = 1",
+        "TRUNCATE @",
+        "ALTER TABLE @ ADD w int",
+        "INSERT INTO @ (k, c, w) VALUES (2, 1, 1) IF NOT EXISTS",
+        "INSERT INTO @ (k, c, w) VALUES (2, 1, 2) IF NOT EXISTS",
+    )
+    changes, position = read(session, table)
+    assert [(change.operation, change.key, change.data) for change in changes] == [
+        ("insert", '{"k": 1, "c": 2}', '{"v": "NaN"}'),
+        ("update", '{"k": 1}', '{"s": 4}'),
+        ("update", '{"k": 1, "c": 2}', '{"v": null}'),
+        ("delete", '{"k": 1, "c": 2}', None),
+        ("range_delete", '{"k": 1}', None),
+        ("partition_delete", '{"k": 1}', None),
+        ("truncate", None, None),
+        ("schema", None, None),
+        ("insert", '{"k": 2, "c": 1}', '{"w": 1}'),
+    ]
+    assert json.loads(changes[4].details) == {
+        "timestamp": 50,
+        "start": {"key": {"c": 2}, "inclusive": False},
+        "end": {"key": {"c": 5}, "inclusive": True},
+    }
+    assert read(session, table, position)[0] == []
+    assert ids(read(session, table, page=1)[0]) == ids(changes)
+    for index, change in enumerate(changes):
+        assert ids(read(session, table, change.position, "LIMIT 2")[0]) == ids(changes[index + 1 : index + 3])
+
+
+def test_collection_operations_name_their_elements(session, new_table):
+    table = new_table("k int PRIMARY KEY, m map<decimal, text>, s set<int>", CDC)
+    run(
+        session,
+        table,
+        "UPDATE @ USING TIMESTAMP 5 SET m[1.50] = 'a', s = s - {3} WHERE k = 1",
+        "UPDATE @ USING TIMESTAMP 7 SET s = {4} WHERE k = 1",
+    )
+    changes, _ = read(session, table)
+    assert decoded(changes, "data") == [{}, {"s": [4]}]
+    assert [details["cells"] for details in decoded(changes, "details")] == [
+        [
+            {"column": "m", "element": 1.5, "value": "a", "timestamp": 5},
+            {"column": "s", "element": 3, "deleted": True, "timestamp": 5},
+        ],
+        [{"column": "s", "deleted": True, "timestamp": 6}, {"column": "s", "element": 4, "timestamp": 7}],
+    ]
+    assert "1.50" in changes[0].details
+
+
+def test_a_counter_shows_its_new_value(session, new_table):
+    table = new_table("k int PRIMARY KEY, n counter", CDC)
+    run(session, table, "UPDATE @ SET n = n + 5 WHERE k = 1", "UPDATE @ SET n = n - 2 WHERE k = 1")
+    assert decoded(read(session, table)[0], "data") == [{"n": 5}, {"n": 3}]
+
+
+def test_images_follow_the_row(session, new_table):
+    table = new_table("k int, c int, l list<int>, PRIMARY KEY (k, c)", IMAGES)
+    run(
+        session,
+        table,
+        "INSERT INTO @ (k, c, l) VALUES (1, 1, [1])",
+        "UPDATE @ SET l = l + [2] WHERE k = 1 AND c = 1 IF EXISTS",
+        "DELETE FROM @ WHERE k = 1",
+        "INSERT INTO @ (k, c, l) VALUES (1, 1, [3]) USING TIMESTAMP 1",
+    )
+    changes, _ = read(session, table)
+    first, second = {"k": 1, "c": 1, "l": [1]}, {"k": 1, "c": 1, "l": [1, 2]}
+    assert decoded(changes, "before") == [None, first, None, None]
+    assert decoded(changes, "after") == [first, second, None, None]
+
+
+@pytest.mark.parametrize("page", [1, 4, 5000])
+def test_a_snapshot_goes_on_with_the_changes(session, new_table, page):
+    table = new_table("k int, c int, s int static, PRIMARY KEY (k, c)")
+    run(session, table, *(f"INSERT INTO @ (k, c, s) VALUES ({k}, {c}, 1)" for k in range(3) for c in range(3)))
+    run(session, table, "DELETE FROM @ WHERE k = 1 AND c = 1", f"ALTER TABLE @ {CDC}")
+    first, position = read(session, table, "snapshot", "LIMIT 2", page)
+    run(session, table, "UPDATE @ SET s = 2 WHERE k = 1")
+    changes = first + read(session, table, position, page=page)[0]
+    assert [change.operation for change in changes] == ["snapshot"] * 11 + ["update"]
+    assert len({change.key for change in changes}) == 11
+
+
+def test_readers_split_the_work_by_token(session, new_table):
+    table = new_table("k int PRIMARY KEY", CDC)
+    run(session, table, "BEGIN BATCH " + " ".join(f"INSERT INTO @ (k) VALUES ({k});" for k in range(9)) + " APPLY BATCH")
+    for bound in ("<= 0", "> 0"):
+        changes, position = read(session, table, more=f"AND token(k) {bound}")
+        rows = session.execute(f"SELECT k FROM {table} WHERE token(k) {bound}")
+        assert sorted(key["k"] for key in decoded(changes, "key")) == sorted(row.k for row in rows)
+    with pytest.raises(InvalidRequest, match="must be within"):
+        read(session, table, position, "AND token(k) > -5")
+
+
+def test_a_late_reader_gets_an_error(session, new_table):
+    table = new_table("k int PRIMARY KEY", "WITH cdc = {'ttl': 1}")
+    _, position = read(session, table, "now")
+    run(session, table, "INSERT INTO @ (k) VALUES (1)")
+    with pytest.raises(InvalidRequest, match="has expired"):
+        for _ in range(600):
+            assert len(read(session, table, position)[0]) == 1
+            time.sleep(0.1)
+    assert read(session, table)[0] == []
+
+
+def test_positions_and_options_are_checked(session, new_table):
+    table = new_table("k int PRIMARY KEY", CDC)
+    _, position = read(session, table)
+    for wrong, message in ((position[:-2], "Invalid position"), ("2999-01-01", "future")):
+        with pytest.raises(InvalidRequest, match=message):
+            read(session, table, wrong)
+    for option in ("'ttl': 0", "'delta': 'keys'"):
+        with pytest.raises(ConfigurationException, match="cdc option"):
+            run(session, table, f"ALTER TABLE @ WITH cdc = {{{option}}}")
+    for enabled, message in (("false", "has no change feed"), ("true", "not from the current change feed")):
+        run(session, table, f"ALTER TABLE @ WITH cdc = {enabled}")
+        with pytest.raises(InvalidRequest, match=message):
+            read(session, table, position)
+
+
+def test_the_change_log_is_hidden(session, new_table):
+    table = new_table("k int PRIMARY KEY", CDC)
+    for statement in ("DESCRIBE SCHEMA", "SELECT * FROM system_schema.columns", "SELECT * FROM system_schema.indexes"):
+        assert "$changes" not in str(session.execute(statement).all())
+    for statement in ("SELECT * FROM", "TRUNCATE", "DROP TABLE", "DROP INDEX", "DESCRIBE TABLE"):
+        with pytest.raises(InvalidRequest):
+            session.execute(f'{statement} "{table}$changes"')
+
+
+def test_the_reader_of_the_manual_follows_a_table(session, new_table):
+    manual = (pathlib.Path(__file__).parents[2] / "docs/changes.md").read_text()
+    names = {}
+    exec(re.search(r"```python\n(.*?)```", manual, re.DOTALL)[1], names)
+    table = new_table("k int PRIMARY KEY", CDC)
+    run(session, table, "INSERT INTO @ (k) VALUES (1)")
+    changes = (change for change in names["follow"](session, table) if change.operation != "progress")
+    assert next(changes).operation == "snapshot"
+    session.execute_async(f"INSERT INTO {table} (k) VALUES (2)")
+    assert next(changes).key == '{"k": 2}'
