@@ -57,7 +57,7 @@ package struct SchemaText {
         }
         for case .createType(let create) in statements where isCassandra3 { declaredTypes[create.type] = create }
         for statement in statements { try apply(statement, keyspace ?? SchemaText.unnamed) }
-        tables = schema.sortedKeyspaces.flatMap(\.sortedTables)
+        tables = schema.sortedKeyspaces.flatMap(\.visibleTables)
         for comment in SnapshotStatement.commentedTables(in: text) {
             // Cassandra calls these statements approximate. If they are invalid, the SSTables define the table.
             try? addCommentedTable(comment, indexesFrom: statements)

@@ -43,7 +43,7 @@ package struct TableImport: Sendable {
         package var failure: String?
         /// Names the options and indexes without which the table was created.
         package var warning: String?
-        /// Whether it is a materialized view, as the warning then says.
+        /// Whether it is a materialized view or a change log, as the warning then says.
         package var isSkipped: Bool = false
     }
 
@@ -94,6 +94,10 @@ package struct TableImport: Sendable {
         var outcomes: [Outcome] = []
         var begun: [String: UUID] = [:]
         for folder in folders {
+            if Snapshot.isChangeLog(folder: folder.path) {
+                outcomes.append(TableImport.skippedLog(in: folder))
+                continue
+            }
             var tables: [FolderTable] = []
             do { tables = try await open(folder) } catch {
                 outcomes.append(Outcome(folder: folder.path, failure: "\(error)"))
@@ -101,7 +105,9 @@ package struct TableImport: Sendable {
             for table in tables {
                 var outcome = Outcome(folder: folder.path)
                 do {
-                    if wanted == nil, try table.isView || own(table)?.isView == true {
+                    if table.definition.isChangeLog {
+                        outcome = TableImport.skippedLog(in: folder)
+                    } else if wanted == nil, try table.isView || own(table)?.isView == true {
                         outcome.isSkipped = true
                         outcome.warning =
                             "\(folder.path) was skipped: a materialized view gets its rows from its base "
@@ -120,6 +126,10 @@ package struct TableImport: Sendable {
             }
         }
         return outcomes
+    }
+
+    private static func skippedLog(in folder: FileFolder) -> Outcome {
+        Outcome(folder: folder.path, warning: "The change log in \(folder.path) was skipped.", isSkipped: true)
     }
 
     private func open(_ folder: FileFolder) async throws -> [FolderTable] {

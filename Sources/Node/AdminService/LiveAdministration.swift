@@ -92,7 +92,8 @@ final class LiveAdministration: NodeAdministration {
     func started(_ parts: Node.Parts, _ logs: NodeLog) async throws {
         self.logs.take(logs)
         parts.engine.describeTables { [weak log = parts.metadata] in
-            ViewStatementText.snapshot(of: $0, in: log?.current?.schema)
+            if $0.isChangeLog { return "-- These SSTables belong to a change log, and cannot be imported." }
+            return ViewStatementText.snapshot(of: $0, in: log?.current?.schema)
         }
         parts.engine.setSnapshotPace(linksPerSecond: settings.now.integer("snapshot_links_per_second"))
         try await parts.engine.setBackups(settings.now.boolean("incremental_backups"))

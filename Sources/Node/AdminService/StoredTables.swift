@@ -38,6 +38,24 @@ extension PartsSource {
         return try namedTables(request).filter { seen.insert($0.id).inserted }
     }
 
+    /// The chosen tables and their change logs.
+    func chosenTablesWithLogs(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {
+        let schema: Schema = try current().metadata.schema
+        let tables: [TableDefinition] = try namedTables(request)
+        let logs: [TableDefinition] = tables.compactMap { schema.table($0.keyspace, $0.changeLogName) }
+        var seen: Set<UUID> = []
+        return (tables + logs).filter { seen.insert($0.id).inserted }
+    }
+
+    /// The chosen tables without change logs. It refuses a request that names one.
+    func chosenVisibleTables(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {
+        let names: [String] = request.parameters("table") + request.parameters("tables")
+        if let name = names.first(where: { $0.hasSuffix(TableDefinition.changeLogSuffix) }) {
+            throw .invalid("\(name) is a change log. Name its base table instead.")
+        }
+        return try chosenTables(request).filter { !$0.isChangeLog }
+    }
+
     private func namedTables(_ request: HTTPRequest) throws(AdminFailure) -> [TableDefinition] {
         let schema: Schema = LiveSchema.whole(try current().metadata.schema)
         var chosen: [TableDefinition] = []

@@ -40,6 +40,14 @@ function showViews() {
   ], overview.views, ""));
 }
 
+function showConsumers() {
+  at("consumers-section").hidden = overview.consumers?.length === 0;
+  fill("consumers", table([["table", (each) => `${each.keyspace}.${each.table}`, "text lead"],
+    ["consumer", (each) => each.consumer, "text"], ["state", (each) => each.state, "text"],
+    ["lag", (each) => shown(each.lag_ms, (lag) => span(lag / 1000))],
+  ], overview.consumers ?? [], "The positions of the consumers cannot be read."));
+}
+
 async function showTables() {
   let answer;
   try {

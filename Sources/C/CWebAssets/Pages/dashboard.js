@@ -45,6 +45,7 @@ async function refreshOverview() {
   at("login").hidden = !overview.asks_for_login;
   showWork();
   showViews();
+  showConsumers();
   showSlow();
   showRing();
 }

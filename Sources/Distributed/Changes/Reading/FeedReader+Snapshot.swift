@@ -17,15 +17,15 @@ extension FeedReader {
         case .after(let last) where last.token >= first: (first, mark) = (last.token, last)
         default: break
         }
-        let closers: Set<NodeID> = try await quorum.read(
-            after: position, through: position.time, limit: 1, silent: silent
-        ).nodes
+        let closing: FeedQuorum.Outcome = try await quorum.read(
+            after: position, through: position.time, limit: 1, silent: silent)
+        try await reachSchema(closing.schemaEpoch)
         let last: Token = position.tokens.upperBound
         for part in first <= last ? try quorum.parts(of: first...last) : [] {
             if mark == nil { page.position.snapshot = .from(part.tokens.lowerBound) }
             if !page.events.isEmpty { return page }
             let rows: MergedPage
-            do { rows = try await read(part, after: mark, from: closers) } catch is PlacementMoved { return page }
+            do { rows = try await read(part, after: mark, from: closing.nodes) } catch is PlacementMoved { return page }
             guard try await add(rows, after: mark.take(), to: &page) else { return page }
             if let covered = rows.covered {
                 page.position.snapshot = .after(covered)

@@ -58,15 +58,17 @@ package struct FeedReader {
     var time: any TimeSource { quorum.node.parts.host.time }
     private var now: Duration { .nanoseconds(time.monotonicNanoseconds) }
 
+    /// - Parameter stopsWaiting: whether to answer as if the wait were over.
     /// - Throws: `FeedFailure` and `CoordinationFailure`.
-    package mutating func read() async throws -> FeedPage {
-        let deadline: Duration = now + request.wait
+    package mutating func read(stopsWaiting: () -> Bool = { false }) async throws -> FeedPage {
+        var deadline: Duration = now + request.wait
         var eventCount: UInt32 = try feed().eventCount
         var status: FeedStatus = try await probe()
         var page: FeedPage = FeedPage(after: try await start(&status), limit: request.limit)
         if page.position.snapshot != nil { return try await readSnapshot(into: page) }
         var pause: Duration = .milliseconds(5)
         while true {
+            if stopsWaiting() { deadline = now }
             let history: ChangeRecord.History = ChangeRecord.History(
                 truncation: status.truncation, eventCount: eventCount)
             let (seen, next): (ChangeRecord.History, Int64) = (page.position.history, page.position.nextTime)
@@ -104,7 +106,7 @@ package struct FeedReader {
     }
 
     /// Changes can have columns that this node has yet to hear of.
-    private func reachSchema(_ epoch: UInt64) async throws(CoordinationFailure) {
+    func reachSchema(_ epoch: UInt64) async throws(CoordinationFailure) {
         do { try await quorum.shard.replica.waitForSchema(epoch) } catch {
             throw .readTimedOut(request.level, received: 0, required: 1, hasData: false)
         }

@@ -82,7 +82,8 @@ struct ChangeReplica: Sendable {
             throw ReplicaError.unknownTable(request.log)
         }
         guard shard.view.placementEpoch == request.placementEpoch else { throw ReplicaError.otherPlacement }
-        var answer: ReadAnswer = ReadAnswer(through: request.through, incomplete: log.incompleteRanges)
+        var answer: ReadAnswer = ReadAnswer(
+            through: request.through, schemaEpoch: shard.replica.schemaEpoch, incomplete: log.incompleteRanges)
         guard request.start <= request.through else { return answer }
         let tokens: TokenRanges = TokenRanges(request.tokens.runs.flatMap { answer.incomplete.missing(in: $0) })
         if tokens.isEmpty { return answer }

@@ -54,6 +54,9 @@ package final class ChangeCapture: @unchecked Sendable {
     /// The change log into which writes to a table go.
     package func log(of base: UUID) -> UUID? { feeds[base]?.log }
 
+    /// The newest time of which this node may have deleted changes.
+    package func horizon(of log: UUID) -> Int64 { stamper.clock.horizons[log] ?? 0 }
+
     /// Applies an admitted mutation together with its change log row.
     ///
     /// - Throws: `.lateChange` if it needs another stamp; nothing was applied then.

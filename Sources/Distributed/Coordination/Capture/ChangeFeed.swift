@@ -1,3 +1,4 @@
+import Cluster
 package import DataModel
 package import Primitives
 
@@ -29,6 +30,12 @@ package struct ChangeFeed: Hashable, Sendable {
 
     package init(baseID: UUID, createdAt: Int64) {
         (self.baseID, self.createdAt) = (baseID, createdAt)
+    }
+
+    /// The warning for a table that gets `cdc` before all nodes know change feeds.
+    package static func upgradeWarning(for table: TableDefinition) -> String {
+        "The change feed needs formats \(Formats.changeFeeds). Once all nodes are upgraded, "
+            + "run ALTER TABLE \(table.keyspace).\(table.name) WITH cdc = true"
     }
 
     package var eventCount: UInt32 { expiredEventCount &+ UInt32(events.count) }
@@ -114,12 +121,6 @@ extension TableOptions {
 }
 
 extension TableDefinition {
-    private static let changeLogSuffix: String = "$changes"
-
-    /// No statement can create a table with this name.
-    package var changeLogName: String { name + TableDefinition.changeLogSuffix }
-    package var isChangeLog: Bool { name.hasSuffix(TableDefinition.changeLogSuffix) }
-
     /// Nil unless this is a change log.
     package var changeFeed: ChangeFeed? {
         isChangeLog ? options.extensions[TableOptions.changeFeedName].flatMap { try? ChangeFeed($0) } : nil
@@ -127,8 +128,13 @@ extension TableDefinition {
 }
 
 extension KeyspaceDefinition {
-    /// The tables and views that clients see, in ascending order of name.
-    package var visibleTables: [TableDefinition] { sortedTables.filter { !$0.isChangeLog } }
+    /// Gives a table an empty change log.
+    ///
+    /// - Parameter seed: a new table ID, from which that of the log is derived.
+    package mutating func startFeed(of base: TableDefinition, seed: UUID, nowMicroseconds: Int64) {
+        let feed: ChangeFeed = ChangeFeed(baseID: base.id, createdAt: nowMicroseconds)
+        tables[base.changeLogName] = feed.log(of: base, id: UUID(high: seed.high, low: seed.low ^ 0xCDC))
+    }
 
     package func changeLog(of base: TableDefinition) -> TableDefinition? {
         guard base.options.cdc, let log = tables[base.changeLogName], log.changeFeed?.baseID == base.id else {

@@ -1,4 +1,5 @@
 import Cluster
+import DataModel
 import Environment
 import Primitives
 package import Storage
@@ -13,6 +14,12 @@ package struct ChangeStamper {
 
     /// What a change log row and its commit log record add to a change, besides its key.
     private static let overheadByteCount: Int = 256
+
+    /// The size up to which a mutation without an image fits a commit log record with its change, whatever its key.
+    package static func safeByteCount(within mutationLimit: Int) -> Int {
+        let room: Int = mutationLimit - overheadByteCount
+        return max(room / 3, (room - PartitionKey.maximumByteCount) / 2)
+    }
 
     /// Gives a change its ID, for a logged batch that may be sent more than once.
     package func identified(_ change: [UInt8]) throws(StorageError) -> [UInt8] {

@@ -35,7 +35,7 @@ struct AccessNeed: Equatable {
         case .createIndex(let create): return table(.alter, create.table)
         case .dropIndex(let drop):
             let keyspace: KeyspaceDefinition? = (drop.name.keyspace ?? session).flatMap { schema.keyspaces[$0] }
-            let owner: TableDefinition? = keyspace?.tables.values.first { $0.index(named: drop.name.name) != nil }
+            let owner: TableDefinition? = keyspace?.visibleTables.first { $0.index(named: drop.name.name) != nil }
             return owner.map { table(.alter, QualifiedName(keyspace: $0.keyspace, name: $0.name)) } ?? []
         case .createView(let create):
             let called: [UserFunction] = ViewFilter.functions(calledBy: create, session: session, in: schema)

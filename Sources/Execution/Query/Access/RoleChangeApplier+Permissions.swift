@@ -82,7 +82,7 @@ extension AccessResource {
         switch self {
         case .allKeyspaces, .allFunctions, .allRoles, .allBeans: true
         case .keyspace(let name), .allTables(let name), .functions(let name): schema.keyspace(name) != nil
-        case .table(let keyspace, let name): schema.table(keyspace, name) != nil
+        case .table(let keyspace, let name): schema.table(keyspace, name)?.isChangeLog == false
         case .role(let name): rules.roles[name] != nil
         case .function: definition(in: schema) != nil
         case .bean: false

@@ -23,6 +23,8 @@ struct TableFeatures: OptionSet, Sendable {
     static let paddedKeys: TableFeatures = TableFeatures(rawValue: 1 << 11)
     /// Writes read the old rows for the change feed.
     static let changeImages: TableFeatures = TableFeatures(rawValue: 1 << 12)
+    /// Statements must apply `CompiledTable.level`.
+    static let consumers: TableFeatures = TableFeatures(rawValue: 1 << 13)
 
     /// Plans exclude single statements besides: those that name a static column or an indexed vector, for example.
     static let hotWrites: TableFeatures = [.staticColumns, .masks, .indexes]
@@ -46,6 +48,7 @@ extension TableFeatures {
         if !table.views.keyLimits.isEmpty { insert(.viewKeys) }
         if !table.views.paddedPositions.isEmpty { insert(.paddedKeys) }
         if table.hasChangeImages { insert(.changeImages) }
+        if table.storesConsumers { insert(.consumers) }
         if table.hasChecks { insert(.checks) }
         if !table.indexes.isEmpty { insert(.indexes) }
         if table.keepsWrittenKeys { insert(.writtenKeys) }

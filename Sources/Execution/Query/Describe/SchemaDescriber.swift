@@ -1,5 +1,4 @@
 package import CQL
-import Coordination
 package import DataModel
 
 /// What DESCRIBE CLUSTER says besides the schema.
@@ -100,7 +99,7 @@ package struct SchemaDescriber {
             return elements([element(type)])
         case .index(let name):
             let keyspace = try keyspace(name.keyspace)
-            guard let table = keyspace.tables.values.first(where: { $0.index(named: name.name) != nil }) else {
+            guard let table = keyspace.visibleTables.first(where: { $0.index(named: name.name) != nil }) else {
                 throw missing("Table for existing index", name.name, keyspace)
             }
             return elements(indexElements(of: table).filter { $0.name == name.name })

@@ -53,6 +53,8 @@ public final class ShardExecutor: @unchecked Sendable {
     let writer: ShardWriter
     /// Set once, at start.
     package var registry: (any StatementRegistry)?
+    /// Returns the present permissions of a client. Set once, at start.
+    package var renewLogin: ((Login, SocketAddress) throws -> Login)?
 
     package var catalog: Catalog { configuration.catalog }
 
@@ -127,6 +129,7 @@ public final class ShardExecutor: @unchecked Sendable {
         var context: RequestContext = context
         context.timeout = try requestedTimeout(statement, values, context)
         let warnings: [String] = isGuarded ? try admit(statement, values, context) : []
+        context.consistency = statement.table?.level(for: context.consistency, coordination.view) ?? context.consistency
         switch statement.plan {
         case .access(let statement): return try await changeAccess(statement, in: keyspace, context)
         case .select(let plan):

@@ -36,13 +36,9 @@ struct ChangeLogRules {
             if table.isView {
                 result.warnings.append("A materialized view has no change feed. Read that of its base table")
             } else if context.formats < .changeFeeds {
-                result.warnings.append(
-                    "The change feed needs formats \(Formats.changeFeeds). Once all nodes are upgraded, "
-                        + "run ALTER TABLE \(table.keyspace).\(name) WITH cdc = true")
+                result.warnings.append(ChangeFeed.upgradeWarning(for: table))
             } else {
-                let id: UUID = UUID(high: context.newTableID.high, low: context.newTableID.low ^ 0xCDC)
-                let feed: ChangeFeed = ChangeFeed(baseID: table.id, createdAt: context.nowMicroseconds)
-                keyspace.tables[table.changeLogName] = feed.log(of: table, id: id)
+                keyspace.startFeed(of: table, seed: context.newTableID, nowMicroseconds: context.nowMicroseconds)
             }
         }
         result.keyspace = keyspace

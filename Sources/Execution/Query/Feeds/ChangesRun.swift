@@ -37,7 +37,7 @@ struct ChangesRun {
         guard let table = executor.catalog.table(plan.table.keyspace, plan.table.name),
             table.definition.id == plan.table.definition.id
         else { throw refusal(.otherFeed) }
-        let rights: MaskRights = context.maskRights(on: table)
+        let rights: MaskRights = try renewedContext().maskRights(on: table)
         try checkMaskedKeys(of: table, rights, request, page.position)
         let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: rights != .clear, bindings: bindings))
         return QueryResult(.rows(try await rows(of: page, text, remaining: remaining)))
@@ -48,11 +48,24 @@ struct ChangesRun {
             var reader: FeedReader = try FeedReader(
                 request, of: plan.table.definition, replication: plan.table.tableReplication,
                 executor.group.coordination,
-                executor.coordination, checkCancellation: { try context.cancellation?.check() })
-            return try await reader.read()
+                executor.coordination, checkCancellation: { _ = try renewedContext() })
+            return try await reader.read(stopsWaiting: { context.cancellation?.hasWaitEnded == true })
         } catch let failure as FeedFailure {
             throw refusal(failure)
         } catch { throw executor.coordination.view.told(error) }
+    }
+
+    /// The context with the role's present permissions, which can change during a wait.
+    ///
+    /// - Throws: if the read was cancelled or is no longer permitted.
+    private func renewedContext() throws -> RequestContext {
+        try context.cancellation?.check()
+        var renewed: RequestContext = context
+        if let earlier = context.login, let address = context.client, let renew = executor.renewLogin {
+            renewed.login = try renew(earlier, address)
+        }
+        try renewed.login?.actor.require(.select, on: plan.table.accessResource)
+        return renewed
     }
 
     private func rows(of page: FeedPage, _ text: ChangeText, remaining: Int) async throws -> QueryRows {

@@ -24,7 +24,7 @@ extension GuardrailCheck {
         throws(CQLError)
     {
         let keyspaces: [KeyspaceDefinition] = schema.keyspaces.values.filter { !SystemKeyspaceNames.isSystem($0.name) }
-        let tableCount: Int = keyspaces.reduce(0) { $0 + $1.tables.count }
+        let tableCount: Int = keyspaces.reduce(0) { $0 + $1.visibleTables.count }
         switch statement {
         case .createKeyspace(let create):
             try limit(.keyspaces, keyspaces.count + 1, of: create.keyspace)

@@ -1,5 +1,6 @@
 package import CQL
 package import Cluster
+import Coordination
 import DataModel
 package import Environment
 import Primitives
@@ -79,7 +80,7 @@ package final class SchemaChanges: Sendable {
             made.withLock { $0 = transition }
             guard let transition, transition.event != nil else { return nil }
             var after: ClusterMetadata = before
-            after.set(transition.schema)
+            after.set(ChangeConsumers.installed(in: transition.schema))
             SchemaChanges.followAccess(transition, by: creator, &after)
             return after
         }

@@ -8,12 +8,18 @@ package final class ReadCancellation: Sendable {
         message: "The statement was cancelled through system_views.running_statements")
 
     private let flag: Atomic<Bool> = Atomic(false)
+    private let waitFlag: Atomic<Bool> = Atomic(false)
 
     package init() {}
 
     package var isCancelled: Bool { flag.load(ordering: .relaxed) }
 
     package func cancel() { flag.store(true, ordering: .relaxed) }
+
+    var hasWaitEnded: Bool { waitFlag.load(ordering: .relaxed) }
+
+    /// Has a read that waits for changes answer with its position.
+    package func endWait() { waitFlag.store(true, ordering: .relaxed) }
 
     package func check() throws(CQLError) {
         if isCancelled { throw ReadCancellation.error }

@@ -48,7 +48,7 @@ extension SchemaChangeApplier {
         let name: String = statement.name.name
         try checkIsChangeable(keyspaceName, permission: "ALTER", resource: "<all tables in \(keyspaceName)>")
         guard var keyspace = schema.keyspaces[keyspaceName],
-            let table = keyspace.tables.values.first(where: { $0.index(named: name) != nil })
+            let table = keyspace.visibleTables.first(where: { $0.index(named: name) != nil })
         else {
             if statement.ifExists { return noChange(keyspaceName) }
             // The second quote behind the sentence is Cassandra's.

@@ -1,5 +1,4 @@
 package import CQL
-import Coordination
 package import DataModel
 
 /// What storage has to make and remove, and what clients are told, when one schema gives way to another.

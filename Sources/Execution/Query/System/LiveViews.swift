@@ -109,6 +109,9 @@ package enum LiveViews {
                 ("window_seconds", .bigint),
             ]),
         view(
+            "change_consumers", "lag of named change feed consumers", partition: [("keyspace_name", .text)],
+            clustering: [("table_name", .text), ("consumer", .text)], [("lag_ms", .bigint), ("state", .text)]),
+        view(
             "materialized_views", "builds, lag and checks of materialized views", partition: [("keyspace_name", .text)],
             clustering: [("view_name", .text)],
             [

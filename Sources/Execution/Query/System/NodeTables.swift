@@ -16,7 +16,7 @@ enum NodeTables {
 
     /// An index answers queries as soon as it exists, so each one counts as built.
     private static func indexes(_ context: SystemContext) -> [ComputedRows.Row] {
-        context.schema.sortedKeyspaces.flatMap(\.sortedTables).flatMap { table -> [ComputedRows.Row] in
+        context.schema.sortedKeyspaces.flatMap(\.visibleTables).flatMap { table -> [ComputedRows.Row] in
             table.indexes.map { found in
                 ["table_name": NativeValue.text(table.keyspace), "index_name": NativeValue.text(found.index.name)]
             }

@@ -24,7 +24,7 @@ struct SizeEstimator {
                 forKeyspace: keyspace.name, replication: keyspace.replication)
             let primary: [RingRange] = placement.ranges.filter { $0.replicas.natural.first == local }.map(\.range)
             let share: Double = placement.shares[local] ?? 0
-            for table in keyspace.sortedTables {
+            for table in keyspace.visibleTables {
                 let size: TableSize = try await size(of: table.id)
                 estimates += size.spread(over: primary, .primary, table, replicatedShare: share)
                 estimates += size.spread(over: localRanges, .localPrimary, table, replicatedShare: share)

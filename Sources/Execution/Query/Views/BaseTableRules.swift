@@ -1,5 +1,4 @@
 import CQL
-import Coordination
 import DataModel
 
 /// What materialized views mean for statements about tables.

@@ -62,7 +62,7 @@ final class ShardBackups: @unchecked Sendable {
     }
 
     private func backupDirectory(of table: TableStore) -> String? {
-        guard let backupFolder, !table.isOrphan else { return nil }
+        guard let backupFolder, !table.isOrphan, !table.definition.isChangeLog else { return nil }
         return "\(backupFolder)/\(Snapshot.folderName(table.definition))"
     }
 

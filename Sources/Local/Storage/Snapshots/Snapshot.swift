@@ -17,8 +17,19 @@ package struct Snapshot: Sendable, Hashable {
     /// Where it is.
     package var folder: String
 
-    /// The name of a table's folder within a snapshot.
-    static func folderName(_ table: TableDefinition) -> String { "\(table.keyspace).\(table.name)-\(table.id)" }
+    private static let folderNameByteLimit: Int = 255
+
+    /// The name of a table's folder within a snapshot. A table name that is too long for file systems loses its beginning.
+    static func folderName(_ table: TableDefinition) -> String {
+        let room: Int = max(1, folderNameByteLimit - "\(table.keyspace).-\(table.id)".utf8.count)
+        return "\(table.keyspace).\(table.name.suffix(room))-\(table.id)"
+    }
+
+    /// Whether a path is the folder of a change log, which only safety snapshots have.
+    package static func isChangeLog(folder path: String) -> Bool {
+        guard let name = path.split(separator: "/").last else { return false }
+        return parts(of: String(name))?.table.hasSuffix(TableDefinition.changeLogSuffix) == true
+    }
 
     /// The parts of such a name; nil for other names.
     static func parts(of name: String) -> (keyspace: String, table: String, id: UUID)? {

@@ -66,6 +66,7 @@ final class MetricsRoutes: Sendable {
         await writeInternode(&writer, parts, metadata)
         await writeHints(&writer, parts)
         writeViews(&writer, await parts.views.statuses(), now: time.wallMicroseconds)
+        writeConsumers(&writer, await ConsumerStatus.all(in: parts.group) ?? [])
         try await writeBackups(&writer, parts.backups, now: time.wallMicroseconds)
         return writer.finish()
     }

@@ -76,6 +76,7 @@ struct DashboardRoutes: Sendable {
         let keyspaces: [String] = metadata.schema.sortedKeyspaces.map(\.name).filter {
             !SystemKeyspaceNames.isSystem($0)
         }
+        let consumers: JSONValue = await ConsumerStatus.all(in: parts.group).map { .array($0.map(\.json)) } ?? .null
         let used: (resident: Int, machine: Int)? = memory?()
         return .record([
             "now_ms": .big(time.wallMicroseconds / 1_000), "uptime_ms": .big(uptime.nanoseconds / 1_000_000),
@@ -96,7 +97,7 @@ struct DashboardRoutes: Sendable {
             "repairs": .array(parts.repair.current == nil ? [] : try repairs.repairReports()),
             "slow": .array(try slowReports()), "epoch": .big(metadata.epoch), "keyspaces": .texts(keyspaces),
             "continuous_repair": .boolean(parts.repair.current?.continuous.isEnabled ?? false),
-            "views": .array(await parts.views.statuses().map(\.json)),
+            "views": .array(await parts.views.statuses().map(\.json)), "consumers": consumers,
             "drain": .optional(draining.phase?.rawValue), "gossip": .boolean(await parts.gossip.gossips()),
         ])
     }

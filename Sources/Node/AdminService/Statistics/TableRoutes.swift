@@ -168,7 +168,7 @@ final class TableRoutes: Sendable {
     /// Parameters: `duration` in milliseconds, `size` of the tables in which partitions are counted, `top`.
     private func topPartitions(_ request: HTTPRequest) async throws(AdminFailure) -> JSONValue {
         let engine: StorageEngine = try source.current().parts.engine
-        let tables: [TableDefinition] = try source.chosenTables(request)
+        let tables: [TableDefinition] = try source.chosenVisibleTables(request)
         let duration: Int = try request.number("duration", usual: 10_000, in: 1...600_000)
         let capacity: Int = try request.number("size", usual: 1_024, in: 1...65_536)
         let top: Int = try request.number("top", usual: 10, in: 1...1_000)

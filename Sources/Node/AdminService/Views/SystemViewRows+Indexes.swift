@@ -13,7 +13,7 @@ extension SystemViewRows {
         var rows: [LiveViews.Row] = []
         for table in StoredTables.all(in: LiveSchema.whole(try source.current().metadata.schema)) {
             let indexes: [ColumnIndex] = table.indexes
-            if indexes.isEmpty { continue }
+            if indexes.isEmpty || table.isChangeLog { continue }
             let states: [String: IndexState] = try await carryOut { try await engine.indexStates(table: table.id) }
             for found in indexes where all || found.index.family == .attached {
                 let state: IndexState = states[found.index.name] ?? IndexState()

@@ -60,12 +60,21 @@ struct SystemViewRows: Sendable {
             case "indexes", "sai_column_indexes": return try await indexRows(all: table == "indexes")
             case "materialized_views", "built_views", "view_builds_in_progress":
                 return try await source.current().parts.views.statuses().compactMap { $0.row(in: table) }
+            case "change_consumers": return try await consumerRows()
             case "snapshots": return try await snapshotRows()
             default: return try await tableRows(table)
             }
         } catch {
             throw .serverError(message: "Cannot read system_views.\(table): \(error.reason)")
         }
+    }
+
+    private func consumerRows() async throws(AdminFailure) -> [LiveViews.Row] {
+        let group: ShardGroup = try source.current().parts.group
+        guard let statuses = await ConsumerStatus.all(in: group) else {
+            throw .unavailable("The positions in system_distributed.change_consumers could not be read in time.")
+        }
+        return statuses.map(\.row)
     }
 
     private func cacheRows() async throws(AdminFailure) -> [LiveViews.Row] {

@@ -96,7 +96,7 @@ struct FileRoutes: Sendable {
 
     private func flush(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let engine: StorageEngine = try source.current().parts.engine
-        let tables: [TableDefinition] = try source.chosenTables(request)
+        let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("flush") { operation in
             for (place, table) in tables.enumerated() {
                 if operation.isStopWanted { throw CancellationError() }
@@ -151,7 +151,7 @@ struct FileRoutes: Sendable {
 
     private func verify(_ request: HTTPRequest) throws(AdminFailure) -> Operation {
         let engine: StorageEngine = try source.current().parts.engine
-        let tables: [TableDefinition] = try source.chosenTables(request)
+        let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         return operations.begin("verify") { operation in
             try await .record(["files": .integer(FileRoutes.check(tables, engine, operation))])
         }

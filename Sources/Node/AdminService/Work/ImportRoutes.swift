@@ -41,6 +41,7 @@ struct ImportRoutes: Sendable {
         if let wanted, wanted.isView {
             throw .invalid("\(wanted.keyspace).\(wanted.name) is a materialized view. Import its base table instead.")
         }
+        if wanted?.isChangeLog == true { throw .invalid("A change log cannot be imported. Name its base table.") }
         let paths: [String] = request.parameters("directory")
         if paths.isEmpty { throw .invalid("The parameter directory is required.") }
         let verifies: Bool = !request.flag("no_verify")
@@ -49,8 +50,10 @@ struct ImportRoutes: Sendable {
             let folders: [FileFolder] = try await FolderSearch.folders(
                 paths, on: parts.host.disk, withEmptyTables: true)
             operation.note("\(folders.reduce(0) { $0 + $1.cassandra.count + $1.own.count }) SSTables")
-            // Linked files do not reach pending replicas, which may have streamed the table already.
-            if let wanted, folders.allSatisfy(\.cassandra.isEmpty), let replicas = parts.settledReplicas(of: wanted) {
+            // Linked files reach neither a change feed nor pending replicas, which may have streamed the table already.
+            if let wanted, folders.allSatisfy(\.cassandra.isEmpty), !parts.hasFeed(wanted.id),
+                let replicas = parts.settledReplicas(of: wanted)
+            {
                 for folder in folders { try await SnapshotColumns.require(of: folder, in: wanted, on: parts.host.disk) }
                 let files: [FileFolder.OwnFile] = folders.flatMap(\.own)
                 let start: UInt64 = parts.host.time.monotonicNanoseconds
@@ -110,6 +113,9 @@ struct ImportRoutes: Sendable {
             throw error
         }
         await ImportHold.end([hold])
+        if parts.hasFeed(table.id) {
+            throw AdminFailure.unavailable("A change feed began during the import, and lacks its rows. Import again.")
+        }
     }
 
     /// - Throws: when something was not taken in: what, why, and what was.
@@ -163,6 +169,10 @@ struct ImportRoutes: Sendable {
 }
 
 extension ImportParts {
+    fileprivate func hasFeed(_ table: UUID) -> Bool {
+        metadata.current?.schema.changeFeeds.contains { $0.base.id == table } ?? false
+    }
+
     /// The replicas of each range of a table; nil while they are changing, or if they cannot be determined.
     fileprivate func settledReplicas(of table: TableDefinition) -> [RingRange: [NodeID]]? {
         guard let replication = metadata.current?.schema.keyspace(table.keyspace)?.replication,
@@ -303,13 +313,15 @@ final class LiveImportTarget: ImportTarget {
         guard let replication = parts.coordination.tables.find(table) else {
             return try TableIngest.Outcome.gone.requireLive()
         }
-        let limit: Int = parts.coordination.replica.mutationLimit
+        let hasFeed: Bool = parts.hasFeed(table)
+        let recordLimit: Int = parts.coordination.replica.mutationLimit
+        let limit: Int = hasFeed ? ChangeStamper.safeByteCount(within: recordLimit) : recordLimit
         var mutations: [[UInt8]] = []
         for piece in pieces { mutations += try MutationSplitter.split(piece.bytes, byteLimit: limit) }
         if let large = mutations.first(where: { $0.count > limit }) {
             throw AdminFailure.unavailable(
-                "A value of \(large.count) bytes exceeds the commit log's limit of \(limit), half of "
-                    + "commitlog_segment_size.")
+                "A value of \(large.count) bytes exceeds the commit log's limit of \(limit), "
+                    + (hasFeed ? "with a change feed about a quarter" : "half") + " of commitlog_segment_size.")
         }
         var waiting: [PartitionWrite] = mutations.map { PartitionWrite(mutation: $0, replication: replication) }
         var pause: Duration = LiveImportTarget.firstPause

@@ -116,7 +116,7 @@ struct RepairRoutes: Sendable {
         _ request: HTTPRequest, _ all: [RepairTable], _ schema: Schema
     ) throws(AdminFailure) -> [RepairTable] {
         if !request.parameters("tables").isEmpty || !request.parameters("keyspaces").isEmpty {
-            let ids: Set<UUID> = Set(try source.chosenTables(request).map(\.id))
+            let ids: Set<UUID> = Set(try source.chosenTablesWithLogs(request).map(\.id))
             return all.filter { ids.contains($0.id) }
         }
         guard let keyspace = request.parameter("keyspace") else {
@@ -128,7 +128,10 @@ struct RepairRoutes: Sendable {
             throw .invalid("Keyspace [\(keyspace)] does not exist.")
         }
         let names: [String] = request.parameters("table")
-        let chosen: [RepairTable] = all.filter { $0.keyspace == keyspace && (names.isEmpty || names.contains($0.name)) }
+        let wanted: [String] = names + names.compactMap { schema.table(keyspace, $0)?.changeLogName }
+        let chosen: [RepairTable] = all.filter {
+            $0.keyspace == keyspace && (names.isEmpty || wanted.contains($0.name))
+        }
         for name in names where !chosen.contains(where: { $0.name == name }) {
             throw .invalid("Unknown keyspace/cf pair (\(keyspace).\(name))")
         }

@@ -59,7 +59,7 @@ struct SnapshotRoutes: Sendable {
 
     private func snapshot(_ request: HTTPRequest) async throws(AdminFailure) -> Operation {
         let engine: StorageEngine = try source.current().parts.engine
-        let tables: [TableDefinition] = try source.chosenTables(request)
+        let tables: [TableDefinition] = try source.chosenVisibleTables(request)
         let name: String = request.parameter("tag") ?? String(time.wallMicroseconds / 1_000)
         guard Snapshot.isName(name) else { throw .invalid("\(name) is not a valid snapshot name.") }
         var lasting: Int64?

@@ -1,9 +1,10 @@
 import Cluster
+import Coordination
 import DataModel
 import Environment
 import Primitives
 
-/// The schema of a scope and, for a cluster, its roles and permissions.
+/// The schema of a scope without change logs and, for a cluster, its roles and permissions.
 struct BackupCatalog: Hashable, Sendable {
     /// Only its keyspaces count.
     var schema: Schema = Schema()
@@ -11,6 +12,7 @@ struct BackupCatalog: Hashable, Sendable {
 
     init(of metadata: ClusterMetadata, scope: BackupScope) {
         schema.keyspaces = metadata.schema.keyspaces.filter { !ClusterMetadata.ownKeyspaces.contains($0.key) }
+        for (_, log) in schema.changeFeeds { schema.keyspaces[log.keyspace]?.tables[log.name] = nil }
         access = metadata.access
         self = limited(to: scope)
     }

@@ -107,6 +107,7 @@ struct RestoreDriver {
         let absent: [NodeID] = placement.unloaded(after: loads.shares)
         var warnings: [String] = try access(in: try context.current()).warnings
         warnings += staged.viewWarnings(in: try context.current().schema)
+        warnings += staged.feedWarnings(in: try context.current())
         warnings += absent.map {
             "Node \(context.name(of: $0)) was down. It fetches the restored rows from the other replicas when it returns."
         }
@@ -152,7 +153,9 @@ struct RestoreDriver {
         var conflict: RestoredSchema.FunctionConflict = run.request.overwrites ? .replace : .refuse
         if case .table = run.request.scope { conflict = .keep }
         let live: Schema = metadata.schema
-        metadata.set(try staged.merged(into: live, overwrites: run.request.overwrites, functions: conflict))
+        let merged: Schema = try staged.merged(into: live, overwrites: run.request.overwrites, functions: conflict)
+        let now: Int64 = context.host.time.wallMicroseconds
+        metadata.set(staged.startingFeeds(in: merged, formats: metadata.formats, nowMicroseconds: now))
         try context.features.check(metadata.schema, after: live)
         for keyspace in live.sortedKeyspaces where !run.request.mayChangeFunctions {
             if metadata.schema.keyspace(keyspace.name)?.functions == keyspace.functions { continue }

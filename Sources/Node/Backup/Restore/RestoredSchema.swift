@@ -75,6 +75,7 @@ struct RestoredSchema: Sendable, Equatable {
             let adapted: KeyspaceDefinition = try RestoredSchema.adoptingTypes(of: keyspace, saved)
             keyspace.types.merge(adapted.types) { $1 }
             try RestoredSchema.mergeFunctions(of: adapted, into: &keyspace, functions)
+            for table in adapted.sortedTables { keyspace.tables[table.changeLogName] = nil }
             keyspace.tables.merge(adapted.tables) { $1 }
             var names: Set<String> = []
             for index in keyspace.sortedTables.flatMap(\.indexes).map(\.index) where !names.insert(index.name).inserted

@@ -15,6 +15,7 @@ extension Node.Parts {
                 let service: StatementService = statements[index]
                 busyCount += await host.loops[index].value {
                     service.closingCount += 1
+                    service.endWaits()
                     return shard.busyCount + service.sessionlessCount
                 }
             }

@@ -94,8 +94,9 @@ extension Settings {
             advice: "disk access is not configurable; commit_failure_policy applies to a corrupt commit log."),
         Subject(
             names: [], starts: ["gc_log_", "gc_warn_"], advice: "there is no garbage collector."),
+        Subject(names: [], starts: ["cdc_"], advice: "change feeds need only the table option cdc."),
         Subject(
-            names: [], starts: ["cdc_", "full_query_logging_", "diagnostic_events_"],
+            names: [], starts: ["full_query_logging_", "diagnostic_events_"],
             advice: "this feature is not supported."),
         Subject(
             names: ["commitlog_compression"], starts: ["commitlog_", "periodic_commitlog_"],

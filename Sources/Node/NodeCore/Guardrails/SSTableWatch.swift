@@ -39,7 +39,7 @@ struct SSTableWatch: Sendable {
     private func checkAll(since seconds: Int64, except checked: Set<String>) async throws -> Set<String> {
         var live: Set<String> = []
         let keyspaces: [KeyspaceDefinition] = parts.metadata.current?.schema.sortedKeyspaces ?? []
-        for table in keyspaces.filter({ !SystemKeyspaceNames.isSystem($0.name) }).flatMap(\.sortedTables) {
+        for table in keyspaces.filter({ !SystemKeyspaceNames.isSystem($0.name) }).flatMap(\.visibleTables) {
             for shard in parts.group.executors.indices {
                 let paths: [String] = try await sstables(of: table, shard).filter {
                     $0.statistics.createdSeconds >= seconds

@@ -45,6 +45,10 @@ package final class RunningRequest: RunningStatement, @unchecked Sendable {
     /// A job may finish before it is cancelled, so only its outcome decides the response.
     var awaitsJob: Bool { statements.first?.startsJob == true }
 
+    var readsChanges: Bool {
+        if case .changes? = statements.first?.plan { true } else { false }
+    }
+
     package func cancel() {
         guard let cancellation else { return }
         cancellation.cancel()

@@ -56,6 +56,10 @@ package final class StatementService: @unchecked Sendable {
         self.log = log
         self.running = RunningRequests(executor)
         executor.registry = running
+        executor.renewLogin = { [weak self] earlier, address in
+            guard let self else { throw Actor.anonymous }
+            return try self.login(after: earlier, from: address)
+        }
     }
 
     // MARK: Permissions
@@ -133,6 +137,11 @@ package final class StatementService: @unchecked Sendable {
         return failure
     }
 
+    /// Has the reads that wait for changes answer now.
+    func endWaits() {
+        for request in running.byNumber.values { request.cancellation?.endWait() }
+    }
+
     /// Logs that a request failed for a reason that is the server's.
     package func note(_ failure: CQLError) {
         guard case .serverError(let message) = failure,
@@ -156,7 +165,7 @@ package final class StatementService: @unchecked Sendable {
     private func ended(_ request: RunningRequest, rowCount: Int?) {
         running.byNumber[request.number] = nil
         let duration: UInt64 = time.monotonicNanoseconds &- request.arrivedNanoseconds
-        guard duration >= slowNanoseconds, !request.awaitsJob else { return }
+        guard duration >= slowNanoseconds, !request.awaitsJob, !request.readsChanges else { return }
         let queued: UInt64 = (request.beganNanoseconds ?? request.arrivedNanoseconds) &- request.arrivedNanoseconds
         slowRequests?.note(
             StatementShape.of(request.text), client: request.client, shard: executor.loop.index, duration: duration,

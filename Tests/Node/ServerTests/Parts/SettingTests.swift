@@ -43,7 +43,7 @@ import Testing
 
     @Test(arguments: [
         ("endpoint_snitch", "data_center and rack"), ("internode_authenticator", "with certificates"),
-        ("key_cache_size", "file_cache_size"), ("concurrent_reads", "shards"), ("cdc_enabled", "not supported"),
+        ("key_cache_size", "file_cache_size"), ("concurrent_reads", "shards"), ("cdc_enabled", "table option"),
         ("read_request_timeout_in_ms", "use read_request_timeout, with the unit in the value"),
         ("commitlog_segment_size_in_mb", "use commitlog_segment_size"),
         ("full_query_logging_options.log_dir", "not supported"),

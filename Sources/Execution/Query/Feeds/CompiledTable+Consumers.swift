@@ -1,0 +1,18 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Primitives
+
+extension CompiledTable {
+    var storesConsumers: Bool { definition.id == ChangeConsumers.definition.id }
+
+    /// The consistency level at which a statement runs. Positions of consumers have a replication factor of 3 that the user
+    /// did not choose, so the only node of a cluster counts as their quorum.
+    func level(for requested: Consistency, _ view: ClusterView) -> Consistency {
+        guard requested == .quorum, storesConsumers, let placement = try? view.placement(of: tableReplication) else {
+            return requested
+        }
+        return placement.scanRanges.allSatisfy { $0.replicas.natural.count == 1 } ? .one : requested
+    }
+}
