@@ -26,6 +26,8 @@ package struct DifferentialRun: Sendable {
     package var shrinks: Bool = true
     /// Whether the history creates materialized views and queries those.
     package var hasViews: Bool = false
+    /// Whether the table has a change feed, which is replayed and compared with it.
+    package var hasChanges: Bool = false
 
     package init(seed: UInt64, usesSwitches: Bool) {
         self.seed = seed
@@ -39,7 +41,8 @@ package struct DifferentialRun: Sendable {
         var queryCount: Int = 0
         for _ in 0..<DifferentialRun.configurationCount {
             var scripts: ScriptGenerator = ScriptGenerator(history, seed: random.next(), allowsSwitches: usesSwitches)
-            let script: Script = scripts.draw()
+            var script: Script = scripts.draw()
+            script.hasChanges = hasChanges
             let runner: ScriptRunner = try ScriptRunner(script)
             let disagreement: Disagreement? = try runner.run()
             queryCount += runner.queryCount

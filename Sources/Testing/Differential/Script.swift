@@ -33,9 +33,12 @@ struct Script: Sendable {
     let table: ModelTable
     let tableOptions: [String]
     var hasViews: Bool = false
+    var hasChanges: Bool = false
     var steps: [Step] = []
 
-    var definition: String { ModelText.definition(of: table, options: tableOptions) }
+    var definition: String {
+        ModelText.definition(of: table, options: tableOptions + (hasChanges ? [FeedReplay.option] : []))
+    }
 
     var configuration: String {
         "nodes \(nodeCount), replication factor \(replicationFactor), shards \(shardCount), "

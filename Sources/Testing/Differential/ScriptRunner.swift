@@ -37,10 +37,14 @@ final class ScriptRunner: @unchecked Sendable {
     private var downNode: Int?
     /// Whether hints are delivered and views are built.
     private var isSettled: Bool = true
+    private var replay: FeedReplay
+    /// Whether only queries have run since the feed was compared with the table.
+    private var isReplayed: Bool = false
 
     init(_ script: Script) throws {
         self.script = script
         self.model = ReferenceModel(table: script.table)
+        self.replay = FeedReplay(like: model, from: "oldest")
         // Without hints and repair, replicas keep their differences. Views are exact only once replicas agree.
         self.cluster = try SimulatedCluster(
             seed: script.seed, nodeCount: script.nodeCount, shardCount: script.shardCount,
@@ -86,11 +90,13 @@ final class ScriptRunner: @unchecked Sendable {
             if case .truncate = statement { try await recover() }
             if case .select = statement { try await settleViews() }
             if case .createView = statement { isSettled = false }
-            return try await compare(statement, route)
+            if let lines = try await compare(statement, route) { return lines }
+            if script.hasChanges { return try await compareFeed(after: statement, route) }
         case .neutral(let text): _ = try await connection(to: 0).query(text)
         case .period:
             try await settleViews()
             model.advancePeriod()
+            replay.advancePeriod()
             for machine in cluster.nodes.map(\.machine) + [cluster.clients.machine] {
                 machine.time.jump(byMicroseconds: Int64(ReferenceModel.periodSeconds) * 1_000_000)
             }
@@ -138,15 +144,51 @@ final class ScriptRunner: @unchecked Sendable {
             try await cluster.clients.sleep(for: ScriptRunner.gossipTime * 4)
             rows = try await send(statement, route)
         }
+        if case .select = statement { queryCount += 1 }
+        return difference(rows, selectors, from: expected, of: "the model")
+    }
+
+    /// At the first query after other statements, compares the table with its replayed feed, and at times with a snapshot.
+    private func compareFeed(after statement: ModelStatement, _ route: Script.Route) async throws -> [String]? {
+        guard case .select = statement else {
+            replay.followSchema(statement)
+            isReplayed = false
+            return nil
+        }
+        if isReplayed { return nil }
+        isReplayed = true
+        let connection: CQLConnection = try await connection(to: route.node)
+        try await replay.catchUp(on: connection, route)
+        var copies: [(String, ReferenceModel)] = [("the replayed feed", replay.copy)]
+        // The route decides, so that shrinking does not move the snapshots.
+        if route.isPrepared {
+            var snapshot: FeedReplay = FeedReplay(like: model, from: "snapshot")
+            try await snapshot.catchUp(on: connection, route)
+            copies.append(("the feed's snapshot", snapshot.copy))
+        }
+        let scan: ModelQuery = replay.scan
+        let rows: [[[UInt8]?]] = try await send(.select(scan), route)
+        for case (let name, var copy) in copies {
+            guard let lines = difference(rows, scan.selectors, from: copy.execute(.select(scan)), of: name) else {
+                continue
+            }
+            var renderer: ModelText = ModelText(usesMarkers: false)
+            return ["> " + renderer.text(of: .select(scan))] + lines
+        }
+        return nil
+    }
+
+    private func difference(
+        _ rows: [[[UInt8]?]], _ selectors: [ModelSelector], from expected: [[ModelValue?]], of source: String
+    ) -> [String]? {
         let given: [[ModelValue?]] = rows.map { row in
             zip(row, selectors).map { bytes, selector in bytes.map { ScriptRunner.value($0, of: selector) } }
         }
-        if case .select = statement { queryCount += 1 }
         guard given != expected else { return nil }
         func lines(_ rows: [[ModelValue?]], _ prefix: String) -> [String] {
             rows.map { prefix + $0.map { $0?.literal ?? "null" }.joined(separator: ", ") }
         }
-        return ["-- the model:"] + lines(expected, "row ") + ["-- the cluster:"] + lines(given, "-- row ")
+        return ["-- \(source):"] + lines(expected, "row ") + ["-- the cluster:"] + lines(given, "-- row ")
     }
 
     /// The rows of all pages.

@@ -48,6 +48,11 @@ package struct ReferenceModel {
         return []
     }
 
+    /// Applies a change from a feed. The clustering key matters only for markers and regular cells.
+    package mutating func replay(_ change: ModelFeedChange, at key: [ModelValue], _ clustering: [ModelValue]) {
+        partitions[key, default: ModelPartition()].replay(change, at: clustering, in: table)
+    }
+
     private func holds(_ condition: ModelWrite.Condition, at key: [ModelRelation]) -> Bool {
         var query: ModelQuery = ModelQuery()
         query.relations = key

@@ -61,7 +61,7 @@ struct SimulateCommand: ParsableCommand {
     @Option(help: "How many steps the seed chooses for the operator, from 1 to 20 (default: 4).")
     var steps: Int?
 
-    @Flag(help: "Runs the operator's steps without random faults.")
+    @Flag(help: "With --operator or --changes: runs without random faults.")
     var noFaults = false
 
     @Flag(help: "Takes backups and archives writes under faults, restores them, and checks the restored tables.")
@@ -72,6 +72,9 @@ struct SimulateCommand: ParsableCommand {
 
     @Flag(help: "With --differential or --operator: creates materialized views and checks them.")
     var views: Bool = false
+
+    @Flag(help: "Writes and reads change feeds, and checks them. Also works with --operator and --differential.")
+    var changes: Bool = false
 
     @Flag(help: "With --differential: prints the whole script of a failure instead of shrinking it.")
     var noShrink: Bool = false
@@ -97,20 +100,21 @@ struct SimulateCommand: ParsableCommand {
         }
         if seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
         if views, !differential, !hasOperator { throw ValidationError("--views needs --differential or --operator.") }
-        if backups, differential || hasOperator || work != nil {
-            throw ValidationError("--backups cannot be combined with --differential, --operator or --work.")
+        if backups, differential || hasOperator || changes || work != nil {
+            throw ValidationError("--backups cannot be combined with --differential, --operator, --changes or --work.")
         }
         if differential, hasOperator || nodes != nil || spares != nil || work != nil || layout != nil || damage {
             throw ValidationError(
-                "--differential takes only --seed, --seeds, --plant, --views and --no-shrink: the seed chooses the rest."
+                "--differential takes only --seed, --seeds, --plant, --views, --changes and --no-shrink: the seed chooses the rest."
             )
         }
         if hasOperator {
             _ = try operatorOptions()
             return
         }
-        if actions != nil || steps != nil || noFaults {
-            throw ValidationError("--actions, --steps and --no-faults need --operator.")
+        if actions != nil || steps != nil { throw ValidationError("--actions and --steps need --operator.") }
+        if noFaults, !changes || differential || damage {
+            throw ValidationError("--no-faults needs --operator, or --changes without --differential and --damage.")
         }
         if let layout, ClusterShape.Layout(rawValue: layout) == nil {
             throw ValidationError("--layout takes plain, single, many and datacenters.")
@@ -135,6 +139,7 @@ struct SimulateCommand: ParsableCommand {
         options.workloads = try work?.split(separator: ",").map {
             try choice($0, "--work", OperatorOptions.supportedWorkloads)
         }
+        if changes { options.workloads = (options.workloads ?? []) + [.changes] }
         options.hasFaults = !noFaults
         options.keepsLines = verbose
         return options
@@ -159,6 +164,7 @@ struct SimulateCommand: ParsableCommand {
                 var run: DifferentialRun = DifferentialRun(seed: current, usesSwitches: true)
                 run.shrinks = !noShrink
                 run.hasViews = views
+                run.hasChanges = changes
                 let report: DifferentialRun.Report = try run.report()
                 OwnProcess.print(report.text)
                 if !report.isGood { hasFailed = true }
@@ -181,6 +187,8 @@ struct SimulateCommand: ParsableCommand {
         options.lengthMilliseconds = seconds * 1_000
         options.workloads = work?.split(separator: ",").compactMap { WorkloadKind(rawValue: String($0)) }
         options.layout = layout.flatMap { ClusterShape.Layout(rawValue: $0) }
+        if changes { options.workloads = (options.workloads ?? []) + [.changes] }
+        if noFaults { (options.plan, options.spareCount) = (FaultPlan([]), spares ?? 0) }
         options.isDamaging = damage ? true : nil
         options.keepsLines = verbose
         if backups { return try BackupRun(seed: seed, options: options).report() }

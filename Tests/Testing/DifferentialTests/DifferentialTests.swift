@@ -28,6 +28,13 @@ import Testing
         #expect(report.queryCount > 300)
     }
 
+    @Test(arguments: 1...3) func aReplayedFeedEqualsItsTable(seed: UInt64) throws {
+        var run: DifferentialRun = DifferentialRun(seed: seed, usesSwitches: false)
+        run.hasChanges = true
+        let report: DifferentialRun.Report = try run.report()
+        #expect(report.isGood, "\(report.text)")
+    }
+
     #if PLANTS
     @Test(.enabled(if: isAlone), arguments: 4...9) func answersAreThoseOfTheModelUnderSwitches(seed: UInt64) throws {
         let report = try DifferentialRun(seed: seed, usesSwitches: true).report()

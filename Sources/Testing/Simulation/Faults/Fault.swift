@@ -54,6 +54,13 @@ package enum Fault: Sendable, Equatable {
 }
 
 extension Fault {
+    var disturbsClock: Bool {
+        switch self {
+        case .clockJump, .clockDrift: true
+        default: false
+        }
+    }
+
     /// Whether nodes may not hear each other, or may not do at once what they hear.
     var disturbsNodes: Bool {
         switch self {

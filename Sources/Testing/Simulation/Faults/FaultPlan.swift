@@ -29,14 +29,9 @@ package struct FaultPlan: Sendable, Equatable {
     package var endsNodes: Bool { events.contains { $0.fault.endsNodes } }
 
     /// Whether nothing goes wrong but clocks.
-    package var isAboutClocks: Bool {
-        events.allSatisfy { event in
-            switch event.fault {
-            case .clockJump, .clockDrift: true
-            default: false
-            }
-        }
-    }
+    package var isAboutClocks: Bool { events.allSatisfy(\.fault.disturbsClock) }
+
+    var hasRightClocks: Bool { !events.contains(where: \.fault.disturbsClock) }
 
     /// How long something may be under way that clients have given up: as long as the longest of the faults that make
     /// things late, and as requests take.

@@ -18,7 +18,7 @@ struct OperatorViews {
         site.traffic.all.flatMap(\.tableNames).flatMap { (table: String) -> [View] in
             let key: [String]
             switch table {
-            case "counters": return []
+            case "counters", FeedTable.counters.rawValue: return []
             case "ledger", "registers", "expiring": key = ["k"]
             case "batched": key = ["b", "p"]
             default: key = ["c", "p"]

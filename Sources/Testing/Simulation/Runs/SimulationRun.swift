@@ -140,6 +140,7 @@ package final class SimulationRun: @unchecked Sendable {
         case .access: return AccessWorkload(clock, cluster, settlingMilliseconds: settling + 3_000)
         case .cancels: return CancelWorkload(clock, cluster)
         case .metrics: return MetricHistoryWorkload(clock, cluster, driver)
+        case .changes: return ChangeWorkload(clock, cluster, hasRightClocks: plan.hasRightClocks)
         }
     }
 

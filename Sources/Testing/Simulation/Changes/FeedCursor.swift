@@ -1,0 +1,37 @@
+/// What one reader of a feed has seen. A copy with a narrower token range takes over part of its work.
+package struct FeedCursor: Sendable {
+    package enum Start: String, Sendable, CaseIterable {
+        case oldest, now, snapshot
+    }
+
+    let table: FeedTable
+    let start: Start
+    package var tokens: ClosedRange<Int64> = Int64.min...Int64.max
+    var position: String
+    /// When it got its first position.
+    var started: Moment?
+    /// The time of its last change or progress row.
+    var timeMilliseconds: Int64 = 0
+    /// The numbers of the writes that it got as changes, and in its snapshot.
+    var changes: Set<Int> = []
+    var snapshot: Set<Int> = []
+    /// A change from before the table was emptied, unless a truncation has followed it.
+    var obsolete: FeedRow?
+
+    package init(_ table: FeedTable, from start: Start) {
+        (self.table, self.start, self.position) = (table, start, start.rawValue)
+    }
+
+    var name: String { "reader of \(table.name) from '\(start.rawValue)', tokens \(tokens)" }
+
+    /// Whether it has yet to get a write that began at some moment.
+    func lacks(_ write: FeedWrite, begun: Moment) -> Bool {
+        guard write.table == table, tokens.contains(write.token), !changes.contains(write.number) else { return false }
+        if let started, started < begun { return true }
+        return switch start {
+        case .oldest: table != .brief
+        case .now: false
+        case .snapshot: write.operation != .delete && !snapshot.contains(write.number)
+        }
+    }
+}

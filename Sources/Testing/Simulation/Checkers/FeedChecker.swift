@@ -1,0 +1,154 @@
+/// Checks what readers get from change feeds against what clients have written (docs/changes.md, "Guarantees").
+///
+/// A pure value. It judges each row as it arrives, and keeps the first violation of each rule.
+package struct FeedChecker: Sendable {
+    private struct Entry: Sendable {
+        let write: FeedWrite
+        let begun: Moment
+        var acknowledged: Moment?
+        var id: String?
+        /// A second delivery while nothing had failed. It is allowed if the write itself fails.
+        var repetition: Violation?
+
+        var line: String {
+            let end: String = acknowledged.map { "acknowledged at \($0.nanoseconds / 1_000) µs" } ?? "unacknowledged"
+            return "\(write.summary), sent at \(begun.nanoseconds / 1_000) µs, \(end)"
+        }
+    }
+
+    /// Whether no node or link has failed so far.
+    package var isCalm: Bool = true
+    private let hasRightClocks: Bool
+    /// Writes with lower numbers were truncated or dropped.
+    private let firstNumber: Int
+    private var entries: [Entry] = []
+    /// By the number of the write.
+    private var indexes: [Int: Int] = [:]
+    private var ids: Set<String> = []
+    private var found: [Violation] = []
+
+    /// Errors that tell a reader to give up its position.
+    private static let rejections: [String] = [
+        "The position ", "Invalid position", "The token range", "no change feed",
+    ]
+
+    package init(firstNumber: Int = 1, hasRightClocks: Bool = true) {
+        (self.firstNumber, self.hasRightClocks) = (firstNumber, hasRightClocks)
+    }
+
+    package var violations: [Violation] {
+        found + entries.compactMap { $0.acknowledged == nil ? nil : $0.repetition }.prefix(1)
+    }
+
+    package mutating func writeBegan(_ write: FeedWrite, at moment: Moment) {
+        indexes[write.number] = entries.count
+        entries.append(Entry(write: write, begun: moment))
+    }
+
+    package mutating func writeSucceeded(_ write: FeedWrite, at moment: Moment) {
+        if let index = indexes[write.number] { entries[index].acknowledged = moment }
+    }
+
+    /// Contention can fail a conditional write. Any other needs a fault.
+    package mutating func writeFailed(_ write: FeedWrite, because reason: String) {
+        guard isCalm, hasRightClocks, !write.isConditional else { return }
+        report(.readersDoNotBlockWrites, write.table.name, reason, [write.summary])
+    }
+
+    /// Moves a reader past a row.
+    ///
+    /// - Parameter request: from when the first page was asked for until this row arrived.
+    package mutating func received(_ row: FeedRow, by cursor: inout FeedCursor, during request: ClosedRange<Moment>) {
+        cursor.position = row.position
+        cursor.started = cursor.started ?? request.upperBound
+        switch row.operation {
+        case "schema": return
+        case "truncate":
+            cursor.obsolete = nil
+            guard !cursor.changes.isEmpty || !cursor.snapshot.isEmpty else { return }
+            return report(.feedShowsWrites, cursor.name, "a truncation follows later writes", [row.description])
+        case "progress": if row.isCaughtUp { checkCompleteness(cursor, row, asked: request.lowerBound) }
+        default: for number in FeedWrite.numbers(in: row, of: cursor.table) { take(number, row, &cursor) }
+        }
+        guard let time = row.timeMilliseconds else { return }
+        // A progress row within a change reports the microsecond before it.
+        if time < cursor.timeMilliseconds - (row.operation == "progress" ? 1 : 0) {
+            report(.feedResumes, cursor.name, "it had reached \(cursor.timeMilliseconds) ms", [row.description])
+        }
+        cursor.timeMilliseconds = time
+    }
+
+    /// Returns whether the reader has to give up its position.
+    package mutating func readFailed(_ cursor: FeedCursor, because reason: String, wallMilliseconds: Int64) -> Bool {
+        guard FeedChecker.rejections.contains(where: { reason.contains($0) }) else { return false }
+        let age: Int64 = wallMilliseconds - cursor.timeMilliseconds
+        if !reason.contains("The position has expired") {
+            report(.feedResumes, cursor.name, "its position is rejected", [reason])
+        } else if cursor.table != .brief || (hasRightClocks && age < FeedTable.briefRetentionSeconds * 1_000) {
+            report(.changesAreRetained, cursor.name, "its position is \(age) ms old", [reason])
+        }
+        return true
+    }
+
+    private mutating func take(_ number: Int, _ row: FeedRow, _ cursor: inout FeedCursor) {
+        guard number >= firstNumber else {
+            cursor.obsolete = row
+            return
+        }
+        guard let index = indexes[number], entries[index].write.canApply, entries[index].write.table == cursor.table
+        else { return report(.feedShowsWrites, cursor.name, "nobody wrote this", [row.description]) }
+        let entry: Entry = entries[index]
+        var lines: [String] { [entry.line, row.description] }
+        if !entry.write.matches(row) { report(.feedShowsWrites, cursor.name, "it differs from its write", lines) }
+        if !cursor.tokens.contains(entry.write.token) {
+            report(.feedResumes, cursor.name, "it is outside the token range", lines)
+        }
+        if row.operation == "snapshot" {
+            if cursor.snapshot.insert(number).inserted { return }
+            return report(.feedResumes, cursor.name, "the snapshot repeats a row", lines)
+        }
+        if cursor.table == .counters { checkTotal(row, of: entry) }
+        if let id = entry.id {
+            if id != row.id { report(.changesKeepTheirIDs, cursor.name, "it had the ID \(id)", lines) }
+        } else if !ids.insert(row.id).inserted {
+            report(.changesKeepTheirIDs, cursor.name, "another change has this ID", lines)
+        }
+        entries[index].id = row.id
+        if !cursor.changes.insert(number).inserted, isCalm {
+            entries[index].repetition = Violation(
+                .changesArriveOnce, subject: cursor.name, reason: "it came twice", history: lines)
+        }
+    }
+
+    /// A counter's new value has this update and those acknowledged before it, and may have concurrent ones.
+    private mutating func checkTotal(_ row: FeedRow, of entry: Entry) {
+        let updates: [Entry] = entries.filter { $0.write.clustering == entry.write.clustering }
+        let total: Int64 = row.details["cells"].elements.first { $0["column"].text == "total" }?["value"].integer ?? 0
+        var (required, allowed): (Int64, Int64) = (1 << entry.write.slot, 0)
+        for update in updates {
+            allowed |= 1 << update.write.slot
+            if let end = update.acknowledged, end < entry.begun { required |= 1 << update.write.slot }
+        }
+        guard total & required != required || total & ~allowed != 0 else { return }
+        report(.feedShowsWrites, entry.write.table.name, "the total is wrong", updates.map(\.line) + [row.description])
+    }
+
+    private mutating func checkCompleteness(_ cursor: FeedCursor, _ progress: FeedRow, asked: Moment) {
+        if let row = cursor.obsolete {
+            report(.feedShowsWrites, cursor.name, "no truncation follows a change that was wiped", [row.description])
+        }
+        let missing: [Entry] = entries.filter { (entry: Entry) -> Bool in
+            guard let end = entry.acknowledged, end < asked else { return false }
+            return cursor.lacks(entry.write, begun: entry.begun)
+        }
+        if missing.isEmpty { return }
+        report(
+            .feedIsComplete, cursor.name, "it has caught up, but lacks \(missing.count) of the writes",
+            missing.prefix(5).map(\.line) + ["asked at \(asked.nanoseconds / 1_000) µs: \(progress)"])
+    }
+
+    private mutating func report(_ rule: Rule, _ subject: String, _ reason: String, _ history: [String]) {
+        if found.contains(where: { $0.rule == rule }) { return }
+        found.append(Violation(rule, subject: subject, reason: reason, history: history))
+    }
+}

@@ -1,0 +1,65 @@
+import Simulation
+import Testing
+
+@Suite struct FeedCheckerTests {
+    private let caughtUp: FeedRow = FeedRow("progress", details: #"{"caught_up": true}"#, timeMilliseconds: 20)
+
+    private func change(_ number: Int = 5, timestamp: Int = 7, id: String = "a") -> FeedRow {
+        FeedRow(
+            "update", key: #"{"p": 0, "c": \#(number)}"#,
+            details: #"{"cells": [{"column": "v", "value": \#(number), "timestamp": \#(timestamp)}]}"#, id: id,
+            timeMilliseconds: 10)
+    }
+
+    /// The rules that a result breaks. Write 5 is acknowledged at moment 3, and earlier ones were truncated.
+    private func broken(by rows: [FeedRow], from start: FeedCursor.Start = .oldest, asked: Int = 4, isCalm: Bool = true)
+        -> [Rule]
+    {
+        var checker: FeedChecker = FeedChecker(firstNumber: 5)
+        var write: FeedWrite = FeedWrite(5, .update, in: .rows, partition: 0)
+        (write.timestamp, checker.isCalm) = (7, isCalm)
+        checker.writeBegan(write, at: Moment(sequence: 1))
+        checker.writeSucceeded(write, at: Moment(sequence: 3))
+        var cursor: FeedCursor = FeedCursor(.rows, from: start)
+        for row in rows { checker.received(row, by: &cursor, during: Moment(sequence: asked)...Moment(sequence: 9)) }
+        return checker.violations.map(\.rule)
+    }
+
+    @Test func aReaderThatHasCaughtUpNeedsWhatWasAcknowledgedBefore() {
+        #expect(broken(by: [change(), caughtUp]).isEmpty)
+        #expect(broken(by: [caughtUp]) == [.feedIsComplete])
+        #expect(broken(by: [caughtUp], from: .snapshot) == [.feedIsComplete])
+        #expect(broken(by: [caughtUp], from: .now).isEmpty)
+        #expect(broken(by: [caughtUp], asked: 2).isEmpty)
+    }
+
+    @Test func aDuplicateNeedsAFaultAndTheSameID() {
+        #expect(broken(by: [change(), change()]) == [.changesArriveOnce])
+        #expect(broken(by: [change(), change()], isCalm: false).isEmpty)
+        #expect(broken(by: [change(), change(id: "b")], isCalm: false) == [.changesKeepTheirIDs])
+    }
+
+    @Test func aChangeMatchesAWrite() {
+        #expect(broken(by: [change(timestamp: 8)]) == [.feedShowsWrites])
+        #expect(broken(by: [change(6)]) == [.feedShowsWrites])
+    }
+
+    @Test func noChangeIsBehindAProgressRow() {
+        #expect(broken(by: [caughtUp, change()], asked: 2) == [.feedResumes])
+    }
+
+    @Test func aTruncationSeparatesOldAndNewWrites() {
+        let truncation: FeedRow = FeedRow("truncate", timeMilliseconds: 10)
+        #expect(broken(by: [change(4), truncation, change(), caughtUp]).isEmpty)
+        #expect(broken(by: [change(4), change(), caughtUp]) == [.feedShowsWrites])
+        #expect(broken(by: [change(), truncation]) == [.feedShowsWrites])
+    }
+
+    @Test(arguments: [Int64(2_999), 3_000]) func aPositionExpiresOnlyAfterTheRetention(age: Int64) {
+        var checker: FeedChecker = FeedChecker()
+        _ = checker.readFailed(
+            FeedCursor(.brief, from: .now), because: "The position has expired", wallMilliseconds: age)
+        let expected: [Rule] = age < 3_000 ? [.changesAreRetained] : []
+        #expect(checker.violations.map(\.rule) == expected)
+    }
+}
