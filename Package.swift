@@ -72,9 +72,9 @@ let groups: [String: [String]] = [
     "Distributed": ["Coordination", "AntiEntropy", "Views", "Changes"],
     "Execution": ["JavaInterpreter", "Query", "TableFiles"],
     "Node": ["Administration", "Backup", "NodeCore", "NativeTransport", "AdminService", "Server", "EndToEnd"],
-    "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "SimulatedHost"],
+    "Hosts": ["SystemHost", "TLSHost", "PasswordHost", "S3Host", "KafkaHost", "SimulatedHost"],
     "Libraries": ["Driver", "MartletClient", "MartletEmbedded"],
-    "Tools": ["Shell", "Bench", "Nodetool", "DevelopmentCluster", "martlet"],
+    "Tools": ["Shell", "Bench", "Nodetool", "DevelopmentCluster", "ChangeExport", "martlet"],
     "Testing": ["Simulation", "ReferenceModel", "Differential", "Oracle", "martlet-simulate"],
 ]
 
@@ -107,6 +107,7 @@ let cLibraries: [Target] = [
     .target(name: "CVectors", path: "Sources/C/CVectors"),
     .target(name: "CSystemCalls", path: "Sources/C/CSystemCalls"),
     .target(name: "CCurl", path: "Sources/C/CCurl"),
+    .target(name: "CKafka", path: "Sources/C/CKafka"),
     .target(name: "CWebAssets", path: "Sources/C/CWebAssets", exclude: ["Pages"]),
     .systemLibrary(name: "CPrefetch", path: "Sources/C/CPrefetch"),
     .systemLibrary(name: "CLZ4", path: "Sources/C/CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
@@ -211,6 +212,8 @@ let layers: [Target] = [
     layer("PasswordHost", imports: ["SystemHost", "Environment", "CCrypt"]),
     // S3 through libcurl, which is loaded at its first use.
     layer("S3Host", imports: ["SystemHost", "Environment", "Primitives", "CCurl"]),
+    // Kafka through librdkafka, which is loaded at its first use.
+    layer("KafkaHost", imports: ["SystemHost", "CKafka"]),
     // The driver with the operating system below it: what other packages import.
     layer(
         "MartletClient",
@@ -249,11 +252,12 @@ let layers: [Target] = [
     layer(
         "DevelopmentCluster",
         imports: ["Driver", "Administration", "Environment", "DataModel", "Primitives"], unoptimised),
+    layer("ChangeExport", imports: ["Driver", "DataModel", "Primitives"]),
     program(
         "martlet",
         imports: [
             "SystemHost", "TLSHost", "PasswordHost", "Server", "NodeCore", "Driver", "Bench", "Shell", "Nodetool",
-            "DevelopmentCluster", "TableFiles", "S3Host",
+            "DevelopmentCluster", "TableFiles", "S3Host", "ChangeExport", "KafkaHost", "CQL",
             "YAML", "Environment", "Primitives", arguments, logging,
         ]
     ),
@@ -308,6 +312,9 @@ let testTargets: [Target] = [
     tests(
         "ShellTests",
         imports: ["DriverTests", "Shell", "Driver", "CQL", "SimulatedHost", "Environment", "DataModel", "Primitives"]),
+    tests(
+        "ChangeExportTests",
+        imports: ["ChangeExport", "Driver", "Simulation", "SimulatedHost", "CQL", "Environment", "DataModel"]),
     tests("BenchTests", imports: ["Bench", "CQL", "DataModel", "Primitives", histogram]),
     tests(
         "AdministrationTests",

@@ -26,6 +26,12 @@ for try await bird in birds.decode(Bird.self) {
     print(bird.name, bird.wingspan ?? 0)
 }
 
+func watchBirds(_ session: CQLSession) async throws {
+    for try await change in session.changes(of: "guide.birds", from: .snapshot) {
+        if let bird = try change.decode(Bird.self) { print(change.operation, bird.name) }
+    }
+}
+
 try await session.execute("DELETE FROM guide.birds WHERE family = \("Raphidae")", consistency: .all)
 
 var options = ClusterOptions()

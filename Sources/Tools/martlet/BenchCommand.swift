@@ -163,12 +163,7 @@ struct BenchCommand: AsyncParsableCommand {
 
     /// Who has named a user is asked for the password; nil for servers that do not want to know.
     private func knownCredentials() throws -> Credentials? {
-        let found: Login = try login.find()
-        guard let user = found.user, found.password == nil else { return found.credentials }
-        guard let secret = Terminal.ask("Password: ", isSecret: true) else {
-            throw ValidationError("There is no password for \(user): \(LoginSources.advice).")
-        }
-        return Credentials(user: user, password: secret)
+        try LoginArguments.credentials(of: login.find())
     }
 
     private func makePlan() throws -> BenchPlan {

@@ -1,8 +1,9 @@
 import ArgumentParser
+import Driver
 import Shell
 import SystemHost
 
-/// What clients take that log in: the shell and the load generator.
+/// What clients take that log in.
 struct LoginArguments: ParsableArguments {
     @Option(name: [.short, .long], help: "The user to log in as (also: MARTLET_USERNAME).")
     var username: String?
@@ -38,6 +39,15 @@ struct LoginArguments: ParsableArguments {
         return login
     }
 
+    /// Prompts for the password if only the user is known.
+    static func credentials(of found: Login) throws -> Credentials? {
+        guard let user = found.user, found.password == nil else { return found.credentials }
+        guard let secret = Terminal.ask("Password: ", isSecret: true) else {
+            throw ValidationError("There is no password for \(user): \(LoginSources.advice).")
+        }
+        return Credentials(user: user, password: secret)
+    }
+
     /// Lets `-p` stand without a value, before another option or at the end: then the password is asked for, as it is when
     /// there is no `-p`. A password that begins with a dash is joined to its option.
     static func withoutEmptyPassword(_ arguments: [String]) -> [String] {
@@ -63,6 +73,6 @@ struct LoginArguments: ParsableArguments {
         return name.hasPrefix("-") || name.count <= 1 || name.allSatisfy { "tCvh".contains($0) }
     }
 
-    private static let commands: [String] = ["cql", "bench"]
+    private static let commands: [String] = ["cql", "bench", "changes"]
     private static let valued: [String] = ["-e", "--execute", "-f", "--file", "-k", "--keyspace", "-u", "--username"]
 }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import DevelopmentCluster
 import Environment
 import Primitives
 import Shell
@@ -30,22 +29,13 @@ struct ShellCommand: AsyncParsableCommand {
     @Option(name: [.short, .long], help: "The keyspace to start in.")
     var keyspace: String?
 
-    @OptionGroup var login: LoginArguments
+    @OptionGroup var connection: ConnectionArguments
 
     @Option(name: .long, help: "The consistency level (default: ONE).")
     var consistency: String?
 
     @Option(name: .long, help: "The serial consistency level: SERIAL or LOCAL_SERIAL.")
     var serialConsistency: String?
-
-    @Option(name: .long, help: "The native protocol version: 3, 4 or 5 (default: the highest supported).")
-    var protocolVersion: UInt8?
-
-    @Option(name: .long, help: "The request timeout in seconds (default: 10).")
-    var requestTimeout: Double?
-
-    @Option(name: .long, help: "The connection timeout in seconds (default: 5).")
-    var connectTimeout: Double?
 
     @Flag(name: [.short, .long], help: "Show prompts and page results even if the input is not a terminal.")
     var tty = false
@@ -56,23 +46,6 @@ struct ShellCommand: AsyncParsableCommand {
     @Option(
         name: .long, help: "The encoding of files and piped input (default: UTF-8, or UTF-16 with a byte order mark).")
     var encoding: String?
-
-    @Option(name: .long, help: "The configuration file (default: ~/.cassandra/cqlshrc, if it exists).")
-    var cqlshrc: String?
-
-    @Flag(name: .long, help: "Connect with TLS; the server certificate must be valid for HOST.")
-    var ssl = false
-
-    @Option(
-        name: .long,
-        help: "With --ssl: trust the CA certificates in this PEM file (certfile in the [ssl] section of cqlshrc).")
-    var cafile: String?
-
-    @Option(help: "With --ssl: the client certificate, in PEM.")
-    var cert: String?
-
-    @Option(help: "The client's private key, in PEM (default: the --cert file).")
-    var key: String?
 
     @Flag(help: "Stop a script at its first error.")
     var stopOnError: Bool = false
@@ -121,15 +94,7 @@ struct ShellCommand: AsyncParsableCommand {
         var options: ShellOptions = try shellOptions()
         // One for connections, one for what waits for the person.
         let system = OperatingSystem(loopCount: 2, diskThreadCount: 1, securing: TLSSecuring())
-        if !isPortGiven, options.configuration["connection", "port"] == nil {
-            let isHostGiven: Bool =
-                (host ?? ProcessResources.environmentVariable("CQLSH_HOST")
-                    ?? options.configuration["connection", "hostname"]) != nil
-            let near: LocalEndpoint? = await ClusterFolder.endpoints(system).first {
-                !isHostGiven || $0.address == options.hostName
-            }
-            if let near { (options.hostName, options.port) = (near.address, near.nativePort) }
-        }
+        try await ConnectionArguments.locate(&options, host: host, port: port, system)
         let terminal = SystemTerminal()
         let status: Int32 = await ShellProgram.run(
             options: options, terminal: terminal, files: SystemShellFiles(), host: system.host)
@@ -138,22 +103,14 @@ struct ShellCommand: AsyncParsableCommand {
         ProcessResources.exit(status)
     }
 
-    /// Whether a port was named, and not only the usual one taken.
-    private var isPortGiven: Bool {
-        var named = ShellOptions()
-        named.port = 0
-        if let name = host ?? ProcessResources.environmentVariable("CQLSH_HOST") { _ = named.readHost(name) }
-        return port != nil || named.port != 0 || ProcessResources.environmentVariable("CQLSH_PORT") != nil
-    }
-
     func shellOptions() throws -> ShellOptions {
-        var options = try configuredOptions()
-        if let port = ProcessResources.environmentVariable("CQLSH_PORT").flatMap({ UInt16($0) }) { options.port = port }
-        if let name = host ?? ProcessResources.environmentVariable("CQLSH_HOST"), !options.readHost(name) {
-            throw ValidationError("'\(name)' is not HOST or HOST:PORT")
+        // Selecting the zone of cqlshrc would change what --timezone local means.
+        var options: ShellOptions = try connection.shellOptions {
+            timezone == nil ? ProcessZone.select($0) : ProcessZone.current
         }
-        if let port { options.port = port }
-        try applySecurity(to: &options)
+        if let timezone, !options.readZone(timezone, findZone: ProcessZone.select) {
+            throw ValidationError("'\(timezone)' is not a time zone; use local, UTC or a name in /usr/share/zoneinfo")
+        }
         if let encoding {
             guard let known = TextEncoding(named: encoding) else {
                 throw ValidationError("'\(encoding)' is not a supported encoding; use one of \(TextEncoding.names)")
@@ -176,33 +133,13 @@ struct ShellCommand: AsyncParsableCommand {
         options.escapesFormulas = escapeFormulas
         options.warnings += warnings
         options.keepsHistory = !disableHistory
-        if let requestTimeout { options.requestTimeout = try seconds(requestTimeout, "--request-timeout") }
-        if let connectTimeout { options.connectTimeout = try seconds(connectTimeout, "--connect-timeout") }
         if let consistency, !options.readConsistency(consistency) {
             throw ValidationError("'\(consistency)' is not a consistency level")
         }
         if let serialConsistency, !options.readSerialConsistency(serialConsistency) {
             throw ValidationError("'\(serialConsistency)' is neither SERIAL nor LOCAL_SERIAL")
         }
-        if let protocolVersion, !options.readVersion(protocolVersion) {
-            throw ValidationError("protocol version \(protocolVersion) is not supported; use 3, 4 or 5")
-        }
         return options
-    }
-
-    private func applySecurity(to options: inout ShellOptions) throws {
-        if ssl { options.usesTLS = true }
-        if let name = ProcessResources.environmentVariable("SSL_CERTFILE") { options.security.trust(name) }
-        if let word = ProcessResources.environmentVariable("SSL_VALIDATE") { options.security.readValidate(word) }
-        if let cafile {
-            guard options.usesTLS else { throw ValidationError("--cafile requires --ssl") }
-            options.security.trust(cafile)
-            options.security.readValidate("true")
-        }
-        if cert != nil || key != nil {
-            guard options.usesTLS else { throw ValidationError("--cert and --key require --ssl") }
-            options.security.identify(certificate: cert, key: key)
-        }
     }
 
     /// Names the options and variables that have no effect.
@@ -217,46 +154,4 @@ struct ShellCommand: AsyncParsableCommand {
         return warnings
     }
 
-    /// What the files of settings say.
-    private func configuredOptions() throws -> ShellOptions {
-        var options = ShellOptions()
-        let path: String =
-            cqlshrc ?? (ProcessResources.environmentVariable("HOME") ?? "") + "/.cassandra/cqlshrc"
-        options.localZone = ProcessZone.current
-        do {
-            let file: ShellConfiguration? = try configuration(path, warnings: &options.warnings)
-            // Selecting the file's zone would change what --timezone local means.
-            if let file { try options.apply(file) { timezone == nil ? ProcessZone.select($0) : ProcessZone.current } }
-            options.login = try login.find(file, at: path)
-        } catch let fault as ShellOptions.ConfigurationFault {
-            throw ValidationError(fault.message)
-        } catch {
-            throw ValidationError("\(error)")
-        }
-        if let timezone, !options.readZone(timezone, findZone: ProcessZone.select) {
-            throw ValidationError("'\(timezone)' is not a time zone; use local, UTC or a name in /usr/share/zoneinfo")
-        }
-        return options
-    }
-
-    /// Reads cqlshrc. Only a file that was named has to exist and be readable.
-    private func configuration(_ path: String, warnings: inout [String]) throws -> ShellConfiguration? {
-        do {
-            return try ShellConfiguration(contents: try SmallFiles.read(path))
-        } catch DiskError.notFound where cqlshrc == nil {
-            return nil
-        } catch let error as DiskError {
-            guard cqlshrc == nil else { throw error }
-            warnings.append("cqlshrc is not used: \(error).")
-            return nil
-        } catch {
-            // Without its settings, the shell could connect to another host, or without TLS.
-            throw ValidationError("\(path): \(error); save the file as UTF-8")
-        }
-    }
-
-    private func seconds(_ number: Double, _ name: String) throws -> Duration {
-        guard number > 0, number < 1_000_000 else { throw ValidationError("\(name) must be more than 0 seconds") }
-        return .seconds(number)
-    }
 }

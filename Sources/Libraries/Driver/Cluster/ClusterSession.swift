@@ -82,6 +82,9 @@ public final class ClusterSession: Sendable, RequestCarrier {
         return topology.nodes.map(\.address).filter { pools[$0]?.isUp ?? false }
     }
 
+    var requestTimeout: Duration { options.connection.requestTimeout }
+    var isClosed: Bool { state.withLock { $0.isClosed } }
+
     /// The connections that are up.
     var openConnections: [CQLConnection] {
         let (topology, pools) = state.withLock { ($0.topology, $0.pools) }

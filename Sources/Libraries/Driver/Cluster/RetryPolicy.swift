@@ -69,7 +69,7 @@ public struct ReconnectionSchedule: Sendable, Equatable {
         return pause(random: random)
     }
 
-    private static func isWrongLogin(_ error: any Error) -> Bool {
+    static func isWrongLogin(_ error: any Error) -> Bool {
         switch error {
         // Servers that cannot look up who somebody is refuse with the same code, and other words.
         case CQLError.badCredentials(let message): message.contains("incorrect")

@@ -10,7 +10,7 @@ public struct Row: Sendable {
     package let body: [UInt8]
     package let values: [WireValue]
 
-    init(columns: [ColumnSpecification], body: [UInt8], values: [WireValue]) {
+    package init(columns: [ColumnSpecification], body: [UInt8], values: [WireValue]) {
         self.columns = columns
         self.body = body
         self.values = values

@@ -23,7 +23,7 @@ public final class CQLSession: Sendable {
     public let cluster: ClusterSession?
     /// What requests ask for that say nothing else.
     package let requestDefaults: QueryOptions
-    private let carrier: any RequestCarrier
+    let carrier: any RequestCarrier
     private let observer: (any RequestObserver)?
     private let statements = StatementCache()
 

@@ -20,7 +20,7 @@ final class HostRotation: Sendable, RequestCarrier {
 
     private let state: Mutex<State>
     private let options: SessionOptions
-    private let host: Host
+    let host: Host
 
     private init(slots: sending [Slot], options: SessionOptions, host: Host) {
         self.state = Mutex(State(slots: slots, keyspace: options.keyspace))
@@ -53,6 +53,9 @@ final class HostRotation: Sendable, RequestCarrier {
         let made: [Slot] = slots
         return HostRotation(slots: made, options: options, host: host)
     }
+
+    var requestTimeout: Duration { options.connection.requestTimeout }
+    var isClosed: Bool { state.withLock { $0.isClosed } }
 
     var openConnections: [CQLConnection] {
         state.withLock { state in state.slots.compactMap { $0.connection }.filter { $0.isOpen } }

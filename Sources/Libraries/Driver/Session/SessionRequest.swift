@@ -1,5 +1,6 @@
 package import CQL
 package import DataModel
+import Environment
 
 /// One request as a session hands it to the connection that is to carry it out.
 package struct SessionRequest: Sendable {
@@ -79,6 +80,9 @@ protocol RequestCarrier: AnyObject, Sendable {
     /// The keyspace of unqualified names.
     var keyspace: String? { get }
     var openConnections: [CQLConnection] { get }
+    var host: Host { get }
+    var requestTimeout: Duration { get }
+    var isClosed: Bool { get }
 
     func send(_ request: SessionRequest) async throws -> QueryResult
     func prepare(_ text: String) async throws -> PreparedStatement

@@ -50,7 +50,8 @@ extension HelpText {
               memtable_flush_period_in_ms} = <number>
             {comment | read_repair | speculative_retry | additional_write_policy |
               memtable | id} = <value>
-            {allow_auto_snapshot | incremental_backups | cdc} = {true | false}
+            {allow_auto_snapshot | incremental_backups} = {true | false}
+            cdc = {true | false | <map>}
             """
         ),
         (

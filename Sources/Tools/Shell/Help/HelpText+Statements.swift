@@ -13,6 +13,7 @@ extension HelpText {
             """
             A selector is a column, a function call or arithmetic on them. Without the
             partition key or an indexed column in WHERE, all partitions are scanned.
+            To read a change feed, see HELP CHANGES.
 
               SELECT at, who FROM visits WHERE page = '/' AND at > '2025-01-01' LIMIT 10;
             """),
@@ -88,6 +89,17 @@ extension HelpText {
               SELECT id, elapsed_ms, statement FROM system_views.running_statements;
               DELETE FROM system_views.running_statements
                 WHERE id = 5b1f0c9e-7a44-3d02-9c11-6e0d2a8f41b7;
+            """),
+        HelpTopic(
+            "CHANGES", aliases: ["CDC", "KAFKA"],
+            """
+            A table WITH cdc = true keeps its changes for a day. Start at 'oldest', 'now',
+            'snapshot' or a time, and continue with the position of the last row. To follow
+            a feed or export it to Kafka, see martlet changes --help.
+
+              ALTER TABLE visits WITH cdc = {'ttl': 604800, 'preimage': true};
+              SELECT operation, key, data FROM changes(visits);
+              SELECT * FROM changes(visits) WHERE position = 'now' AND wait = 5s;
             """),
         HelpTopic(
             "TYPES", aliases: Completion.types.filter { $0 != "vector" }.map { $0.uppercased() },

@@ -48,7 +48,7 @@ package enum ShellProgram {
     }
 
     /// Why there is no connection, and what helps.
-    private static func words(on error: any Error, _ options: ShellOptions) -> String {
+    package static func words(on error: any Error, _ options: ShellOptions) -> String {
         switch error {
         case let fault as ShellOptions.ConfigurationFault: return fault.message
         case ClientError.authenticationRequired:

@@ -48,13 +48,15 @@ package struct ShellSecurity: Equatable, Sendable {
 
     /// Reads the files and makes them ready.
     ///
-    /// - Parameter home: what `~` stands for at the beginning of a path.
+    /// - Parameters:
+    ///   - verifiesAddresses: whether each node's certificate must match its own address instead of `hostName`.
+    ///   - home: what `~` stands for at the beginning of a path.
     /// - Throws: a `ShellOptions.ConfigurationFault` that says which file is wrong.
     func prepare(
-        for hostName: String, home: String?, _ files: any ShellFiles, _ host: Host
+        for hostName: String, verifiesAddresses: Bool = false, home: String?, _ files: any ShellFiles, _ host: Host
     ) async throws -> any TransportSecurity {
         var wanted = ClientSecurity()
-        wanted.hostName = hostName
+        wanted.hostName = verifiesAddresses ? nil : hostName
         if !validates {
             wanted.verification = .none
         } else if !checksHost {

@@ -1,0 +1,58 @@
+package import Driver
+import Synchronization
+
+/// Where exported changes go.
+package protocol ChangeSink: Sendable {
+    /// Returns when the destination has acknowledged all changes. After an error, any of them may have arrived.
+    func deliver(_ changes: [FeedRow]) async throws
+}
+
+/// Copies a change feed to a sink, at least once. A crash repeats at most one page.
+///
+///     read a page ─▶ the sink acknowledges it ─▶ store the consumer's position
+package final class ChangeExporter: Sendable {
+    private struct State {
+        var isDelivering: Bool = false
+        var isStopping: Bool = false
+    }
+
+    private let source: FeedSource
+    private let sink: any ChangeSink
+    private let consumer: String?
+    private let state: Mutex<State> = Mutex(State())
+
+    /// - Parameter consumer: the name under which the cluster stores the position; nil to store none.
+    package init(_ source: FeedSource, to sink: any ChangeSink, consumer: String?) {
+        (self.source, self.sink, self.consumer) = (source, sink, consumer)
+    }
+
+    /// - Parameter start: applies only if the consumer has no position, or if `resets`.
+    package func run(from start: ChangePosition, resets: Bool = false) async throws {
+        var stored: ChangePosition?
+        if let consumer, !resets { stored = try await source.position(of: consumer) }
+        var cursor: FeedCursor = FeedCursor(source, from: stored ?? start)
+        while let page = try await cursor.next(), proceeds(delivering: true) {
+            if !page.changes.isEmpty { try await sink.deliver(page.changes) }
+            // Empty pages count too, or an idle consumer would seem to lag.
+            if let consumer { try await source.store(page.progress.position, of: consumer) }
+            guard proceeds(delivering: false) else { return }
+        }
+    }
+
+    /// Makes `run` return before it delivers another page.
+    ///
+    /// - Returns: whether a page is in flight, which would be repeated if the process ended now.
+    package func stop() -> Bool {
+        state.withLock { state in
+            state.isStopping = true
+            return state.isDelivering
+        }
+    }
+
+    private func proceeds(delivering: Bool) -> Bool {
+        state.withLock { state in
+            state.isDelivering = delivering && !state.isStopping
+            return !state.isStopping
+        }
+    }
+}

@@ -1,0 +1,29 @@
+import ChangeExport
+import Driver
+import Environment
+import KafkaHost
+import SystemHost
+
+/// Prints changes as JSON lines.
+struct OutputSink: ChangeSink {
+    /// The reader of the pipe has ended.
+    struct Closed: Error {}
+
+    func deliver(_ changes: [FeedRow]) throws {
+        var text: String = changes.map(\.jsonLine).joined()
+        let isOpen: Bool = try text.withUTF8 { try Terminal.writeChecked(UnsafeRawBufferPointer($0), to: .output) }
+        if !isOpen { throw Closed() }
+    }
+}
+
+/// Sends changes to a Kafka topic.
+struct KafkaSink: ChangeSink {
+    let producer: KafkaProducer
+    let envelope: DebeziumEnvelope
+    let time: any TimeSource
+
+    func deliver(_ changes: [FeedRow]) async throws {
+        let now: Int64 = time.wallMicroseconds / 1_000
+        try await producer.send(changes.flatMap { envelope.messages(for: $0, nowMilliseconds: now) })
+    }
+}

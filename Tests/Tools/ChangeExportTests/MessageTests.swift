@@ -1,0 +1,62 @@
+import ChangeExport
+import DataModel
+import Testing
+
+@testable import Driver
+
+@Suite struct MessageTests {
+    private let envelope: DebeziumEnvelope = DebeziumEnvelope(
+        keyspace: "k", table: "t", consumer: "c", partitionKeyCount: 2)
+
+    @Test(arguments: [
+        (ChangeOperation.insert, "c"), (.update, "u"), (.snapshot, "r"), (.delete, "d"), (.truncate, "t"),
+        (.rangeDelete, "m"), (.partitionDelete, "m"), (.schema, "m"),
+    ])
+    func eachOperationHasItsCode(_ operation: ChangeOperation, _ code: String) throws {
+        let change: FeedRow = FeedRow(operation: operation, position: .now, key: #"{"a": 1}"#, data: "{}")
+        let messages: [DebeziumEnvelope.Message] = envelope.messages(for: change, nowMilliseconds: 1)
+        let value: String = try #require(messages[0].value)
+        _ = try JSONValue(parsing: value)
+        #expect(value.contains(#""op": "\#(code)""#))
+        #expect(messages.dropFirst().map(\.value) == (code == "d" ? [nil] : []))
+    }
+
+    @Test(arguments: [
+        (ChangeOperation.update, "null", "{}", "c"), (.insert, "{}", "{}", "u"), (.delete, "{}", "{}", "u"),
+        (.update, "{}", "null", "d"),
+    ])
+    func imagesDecideTheCode(_ operation: ChangeOperation, _ before: String, _ after: String, _ code: String) {
+        let change: FeedRow = FeedRow(operation: operation, position: .now, key: "{}", before: before, after: after)
+        #expect(envelope.messages(for: change, nowMilliseconds: 1)[0].value?.contains(#""op": "\#(code)""#) == true)
+    }
+
+    @Test(arguments: ["}", #", "c": 3}"#])
+    func onlyThePartitionKeyRoutesAMessage(_ rest: String) {
+        let start: String = #"{"a": "é,\"}\\", "b": [1, {"x": 1, "y": 2}]"#
+        let change: FeedRow = FeedRow(operation: .insert, position: .now, key: start + rest)
+        #expect(envelope.messages(for: change, nowMilliseconds: 1)[0].routingByteCount == start.utf8.count)
+    }
+
+    @Test(arguments: [
+        "b/t", "kafka://b", "kafka:///t", "kafka://b/", "kafka://b/t/u", "kafka://b/t?a=1", "kafka://u:p@b/t",
+    ])
+    func aMalformedDestinationIsRejected(_ url: String) {
+        #expect(throws: KafkaDestination.Invalid.self) { try KafkaDestination(url) }
+    }
+
+    @Test(arguments: ["acks=1", "topic.request.required.acks=0", "secret", "sasl.password secret=="])
+    func anInvalidPropertyIsRejectedWithoutItsValue(_ line: String) throws {
+        var destination: KafkaDestination = try KafkaDestination("kafka://b/t")
+        let error: KafkaDestination.Invalid? = #expect(throws: KafkaDestination.Invalid.self) {
+            try destination.add(lines: line, from: "file")
+        }
+        #expect(error?.description.contains("secret") == false)
+    }
+
+    @Test func theEnvironmentOverridesTheFile() throws {
+        var destination: KafkaDestination = try KafkaDestination("kafka://a:1,b/t")
+        try destination.add(lines: "# login\r\n\r\nsasl.password = a=#b\r\n", from: "file")
+        destination.addSecrets { $0 == "KAFKA_SASL_PASSWORD" ? "c" : nil }
+        #expect(destination.properties.suffix(3).map(\.value) == ["a=#b", "c", "a:1,b"])
+    }
+}
