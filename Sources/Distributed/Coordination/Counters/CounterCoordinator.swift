@@ -218,7 +218,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         var image: StoredPartition = StoredPartition()
         while try !image.take(cursor) { try await cursor.load() }
         let change: [UInt8]
-        do { change = try image.attached(to: mutation) } catch { throw .decoding(error) }
+        do { change = try image.merged(with: deltas.image()).attached(to: mutation) } catch { throw .decoding(error) }
         return try replica.changes?.stamper.begin(change.span.bytes)
     }
 

@@ -45,6 +45,13 @@ struct CounterDeltas {
         return counts
     }
 
+    /// The old rows that the coordinator has read for a change feed; empty if it has not.
+    func image() throws(DecodingError) -> StoredPartition {
+        let bytes: [UInt8] = mutation
+        let image: Range<Int> = try ChangeLayout(bytes.span.bytes).image
+        return image.isEmpty ? StoredPartition() : try StoredPartition(bytes.span.bytes.extracting(image))
+    }
+
     /// The mutation that comes of it: each delta has become the context of the leader's own count.
     ///
     /// The counts of other nodes are left out. Replicas merge contexts, so they lose nothing by it, the message stays

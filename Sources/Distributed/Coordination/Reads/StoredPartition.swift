@@ -48,6 +48,29 @@ package struct StoredPartition: Sendable {
         return writer.array()
     }
 
+    /// Reconciles two versions of the same rows.
+    func merged(with other: StoredPartition) throws(DecodingError) -> StoredPartition {
+        var result: StoredPartition = StoredPartition()
+        (result.deletion, result.ranges) = (deletion.merged(with: other.deletion), ranges + other.ranges)
+        result.staticRow = try mergedRow(nil, with: other)
+        for clustering in Set(rows.keys).union(other.rows.keys) {
+            let row: [UInt8] = try mergedRow(clustering, with: other)
+            if !row.isEmpty { result.rows[clustering] = row }
+        }
+        return result
+    }
+
+    /// What is left of one row of two versions; empty if nothing is.
+    package func mergedRow(_ clustering: [UInt8]?, with other: StoredPartition) throws(DecodingError) -> [UInt8] {
+        let (own, theirs): ([UInt8], [UInt8]) = (row(clustering), other.row(clustering))
+        if own.isEmpty, theirs.isEmpty { return [] }
+        let (left, right): ([UInt8], [UInt8]) = (own.isEmpty ? theirs : own, theirs.isEmpty ? own : theirs)
+        let covering: Deletion = shadow(of: clustering).merged(with: other.shadow(of: clustering))
+        var writer: ByteWriter = ByteWriter(capacity: own.count + theirs.count)
+        return try RowMerge.merge(left.span.bytes, right.span.bytes, shadow: covering, to: &writer)
+            ? writer.array() : []
+    }
+
     package var sortedRows: [(key: [UInt8], value: [UInt8])] { rows.sorted { ByteOrder.precedes($0.key, $1.key) } }
 
     /// A row, or for nil the static row; empty if there is none.

@@ -35,8 +35,8 @@ package final class Catalog: Sendable {
             tables[name] = definitions.mapValues { definition in
                 let views: TableViews = allViews[definition.name] ?? TableViews()
                 let hasImages: Bool =
-                    keyspace.changeLog(of: definition) != nil && definition.options.changes.hasImages
-                    && !definition.isCounter
+                    keyspace.changeLog(of: definition) != nil
+                    && (definition.options.changes.hasImages || definition.isCounter)
                 if let same = known[definition.name], same.definition == definition, same.replicas == replicas,
                     same.replication == keyspace.replication, functions.hasMaskFunctions(of: same), same.views == views,
                     same.hasChangeImages == hasImages

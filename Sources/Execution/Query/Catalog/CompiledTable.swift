@@ -96,7 +96,7 @@ public final class CompiledTable: Sendable {
     package let readPolicy: ReadPolicy
     let indexes: [CompiledIndex]
     let views: TableViews
-    /// Whether coordinators add the old rows to its mutations. For counters their leaders do.
+    /// Whether coordinators add the old rows to its mutations. Counters need them for their new values.
     let hasChangeImages: Bool
     private let heldVerdict = Mutex<ResultMetadata?>(nil)
     private let byName: [String: CompiledColumn]

@@ -67,13 +67,30 @@ extension ShardWriter {
         return outcomes
     }
 
+    /// Reads the old rows for the change feed, because the leader may have missed acknowledged updates.
+    private func counters(of work: PartitionWork, _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?)
+        async throws -> StoredPartition
+    {
+        let plan: ReplicaPlan = try placements.replicaPlan(of: work.table, work.token)
+        if plan.isLocalOnly { return StoredPartition() }
+        do {
+            return try await proxy.readReplicas(
+                work.table, work.key, clustering: try work.clusteringKeys(), plan, level, deadline, trace)
+        } catch CQLError.readTimeout {
+            // Drivers retry a read timeout, which would count the other partitions of a batch twice.
+            throw CQLError.writeTimeout(.counter, level, received: 0, required: plan.writeRule(level).needed)
+        }
+    }
+
     private func count(
         _ work: PartitionWork, _ level: Consistency, _ deadline: Deadline, _ trace: RequestTrace?
     ) async throws {
         guard store.table(work.table.definition.id) != nil else {
             throw CQLError.invalid(message: "table \(work.table.name) does not exist")
         }
-        let deltas: [UInt8] = try work.mutation ?? work.encoded(after: StoredPartition())
+        let before: StoredPartition =
+            work.table.hasChangeImages ? try await counters(of: work, level, deadline, trace) : StoredPartition()
+        let deltas: [UInt8] = try work.mutation ?? work.encoded(after: before)
         if deltas.isEmpty { return }
         let limit: Int = store.log.mutationLimit
         guard deltas.count <= limit else { throw StorageError.tooLarge(byteCount: deltas.count, limit: limit) }

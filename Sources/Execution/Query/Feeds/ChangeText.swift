@@ -144,13 +144,7 @@ struct ChangeText {
 
     /// The row once the whole change is applied.
     private func merged(_ partition: FeedEvent.Partition, _ clustering: [UInt8]?) throws -> [UInt8] {
-        let (before, written): (StoredPartition, StoredPartition) = (
-            partition.before ?? StoredPartition(), partition.written
-        )
-        let row: [UInt8] = try StoredPartition.merged(before.row(clustering), written.row(clustering))
-        let shadow: Deletion = before.shadow(of: clustering).merged(with: written.shadow(of: clustering))
-        var writer: ByteWriter = ByteWriter(capacity: row.count)
-        return try RowMerge.apply(shadow, to: row.span.bytes, writer: &writer) ? writer.array() : []
+        try partition.written.mergedRow(clustering, with: partition.before ?? StoredPartition())
     }
 
     private func valueColumns(_ clustering: [UInt8]?) -> [CompiledColumn] {
