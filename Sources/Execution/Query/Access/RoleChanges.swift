@@ -17,9 +17,6 @@ package final class RoleChanges: Sendable {
     private let timeout: Duration
     private let liveness: Liveness
 
-    /// How long the other nodes are waited for that are up, when somebody may do less from now on.
-    private static let patience: Duration = .seconds(2)
-
     /// - Parameter timeout: how long a change may take (`request_timeout`).
     package init(log: MetadataLog, host: Host, timeout: Duration, liveness: Liveness) {
         self.log = log
@@ -91,15 +88,9 @@ package final class RoleChanges: Sendable {
 
     /// What has to be said of nodes that may still go by the rules before; nil when there is none.
     private func warning(of decided: ClusterMetadata) async throws -> String? {
-        let liveness: Liveness = self.liveness
-        let missing: [NodeID] = try await log.unconfirmed(decided.epoch, within: RoleChanges.patience) {
-            liveness.isAlive($0)
-        }
-        // Who has come since has learned of the change before it came.
-        let names: [String] = missing.compactMap { decided.member($0)?.internode.description }.sorted()
-        if names.isEmpty { return nil }
+        guard let names = try await log.nodesWithout(decided, liveness) else { return nil }
         return
-            "The change is in effect on all nodes except \(names.joined(separator: ", ")): an unreachable node "
+            "The change is in effect on all nodes except \(names): an unreachable node "
             + "applies the previous rules until it reaches another node"
     }
 

@@ -23,6 +23,7 @@ package final class SchemaChanges: Sendable {
     private let dataCenterAlias: String
     private let recreationStamp: @Sendable ([Member]) -> Int64?
     private let areFunctionsEnabled: Bool
+    private let liveness: Liveness?
 
     private static let longestPlacementWait: Duration = .seconds(4)
     private static let placementPause: Duration = .milliseconds(20)
@@ -35,12 +36,14 @@ package final class SchemaChanges: Sendable {
     ///   - applied: by which value this node acts; nil when it acts by each value that the log tells it of.
     ///   - areFunctionsEnabled: `user_defined_functions_enabled`.
     ///   - recreationStamp: `TruncationCoordinator.recreationStamp`; nil for the wall clock.
+    ///   - liveness: which nodes a drop waits for; nil for none.
     package init(
         log: MetadataLog, host: Host, timeout: Duration, areViewsEnabled: Bool = true,
         defaultCompaction: DefaultCompaction? = nil,
         dataCenterAlias: String = "", applied: AppliedEpoch? = nil, areFunctionsEnabled: Bool = true,
-        recreationStamp: (@Sendable ([Member]) -> Int64?)? = nil
+        recreationStamp: (@Sendable ([Member]) -> Int64?)? = nil, liveness: Liveness? = nil
     ) {
+        self.liveness = liveness
         self.recreationStamp = recreationStamp ?? { @Sendable _ in host.time.wallMicroseconds }
         self.areFunctionsEnabled = areFunctionsEnabled
         self.dataCenterAlias = dataCenterAlias
@@ -107,12 +110,24 @@ package final class SchemaChanges: Sendable {
         }
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
         var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
+        warnings += try await confirmDrop(transition, decided)
         if case .keyspace = event.target, try await !isPlaced(event.keyspace) {
             warnings.append(
                 "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
                     + "'nodetool ringchanges' shows the progress.")
         }
         return QueryResult(.schemaChange(event), warnings: warnings)
+    }
+
+    /// Nodes that have missed a drop can still form a write quorum among themselves. If the name were reused meanwhile,
+    /// they would acknowledge writes to the old table or column. So a drop waits for them, or warns.
+    private func confirmDrop(_ transition: SchemaTransition, _ decided: ClusterMetadata) async throws -> [String] {
+        guard let liveness, transition.dropsWritableData, let nodes = try await log.nodesWithout(decided, liveness)
+        else { return [] }
+        return [
+            "The drop is in effect on all nodes except \(nodes). If they still serve clients, do not reuse the name "
+                + "until 'nodetool describecluster' shows one schema version: writes that reach only them would be lost"
+        ]
     }
 
     /// A `CREATE TABLE … WITH ID` counts as a truncation, so its time is a truncation stamp.

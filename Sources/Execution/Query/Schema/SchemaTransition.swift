@@ -25,6 +25,15 @@ package struct SchemaTransition: Equatable, Sendable {
 
     package var isNoChange: Bool { event == nil }
 
+    /// Whether a table or column that clients write to is dropped.
+    var dropsWritableData: Bool {
+        droppedTables.contains { !$0.isView && !$0.isChangeLog }
+            || alteredTables.contains { altered in
+                let kept: Set<UInt16> = Set((altered.after.statics + altered.after.regulars).map(\.id))
+                return (altered.before.statics + altered.before.regulars).contains { !kept.contains($0.id) }
+            }
+    }
+
     /// Applies a statement that changes keyspaces, tables, types or functions; nil for every other statement.
     ///
     /// - Throws: the error for the client, with Cassandra's code and words.

@@ -20,6 +20,6 @@ extension NodeConfiguration {
             log: log, host: coordination.parts.host, timeout: execution.timeouts.other,
             areViewsEnabled: areViewsEnabled, defaultCompaction: try defaultCompaction,
             dataCenterAlias: text("data_center_alias"), applied: applied, areFunctionsEnabled: areFunctionsEnabled,
-            recreationStamp: coordination.truncation.recreationStamp)
+            recreationStamp: coordination.truncation.recreationStamp, liveness: coordination.parts.liveness)
     }
 }

@@ -28,6 +28,8 @@ final class OperatorConsole: @unchecked Sendable {
     private(set) var journal: [String] = []
     /// The faults so far, with times since the world began.
     private(set) var faults: [FaultEvent] = []
+    /// The warnings of the last statement that `execute` ran.
+    private(set) var lastWarnings: [String] = []
 
     /// Much longer than any fault lasts and than any retry interval of a node. While hints are paused, each of three
     /// decommissions waits a minute for them.
@@ -124,13 +126,15 @@ final class OperatorConsole: @unchecked Sendable {
         }
     }
 
-    /// Whether a split has separated a node from all others, from a time until now.
-    func isCutOff(_ node: Int, sinceNanoseconds start: UInt64) -> Bool {
+    /// Whether a split has left a node only with nodes that a warning names, itself included, from a time until now.
+    func isCutOff(_ node: Int, namedIn warning: String, sinceNanoseconds start: UInt64) -> Bool {
         faults.contains { event in
             guard case .split(let side) = event.fault, event.startMilliseconds <= start / 1_000_000,
                 clock.nanoseconds / 1_000_000 <= event.startMilliseconds + event.durationMilliseconds
             else { return false }
-            return cluster.present.allSatisfy { $0 == node || side.contains($0) != side.contains(node) }
+            return cluster.present.allSatisfy {
+                side.contains($0) != side.contains(node) || warning.contains(" \(cluster.nodes[$0].address.hostText):")
+            }
         }
     }
 
@@ -148,7 +152,7 @@ final class OperatorConsole: @unchecked Sendable {
         if isNoted { note(statement) }
         try await wait(until: "\(statement) succeeds") {
             do {
-                _ = try await query(statement, at: someNode(avoiding: avoided))
+                lastWarnings = try await query(statement, at: someNode(avoiding: avoided)).warnings
                 return nil
             } catch {
                 if case CQLError.alreadyExists = error { return nil }

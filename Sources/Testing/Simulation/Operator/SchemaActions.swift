@@ -56,7 +56,10 @@ struct SchemaActions {
             machine.suspend()
             try await console.execute("ALTER TABLE ledger DROP IF EXISTS extra", avoiding: [stale])
             let dropped: UInt64 = site.clock.nanoseconds
-            ledger.isCutOffFromColumnDrop = { [console] in console.isCutOff($0, sinceNanoseconds: dropped) }
+            let warning: String = console.lastWarnings.joined()
+            ledger.isCutOffFromColumnDrop = { [console] in
+                console.isCutOff($0, namedIn: warning, sinceNanoseconds: dropped)
+            }
             try await console.execute("ALTER TABLE ledger ADD IF NOT EXISTS extra int", avoiding: [stale])
             ledger.endWipe(of: .column)
             await insertWhileResuming(stale)

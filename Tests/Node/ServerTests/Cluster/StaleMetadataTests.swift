@@ -25,7 +25,9 @@ import Testing
             for other in [0, 2] {
                 cluster.world.network.setLink(from: cluster.nodes[other].machine, to: cluster.nodes[1].machine, slow)
             }
-            try await cluster.execute("ALTER TABLE k.t DROP v")
+            // The drop is still waiting for the slow node when another client adds the column again.
+            async let dropped = cluster.execute("ALTER TABLE k.t DROP v")
+            try await cluster.clients.sleep(for: .milliseconds(310))
             try await cluster.execute("ALTER TABLE k.t ADD v text")
             for other in [0, 2] {
                 cluster.world.network.setLink(
@@ -34,6 +36,7 @@ import Testing
             let refusal: CQLError? = try await AccessFixture.refusal {
                 try await connection.query(Self.insert + suffix, options: QueryOptions(consistency: .quorum))
             }
+            _ = try await dropped
             try await cluster.clients.sleep(for: .seconds(10))
             if refusal != nil { try await cluster.execute(Self.insert, at: 1) }
             #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'new'"])
@@ -58,15 +61,38 @@ import Testing
                 }
                 cluster.nodes[1].machine.resume()
             }()
-            try await cluster.execute("ALTER TABLE k.t DROP v")
+            // The drop is still waiting for the slow node when another client adds the column again.
+            async let dropped = cluster.execute("ALTER TABLE k.t DROP v")
+            try await cluster.clients.sleep(for: .milliseconds(310))
             try await cluster.execute("ALTER TABLE k.t ADD v text")
             let refusal: CQLError? = try await AccessFixture.refusal {
                 try await connection.query(Self.insert, options: QueryOptions(consistency: .one))
             }
             try await resumed
+            _ = try await dropped
             try await cluster.clients.sleep(for: .seconds(10))
             if refusal != nil { try await cluster.execute(Self.insert, at: 1) }
             #expect(try await cluster.execute("SELECT v FROM k.t", .all) == ["'new'"])
+        }
+    }
+
+    @Test(arguments: ["ALTER TABLE k.t DROP v", "DROP TABLE k.t", "DROP KEYSPACE k"], [true, false])
+    func aDropWaitsForANodeBehindAPartitionOrNamesIt(statement: String, heals: Bool) throws {
+        try WriteFixture.started().run { cluster in
+            let connection = try await cluster.clients.connect(to: cluster.nodes[0])
+            cluster.world.network.split([cluster.nodes[2].machine], from: cluster.nodes[..<2].map(\.machine))
+            async let healed: Void = {
+                try await cluster.clients.sleep(for: .milliseconds(heals ? 800 : 5_000))
+                cluster.world.network.healAll()
+            }()
+            let warnings: [String] = try await connection.query(statement).warnings
+            if heals {
+                #expect(warnings == [])
+                #expect(cluster.nodes[2].running?.metadataEpoch == cluster.nodes[0].running?.metadataEpoch)
+            } else {
+                #expect(warnings.first?.contains("except \(cluster.nodes[2].machine.address(port: 7_000)).") == true)
+            }
+            try await healed
         }
     }
 
