@@ -4,6 +4,8 @@ import ReferenceModel
 import SimulatedHost
 import Simulation
 
+import struct Simulation.FeedRow
+
 /// A copy of the table that gets its rows and truncations only from the `key` and `details` of the change feed.
 struct FeedReplay {
     enum Failure: Error {
