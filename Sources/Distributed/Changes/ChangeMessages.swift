@@ -24,7 +24,7 @@ struct FeedStatus: Sendable {
     /// No change up to this time is still on its way to a replica.
     var settled: Int64
     var closed: Int64
-    /// The time of the newest stored change.
+    /// The time of the newest stored or deleted change.
     var newest: Int64
     /// Changes up to this time may have been deleted.
     var horizon: Int64

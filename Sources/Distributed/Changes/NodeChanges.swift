@@ -31,17 +31,22 @@ package final class NodeChanges: Sendable {
     }
 
     /// Called before the node accepts writes.
-    package func start(_ schema: Schema) async throws {
+    ///
+    /// - Parameter wasInterrupted: whether the last process ended without flushing its memtables.
+    package func start(_ schema: Schema, wasInterrupted: Bool) async throws {
         try await ledger.load(logs: Set(schema.changeFeeds.map(\.log.id)))
         for (index, shard) in node.shards.enumerated() {
             try await node.replica.run(on: index) { [self] replica in
                 replica.changes = ChangeCapture(shard, clock: ledger.clock) { [weak self] record, log in
-                    guard let self else { return false }
+                    guard let self else { return nil }
                     return await ChangePublisher(node: node, shard: node.shards[index], clock: ledger.clock)
                         .publish(record, to: log)
                 }
                 replica.changes?.take(schema)
             }
+        }
+        for (base, table) in schema.changeFeeds where schema.keyspace(base.keyspace)?.durableWrites == false {
+            if wasInterrupted { try await recordLoss(in: table.id) }
         }
         handle(.changeStatus) { await $0.status(try StatusRequest($1)).bytes }
         handle(.changeRead) { try await $0.read(ReadRequest($1)).bytes }
@@ -71,6 +76,15 @@ package final class NodeChanges: Sendable {
         try await ledger.expire(table, through: status.horizon)
     }
 
+    /// Stops answering for the past of a change log that has lost rows. It does nothing for other tables.
+    package func recordLoss(in table: UUID) async throws {
+        let feed: ChangeFeed? = try await node.replica.run(on: 0) { $0.store.table(table)?.definition.changeFeed }
+        guard let feed else { return }
+        let request: StatusRequest = StatusRequest(log: table, base: feed.baseID, time: node.parts.clock.data.agreed)
+        let status: FeedStatus = await ChangeReplica(node: node, ledger: ledger).status(request)
+        try await ledger.expire(table, through: status.now + 1)
+    }
+
     package func stop() {
         state.withLock { state in
             state.isStopped = true
@@ -91,12 +105,16 @@ package final class NodeChanges: Sendable {
 
     private func keepExpiring() async {
         var failing: Set<UUID> = []
+        var timers: [UUID: RetentionTimer] = [:]
         while true {
             do { try await node.parts.host.time.sleep(for: NodeChanges.expiryPeriod) } catch { return }
-            if node.parts.clock.data.standing.isFarOff { continue }
-            for (base, table) in state.withLock({ $0.feeds }) {
+            guard node.parts.clock.data.hasStanding else { continue }
+            let feeds: [(base: TableDefinition, log: TableDefinition)] = state.withLock { $0.feeds }
+            for id in Set(timers.keys).subtracting(feeds.map(\.log.id)) { timers[id] = nil }
+            for (base, table) in feeds {
                 do {
-                    try await expire(table.id, after: base.options.changes.retentionSeconds)
+                    let time: Int64 = try await cutoff(after: base.options.changes.retentionSeconds, &timers[table.id])
+                    try await expire(table.id, through: time)
                     failing.remove(table.id)
                 } catch {
                     guard !Task.isCancelled, failing.insert(table.id).inserted else { continue }
@@ -108,8 +126,19 @@ package final class NodeChanges: Sendable {
         }
     }
 
-    private func expire(_ table: UUID, after seconds: UInt32) async throws {
-        let cutoff: Int64 = node.parts.clock.data.current - Int64(seconds) * 1_000_000
+    /// The newest time of which changes have been kept for a retention.
+    private func cutoff(after seconds: UInt32, _ timer: inout RetentionTimer?) async throws -> Int64 {
+        let (wall, retention): (Int64, Int64) = (node.parts.clock.data.agreed, Int64(seconds) * 1_000_000)
+        let now: Int64 = ledger.clock.advance(to: 0).now
+        var next: RetentionTimer = timer.take() ?? RetentionTimer()
+        guard now > wall + retention else { return wall - retention }
+        next.observe(now, uptime: .nanoseconds(node.parts.host.time.monotonicNanoseconds), retention: .seconds(seconds))
+        try await ledger.close(next.closed)
+        timer = next
+        return max(wall - retention, next.expired)
+    }
+
+    private func expire(_ table: UUID, through cutoff: Int64) async throws {
         for index in node.shards.indices where !Task.isCancelled {
             try await node.replica.run(on: index) { [ledger] shard in
                 try await shard.store.table(table)?.expireTimeline(through: cutoff) {

@@ -242,8 +242,12 @@ extension RingOperations {
                 _ = try await clearGainers(of: removal, in: begun, since: present)
             }
         }
+        let now: Int64 = host.time.wallMicroseconds
         _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
-            var after: ClusterMetadata = try before.assassinating(node)
+            var after: ClusterMetadata = try before.assassinating(node) { removal, removing, ranges, result in
+                ChangePlan(of: removal, in: removing, isAlive: isAlive)
+                    .noteFeedLosses(handingOver: ranges, at: now, in: &result)
+            }
             after.retainRegained(since: before)
             after.keepLiveVoters(of: before, isAlive: isAlive)
             return after

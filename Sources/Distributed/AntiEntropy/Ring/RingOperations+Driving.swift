@@ -134,6 +134,7 @@ extension RingOperations {
 
     /// - Parameter streamed: the nodes that have streamed their part of the ranges; nil when the change streams nothing.
     private func handOver(_ change: RingChange, _ ranges: RangeSet, streamed: Set<NodeID>?) async throws {
+        let now: Int64 = host.time.wallMicroseconds
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.change(change.id)?.driver == change.driver else { throw RingChangeRefused.superseded }
             guard var after = try before.handingOver(change.id, ranges) else { return nil }
@@ -142,6 +143,8 @@ extension RingOperations {
             } else {
                 after.noteUnstreamed(ranges, of: change, in: before)
             }
+            ChangePlan(of: before.change(change.id) ?? change, in: before, isAlive: self.isAlive)
+                .noteFeedLosses(handingOver: ranges, at: now, in: &after)
             return after
         }
     }

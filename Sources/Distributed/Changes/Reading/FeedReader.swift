@@ -129,7 +129,7 @@ package struct FeedReader {
         try checkCancellation()
         let view: ClusterView = quorum.shard.view
         let members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)
-        let body: [UInt8] = StatusRequest(log: log, base: base.id, time: max(latestTime, view.clock.data.current)).bytes
+        let body: [UInt8] = StatusRequest(log: log, base: base.id, time: max(latestTime, view.clock.data.agreed)).bytes
         let answers: [NodeID: [UInt8]] = await Fanout.ask(
             .changeStatus, members.filter(view.responds).map { ($0, body) },
             timeout: min(FeedReader.statusTimeout, request.timeout), quorum.node, on: quorum.shard.replica.store.loop
@@ -160,14 +160,17 @@ package struct FeedReader {
         var position: FeedPosition
         switch request.start {
         case .after(let given): position = given
-        case .oldest: position = self.position(at: status.horizon, in: feed)
-        case .time(let time): position = self.position(at: max(0, time - 1), in: feed)
+        case .oldest: position = self.position(at: status.horizon, in: feed, status)
+        case .time(let time):
+            if feed.lostAt > 0, time <= feed.lostAt { throw FeedFailure.expired }
+            position = self.position(at: max(0, time - 1), in: feed, status)
         case .now, .snapshot:
-            position = self.position(at: try await settle(status), in: feed)
+            position = self.position(at: try await settle(status), in: feed, status)
             position.history = ChangeRecord.History(truncation: status.truncation, eventCount: feed.eventCount)
             status.settled = position.time
         }
         guard position.log == log else { throw FeedFailure.otherFeed }
+        guard position.history.eventCount >= feed.expiredEventCount else { throw FeedFailure.expired }
         // Clients must not be able to move the clock of all feeds.
         guard position.time <= latestTime else { throw FeedFailure.future }
         if let tokens = request.tokens {
@@ -187,10 +190,11 @@ package struct FeedReader {
         return position
     }
 
-    private func position(at time: Int64, in feed: ChangeFeed) -> FeedPosition {
+    private func position(at time: Int64, in feed: ChangeFeed, _ status: FeedStatus) -> FeedPosition {
         let eventCount: UInt32 = feed.expiredEventCount + UInt32(feed.events.prefix { $0.time <= time }.count)
+        // Truncations have another clock, so a future one can have a stamp before these times.
         let history: ChangeRecord.History = ChangeRecord.History(
-            truncation: max(time, feed.createdAt), eventCount: eventCount)
+            truncation: min(status.truncation, max(time, feed.createdAt)), eventCount: eventCount)
         return FeedPosition(log: log, time: time, history: history, tokens: Token.minimum...Token.maximum)
     }
 }

@@ -18,11 +18,11 @@ struct ChangePublisher {
     private static let pause: Duration = .milliseconds(50)
 
     /// The caller holds the record's time, which keeps readers behind the later ones too.
-    func publish(_ record: ChangeRecord, to log: UUID) async -> Bool {
+    func publish(_ record: ChangeRecord, to log: UUID) async -> Consistency? {
         var record: ChangeRecord = record
         for attempt in 1...ChangePublisher.attemptLimit {
             guard let table = node.tables.find(log), let plan = try? shard.view.plan(for: table, record.token) else {
-                return false
+                return nil
             }
             let targets: UInt64 = plan.positions(where: shard.view.responds)
             let body: [UInt8] = PublishRequest(log: log, placementEpoch: plan.placement, record: record).bytes
@@ -33,16 +33,17 @@ struct ChangePublisher {
             let stored: UInt64 = plan.positions { answers[$0] == [] }
             let (global, local): (AnswerRule, AnswerRule) = (plan.writeRule(.quorum), plan.writeRule(.localQuorum))
             if [global, local].allSatisfy({ $0.isMet(by: stored) || !$0.isMet(by: targets) }) {
-                return global.isMet(by: stored)
+                if global.isMet(by: stored) { return .quorum }
+                return local.isMet(by: stored) ? .localQuorum : nil
             }
             if let closed = answers.values.compactMap(ChangePublisher.closedTime).max() {
                 let time: Int64 = closed + Int64(attempt) * ChangePublisher.leadMicroseconds
                 record.stamp.time = clock.next(atLeast: time, isHeld: false)
             } else {
-                do { try await node.parts.host.time.sleep(for: ChangePublisher.pause) } catch { return false }
+                do { try await node.parts.host.time.sleep(for: ChangePublisher.pause) } catch { return nil }
             }
         }
-        return false
+        return nil
     }
 
     private static func closedTime(in answer: [UInt8]) -> Int64? {

@@ -18,13 +18,14 @@ struct ChangeReplica: Sendable {
     func status(_ request: StatusRequest) async -> FeedStatus {
         // In this order, every change from before the truncation is at most `newest`.
         let truncation: Int64 = node.parts.truncations.begun(request.base)
-        var newest: Int64 = 0
+        // Deleted changes count too, or a new position could begin before the horizon.
+        var newest: Int64 = ledger.clock.horizons[request.log] ?? 0
         for shard in node.replica.shards {
             let read: @Sendable () -> Int64 = { shard.store.table(request.log)?.newestTimestamp ?? 0 }
             newest = max(newest, shard.store.loop.isCurrent ? read() : await shard.store.loop.value(read))
         }
         let clock: ChangeClock = ledger.clock
-        let (now, settled): (Int64, Int64) = clock.advance(to: max(request.time, newest, node.parts.clock.data.current))
+        let (now, settled): (Int64, Int64) = clock.advance(to: max(request.time, newest))
         return FeedStatus(
             now: now, settled: settled, closed: clock.closed, newest: newest, horizon: clock.horizons[request.log] ?? 0,
             truncation: truncation)

@@ -12,8 +12,9 @@ import Storage
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class ChangeCapture: @unchecked Sendable {
     typealias Write = (mutation: [UInt8], table: TableStore)
-    /// Stores a record on a quorum of a change log's replicas, and returns whether it has.
-    package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID) async -> Bool
+    /// Stores a record on a quorum of a change log's replicas, and returns the level that it has met: QUORUM,
+    /// LOCAL_QUORUM if too few replicas in other datacenters are reachable, or nil.
+    package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID) async -> Consistency?
 
     private struct Feed {
         let log: UUID
@@ -157,9 +158,18 @@ package final class ChangeCapture: @unchecked Sendable {
         do { record = try ChangeRecord(change, history(of: table.id)) } catch { throw .storage(.decoding(error)) }
         decisions.recent.remove(record.stamp.id)
         decisions.older.remove(record.stamp.id)
+        let level: Consistency? = await publish(record, feed.log)
+        guard suffices(level, for: ticket) else { throw .lateChange }
+        if ticket.origin == .paxos, level == .quorum { remember(record.stamp.id) }
+    }
+
+    /// Whether a late change may be acknowledged once it is published at a level.
+    private func suffices(_ level: Consistency?, for ticket: WriteTicket) -> Bool {
         // No quorum counts a hint, and refusing it would hold up the hints of other tables.
-        guard await publish(record, feed.log) || ticket.origin == .hint else { throw .lateChange }
-        if ticket.origin == .paxos { remember(record.stamp.id) }
+        if level == .quorum || ticket.origin == .hint { return true }
+        // An abandoned decision would block its partition at LOCAL_SERIAL for as long as another datacenter is down.
+        guard level == .localQuorum, ticket.origin == .paxos, let madeAt = ticket.madeAt else { return false }
+        return madeAt < stamper.wall.agreed - PaxosCoordinator.commitMicroseconds
     }
 
     /// False for rows that are only being copied between replicas.
@@ -167,6 +177,7 @@ package final class ChangeCapture: @unchecked Sendable {
         switch ticket.origin {
         case .readRepair, .repair: false
         case .hint, .batchLog: stamp != nil
+        case .paxos where ticket.isReapplied: false
         case .paxos: stamp.map { !decisions.recent.contains($0.id) && !decisions.older.contains($0.id) } ?? true
         case .client, .counter, .import: true
         }

@@ -1,7 +1,7 @@
 package import Primitives
 import Synchronization
 
-/// The time of a node's change feeds, in microseconds since 1970. It follows the wall clock and never goes back.
+/// The time of a node's change feeds, in microseconds since 1970. It follows `DataClock.agreed` and never goes back.
 ///
 /// As a coordinator, the node *holds* the time of each change until all replicas have answered, and readers stay behind it.
 /// As a replica, it accepts no change at a time that a reader has *closed*. See docs/decisions/changes.md.

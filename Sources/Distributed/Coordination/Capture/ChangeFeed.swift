@@ -21,7 +21,9 @@ package struct ChangeFeed: Hashable, Sendable {
     package let baseID: UUID
     /// In microseconds since 1970.
     package let createdAt: Int64
-    /// How many schema events have been removed from the front of `events`.
+    /// When a ring change last lost changes; 0 if none has.
+    package private(set) var lostAt: Int64 = 0
+    /// How many events have been removed from the front of `events`. Positions that have not passed them are expired.
     package private(set) var expiredEventCount: UInt32 = 0
     package private(set) var events: [SchemaEvent] = []
 
@@ -48,6 +50,11 @@ package struct ChangeFeed: Hashable, Sendable {
             byteCount -= events.removeFirst().statement.utf8.count
             expiredEventCount &+= 1
         }
+    }
+
+    /// Expires all positions, by adding an event that has expired already.
+    package mutating func addLoss(at time: Int64) {
+        (lostAt, expiredEventCount, events) = (time, eventCount &+ 1, [])
     }
 
     /// The hidden table that stores the changes of `base`. Its partition key has the same bytes, and so the same token.
@@ -80,6 +87,7 @@ package struct ChangeFeed: Hashable, Sendable {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         baseID = try reader.readIdentifier()
         createdAt = try reader.readInt64()
+        lostAt = try reader.readInt64()
         expiredEventCount = try reader.readUInt32()
         while !reader.isAtEnd {
             events.append(SchemaEvent(time: try reader.readInt64(), statement: try reader.readSizedText()))
@@ -90,6 +98,7 @@ package struct ChangeFeed: Hashable, Sendable {
         var writer: ByteWriter = ByteWriter()
         writer.writeIdentifier(baseID)
         writer.write(createdAt)
+        writer.write(lostAt)
         writer.write(expiredEventCount)
         for event in events {
             writer.write(event.time)

@@ -52,7 +52,7 @@ package struct ChangeStamper {
     /// The stamp for a change that this node stores at once, as its only replica.
     func localStamp(_ layout: ChangeLayout) throws(StorageError) -> ChangeStamp {
         try checkSize(layout)
-        return ChangeStamp(id: id(in: layout), time: clock.next(atLeast: wall.current, isHeld: false))
+        return ChangeStamp(id: id(in: layout), time: clock.next(atLeast: wall.agreed, isHeld: false))
     }
 
     static func layout(of change: RawSpan) throws(StorageError) -> ChangeLayout {
@@ -60,7 +60,7 @@ package struct ChangeStamper {
     }
 
     private func begin(_ change: RawSpan, _ layout: ChangeLayout, id: UUID) throws(StorageError) -> PendingChange {
-        let stamp: ChangeStamp = ChangeStamp(id: id, time: clock.next(atLeast: wall.current, isHeld: true))
+        let stamp: ChangeStamp = ChangeStamp(id: id, time: clock.next(atLeast: wall.agreed, isHeld: true))
         let bytes: [UInt8] = layout.bytes(of: change, stamped: stamp)
         return PendingChange(bytes, try ChangeStamper.layout(of: bytes.span.bytes), stamp, clock: clock)
     }

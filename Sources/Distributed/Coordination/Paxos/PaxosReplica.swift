@@ -264,9 +264,11 @@ package final class PaxosReplica: @unchecked Sendable {
         let madeAt: Int64 = decision.origin.microseconds
         // A truncation reaches the nodes at different times, and may have removed the rows on the other one.
         let truncatedAt: Int64 = shard.admission.truncations?.begun(table) ?? 0
+        var ticket: WriteTicket = WriteTicket(.paxos)
+        ticket.isReapplied = true
         guard !shard.admission.mayHavePurged(target, since: madeAt),
             madeAt > truncatedAt &+ WriteAdmission.truncationMicroseconds,
-            try await applyRows(of: decision, to: target, WriteTicket(.paxos))
+            try await applyRows(of: decision, to: target, ticket)
         else { return stored }
         _ = try await write(stored.state, over: stored, table, key, renewsReceipt: true)
         return try await read(table, key, token)

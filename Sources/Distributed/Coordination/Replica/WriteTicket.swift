@@ -32,6 +32,8 @@ public struct WriteTicket: Hashable, Sendable {
     public var madeAt: Int64?
     /// Whether this node is taken to be the only replica, so that no other node gets the mutation.
     public var isSoleReplica = false
+    /// Whether it restores the rows of an earlier write, so that it is no change for a feed.
+    package var isReapplied: Bool = false
 
     static var byteCount: Int { 25 }
 

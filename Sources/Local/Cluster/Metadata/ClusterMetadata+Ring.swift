@@ -305,7 +305,12 @@ extension ClusterMetadata {
     }
 
     /// Takes a node out at once, whatever it has and whoever needs it.
-    package func assassinating(_ node: NodeID) throws(RingChangeRefused) -> ClusterMetadata {
+    ///
+    /// - Parameter noteHandover: is given the removal, the metadata in which it is under way, its ranges and the result.
+    package func assassinating(
+        _ node: NodeID,
+        noteHandover: (RingChange, ClusterMetadata, RangeSet, inout ClusterMetadata) -> Void = { _, _, _, _ in }
+    ) throws(RingChangeRefused) -> ClusterMetadata {
         guard let member = member(node) else { throw .unknownNode(node) }
         guard member.state != .left else { throw .wrongState(node, .left) }
         guard members.contains(where: { $0.id != node && $0.state.isOwner }) else { throw .lastNode }
@@ -328,8 +333,10 @@ extension ClusterMetadata {
             // What a removal or decommission has handed over was streamed, and its new replicas have taken writes since.
             let streamed: RangeSet =
                 changes.first { $0.node == node && ($0.kind == .remove || $0.kind == .leave) }?.handedOver ?? RangeSet()
-            after.noteUnstreamed(RangeSet.wholeRing.subtracting(streamed), of: removal, in: removing)
+            let unstreamed: RangeSet = RangeSet.wholeRing.subtracting(streamed)
+            after.noteUnstreamed(unstreamed, of: removal, in: removing)
             after.retain(movedBy: removal, in: removing, bypassed: [])
+            noteHandover(removal, removing, unstreamed, &after)
         }
         after.settleReplications()
         after.voters = after.chosenVoters

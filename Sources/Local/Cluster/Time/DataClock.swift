@@ -26,6 +26,8 @@ public final class DataClock: Sendable {
     private let lastForAll = Atomic<Int64>(0)
     private let correction = Atomic<Int64>(0)
     private let aheadUntil = Atomic<Int64>(0)
+    /// The time of most members minus the monotonic clock, as of the last standing; `.min` before the first.
+    private let agreedOffset: Atomic<Int64> = Atomic(.min)
     private let isRefused = Atomic<Bool>(false)
     private let held = Mutex(ClockStanding())
 
@@ -143,6 +145,19 @@ public final class DataClock: Sendable {
     /// How this node's clock stands among those of the others. May be asked from anywhere.
     package var standing: ClockStanding { held.withLock { $0 } }
 
+    /// Whether this clock has been compared with the others since the start.
+    package var hasStanding: Bool { agreedOffset.load(ordering: .relaxed) != .min }
+
+    /// As `current`, but the time of most members if this clock is far off. A jump counts only from the next standing on.
+    package var agreed: Int64 {
+        let (offset, own): (Int64, Int64) = (agreedOffset.load(ordering: .relaxed), current)
+        if offset == .min { return own }
+        let expected: Int64 = monotonicMicroseconds &+ offset
+        return (own &- expected).magnitude < DataClock.honestMicroseconds.magnitude ? own : expected
+    }
+
+    private var monotonicMicroseconds: Int64 { Int64(clamping: time.monotonicNanoseconds / 1_000) }
+
     /// Whether a write without a timestamp takes more than `next`: this node may give none, or has given later ones.
     ///
     /// Hot: once per write that brings no timestamp.
@@ -154,5 +169,6 @@ public final class DataClock: Sendable {
         held.withLock { $0 = standing }
         correction.store(standing.correctionMicroseconds, ordering: .relaxed)
         isRefused.store(standing.isFarOff, ordering: .relaxed)
+        agreedOffset.store(now &- standing.aheadMicroseconds &- monotonicMicroseconds, ordering: .relaxed)
     }
 }

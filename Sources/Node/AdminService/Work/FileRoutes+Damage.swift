@@ -13,7 +13,7 @@ extension FileRoutes {
         let (engine, mender): (StorageEngine, DamageMender) = (parts.engine, parts.mender)
         try request.refuseParameters(except: "keyspace", "keyspaces", "table", "tables", "no_snapshot", "accept_loss")
         try request.refuseEmpty("keyspace", "keyspaces", "table", "tables")
-        let tables: [TableDefinition] = try source.chosenTables(request)
+        let tables: [TableDefinition] = try source.chosenTablesWithLogs(request)
         let snapshotName: String? =
             request.flag("no_snapshot") ? nil : "pre-scrub-\(time.wallMicroseconds / 1_000)"
         let acceptsLoss: Bool = request.flag("accept_loss")

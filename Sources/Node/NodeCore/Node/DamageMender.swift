@@ -1,4 +1,5 @@
 import AntiEntropy
+import Changes
 import Cluster
 import Coordination
 import DataModel
@@ -20,6 +21,7 @@ package final class DamageMender: Sendable {
         let engine: StorageEngine
         let receiver: StreamReceiver
         let repair: NodeRepair
+        let changes: NodeChanges
         let gossip: GossipLoop
         /// The nodes that an operator has declared dead.
         let givenUp: @Sendable () -> Set<NodeID>
@@ -130,7 +132,7 @@ package final class DamageMender: Sendable {
         do {
             return try await attempt(file, acceptsLoss ? .acceptingLoss : .scrub)
         } catch HealingPlan.Obstacle.onlyReplica {
-            do { try await voidWatermarks(of: file.table, in: file.incompleteRanges) } catch {
+            do { try await recordLoss(of: file.table, in: file.incompleteRanges) } catch {
                 return .waits(words(error))
             }
             return .lost
@@ -234,7 +236,7 @@ package final class DamageMender: Sendable {
                 }
                 // A stream that has failed may succeed next time: that is no loss to accept.
                 guard mode == .acceptingLoss, obstacle is HealingPlan.Obstacle else { throw .cancelled }
-                do { try await voidWatermarks(of: file.table, in: lost) } catch {
+                do { try await recordLoss(of: file.table, in: lost) } catch {
                     attempt.withLock { $0.obstacle = error }
                     throw .cancelled
                 }
@@ -278,8 +280,10 @@ package final class DamageMender: Sendable {
         throw Interruption(description: "the cluster metadata cannot be changed; start a majority of its voters")
     }
 
-    /// Withdraws this node's claim to have every old write of some tokens: other replicas would drop their own rows on it.
-    private func voidWatermarks(of table: UUID, in tokens: TokenRanges) async throws {
+    /// Withdraws this node's claim to have every old write of some tokens: other replicas would drop their own rows on it,
+    /// and readers of a change feed would pass the gap.
+    private func recordLoss(of table: UUID, in tokens: TokenRanges) async throws {
+        try await parts.changes.recordLoss(in: table)
         let watermarks: RepairWatermarks = parts.repair.watermarks
         watermarks.forget(table, tokens)
         try await LoopWork("save watermarks", on: parts.host.loops[0], of: parts.host) {

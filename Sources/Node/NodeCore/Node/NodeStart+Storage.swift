@@ -1,5 +1,6 @@
 import AntiEntropy
 import Backup
+import Changes
 import Cluster
 import Coordination
 import DataModel
@@ -34,7 +35,8 @@ extension NodeStart {
     ) async throws -> StorageEngine {
         let formats: Formats = metadata?.formats ?? .first
         var tables: [TableDefinition] = try metadata?.stagingTables() ?? []
-        let staged: Set<UUID> = Set(tables.map(\.id))
+        // Change logs become incomplete even without other replicas, so that no reader passes their gap.
+        let alwaysMarked: Set<UUID> = Set(tables.map(\.id)).union(schema.changeFeeds.map(\.log.id))
         var unlogged: [UUID] = []
         for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
             for table in keyspace.sortedTables where !SystemTables.isComputed(keyspace.name, table.name) {
@@ -53,7 +55,7 @@ extension NodeStart {
         let engine = try await StorageEngine.open(
             options, host: host, tables: tables, purgeRule: repair.purgeRule,
             logLoss: { id in
-                if staged.contains(id) { return .mended }
+                if alwaysMarked.contains(id) { return .mended }
                 return needed.contains(id) && !expendable.contains(id) ? repair.logLoss(of: id) : .bearable
             },
             isLocked: true, events: storage.hear)
@@ -135,7 +137,8 @@ extension NodeStart {
         return DamageMender(
             DamageMender.Parts(
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
-                gossip: data.gossip, givenUp: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
+                changes: data.changes, gossip: data.gossip,
+                givenUp: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
                 keepers: { [metadata = streams.metadata] keyspace in
                     guard let current = metadata.current else { return [] }
                     return current.members.map { member in

@@ -69,7 +69,7 @@ struct NodeStart {
         let catalog = Catalog(schema, localDatacenter: local.dataCenter, functions: configuration.functionCatalog)
         let data = try await coordinate(local, place, engine, repair)
         open.add(.changes) { data.changes.stop() }
-        try await data.changes.start(schema)
+        try await data.changes.start(schema, wasInterrupted: engine.wasInterrupted)
         let views: NodeViews = try await startViews(data, schema)
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
         let ring = makeRing(local, place, data, streams, repair)

@@ -63,6 +63,8 @@ struct UnusualRingActions {
     /// Consistency levels do not hold meanwhile, so clients are paused. Afterwards no row may be missing.
     func skipStreaming() async throws {
         let assassinates: Bool = site.survivesLoss(of: 1) && site.generator.oneIn(2)
+        // A sole replica that joins without its changes expires all positions.
+        if site.replicaCount == 1, site.traffic.workloads.contains(where: { $0 is ChangeWorkload }) { return }
         if assassinates {
             try await ring.makeNodeDispensable()
             try await site.prepareForLoss()

@@ -23,6 +23,20 @@ import Testing
         #expect(clock.next() == now + 2)
     }
 
+    @Test(arguments: [Int64(86_400_000_000), -86_400_000_000])
+    func theAgreedTimeFollowsAJumpOnlyIfTheOthersDo(jump: Int64) {
+        let before: Int64 = now
+        clock.take(ClockStanding())
+        machine.time.jump(byMicroseconds: jump)
+        #expect(clock.agreed == before)
+        var standing: ClockStanding = ClockStanding()
+        (standing.isFarOff, standing.aheadMicroseconds) = (true, jump)
+        clock.take(standing)
+        #expect(clock.agreed == before)
+        clock.take(ClockStanding())
+        #expect(clock.agreed == before + jump)
+    }
+
     @Test func millionsOfWritesASecondDoNotDriveItAhead() {
         var partitions = [Int64](repeating: 0, count: 8)
         for _ in 0..<1_000 {

@@ -1,0 +1,261 @@
+"""Change feeds with data loss, ring changes, outages and wrong clocks."""
+
+import contextlib
+import datetime
+import json
+import shutil
+import signal
+import subprocess
+import time
+
+import pytest
+from cassandra import ConsistencyLevel, InvalidRequest, ReadFailure
+from cassandra.policies import FallthroughRetryPolicy
+from cassandra.query import SimpleStatement
+
+from martlet_cluster import MartletCluster, nodetool
+
+pytestmark = pytest.mark.slow
+
+KEYS = list(range(20))
+CLOCK = """
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    int result = syscall(SYS_clock_gettime, clock, time);
+    if (clock == CLOCK_REALTIME) time->tv_sec += 365 * 86400;
+    return result;
+}
+"""
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    made = MartletCluster(tmp_path / "cluster")
+    yield made
+    made.destroy()
+
+
+@pytest.fixture
+def wrong_clock(tmp_path, monkeypatch):
+    """A context in which nodes start with a wall clock that is a year ahead."""
+    compiler, library = shutil.which("clang") or shutil.which("cc"), tmp_path / "clock.so"
+    if not compiler:
+        pytest.skip("needs a C compiler")
+    subprocess.run([compiler, "-shared", "-fPIC", "-xc", "-o", library, "-"], input=CLOCK, text=True, check=True)
+
+    @contextlib.contextmanager
+    def starting():
+        with monkeypatch.context() as patch:
+            patch.setenv("LD_PRELOAD", str(library))
+            yield
+
+    return starting
+
+
+def connect(cluster, number=1, level=ConsistencyLevel.QUORUM, **profile):
+    return cluster.session(number, consistency_level=level, retry_policy=FallthroughRetryPolicy(), **profile)
+
+
+def create(session, factor, cdc="true", more=""):
+    replication = {"class": "NetworkTopologyStrategy", "replication_factor": factor}
+    session.execute(f"CREATE KEYSPACE k WITH replication = {replication} {more}")
+    session.execute(f"CREATE TABLE k.t (k int PRIMARY KEY, v int) WITH cdc = {cdc}")
+
+
+def write(session, keys=KEYS, more=""):
+    for key in keys:
+        session.execute(f"INSERT INTO k.t (k, v) VALUES ({key}, 0) {more}")
+
+
+def rows(session, position):
+    return list(session.execute(f"SELECT * FROM changes(k.t) WHERE position = '{position}'"))
+
+
+def keys(session, position):
+    return sorted(json.loads(row.key)["k"] for row in rows(session, position) if row.key)
+
+
+def end(session, position="now"):
+    return rows(session, position)[-1].position
+
+
+def eventually(attempt):
+    deadline = time.monotonic() + 40
+    while time.monotonic() < deadline:
+        with contextlib.suppress(Exception):
+            return attempt()
+        time.sleep(0.3)
+    return attempt()
+
+
+def unread_changes(cluster, factor, more=""):
+    """Creates a feed, and returns a position before some changes."""
+    with connect(cluster) as session:
+        create(session, factor, more=more)
+        position = end(session)
+        write(session)
+        return position
+
+
+def assert_gap_is_reported(cluster, position):
+    with connect(cluster) as session:
+        restarts = [end(session, start) for start in ("oldest", "snapshot", "now")]
+        for start in (position, "2020-01-01 00:00:00Z"):
+            with pytest.raises(InvalidRequest, match="The position has expired"):
+                rows(session, start)
+        write(session, [100])
+        assert [keys(session, restart) for restart in restarts] == [[100]] * 3
+
+
+def lose_change_logs(cluster, *numbers):
+    before = set(cluster.folder.rglob("*.sst"))
+    for number in numbers:
+        nodetool(cluster, "flush", "k", "t$changes", number=number)
+    lost = set(cluster.folder.rglob("*.sst")) - before
+    cluster.run("stop", *numbers)
+    for sstable in lost:
+        sstable.unlink()
+    cluster.run("start", *numbers)
+
+
+@pytest.mark.parametrize(("count", "scrub"), [(1, ["k"]), (2, ["--accept-loss", "k"])])
+def test_an_accepted_loss_expires_positions(cluster, count, scrub):
+    position = unread_changes(cluster.up("--nodes", count), count)
+    lose_change_logs(cluster, *range(1, count + 1))
+    for number in range(1, count + 1):
+        nodetool(cluster, "scrub", *scrub, number=number)
+    cluster.run("kill", 1)
+    cluster.run("start", 1)
+    assert_gap_is_reported(cluster, position)
+
+
+def test_a_healed_loss_keeps_positions(cluster):
+    position = unread_changes(cluster.up("--nodes", 2), 2)
+    lose_change_logs(cluster, 2)
+    with connect(cluster) as session:
+        assert eventually(lambda: keys(session, position)) == KEYS
+
+
+def test_a_lost_commit_log_stops_readers(cluster):
+    position = unread_changes(cluster.up("--nodes", 1, "--set", "commit_failure_policy=ignore"), 1)
+    cluster.run("kill", 1)
+    for segment in cluster.folder.rglob("commitlog-*.log"):
+        segment.unlink()
+    cluster.run("start", 1)
+    with connect(cluster) as session, pytest.raises(ReadFailure):
+        rows(session, position)
+    nodetool(cluster, "scrub", "k", "t")
+    assert_gap_is_reported(cluster, position)
+
+
+def test_a_crash_without_durable_writes_expires_positions(cluster):
+    position = unread_changes(cluster.up("--nodes", 1), 1, more="AND durable_writes = false")
+    cluster.run("stop", 1)
+    cluster.run("start", 1)
+    with connect(cluster) as session:
+        assert keys(session, position) == KEYS
+        write(session)
+    cluster.run("kill", 1)
+    cluster.run("start", 1)
+    assert_gap_is_reported(cluster, position)
+
+
+@pytest.mark.parametrize("factor", [1, 2])
+def test_assassinating_a_node_expires_positions_if_it_was_a_quorum(cluster, factor):
+    position = unread_changes(cluster.up("--nodes", 3), factor)
+    cluster.run("stop", 3)
+    eventually(lambda: nodetool(cluster, "assassinate", "127.0.0.3"))
+    if factor == 1:
+        assert_gap_is_reported(cluster, position)
+    else:
+        with connect(cluster) as session:
+            assert eventually(lambda: keys(session, position)) == KEYS
+
+
+def test_a_sole_replica_that_joins_without_streaming_expires_positions(cluster):
+    position = unread_changes(cluster.up("--nodes", 1, "--set", "auto_bootstrap=false"), 1)
+    cluster.run("add")
+    assert_gap_is_reported(cluster, position)
+
+
+def test_a_ring_change_does_not_repeat_conditional_writes(cluster):
+    with connect(cluster.up("--nodes", 1)) as session:
+        create(session, 1)
+        write(session, more="IF NOT EXISTS")
+        for key in KEYS:
+            session.execute(f"DELETE FROM k.t WHERE k = {key}")
+        position = end(session)
+        cluster.run("add")
+        for key in KEYS:
+            text = f"SELECT * FROM k.t WHERE k = {key}"
+            assert not session.execute(SimpleStatement(text, consistency_level=ConsistencyLevel.SERIAL))
+        assert keys(session, position) == []
+        assert keys(session, "oldest") == sorted(KEYS * 2)
+
+
+def test_abandoned_conditional_writes_are_finished_while_a_datacenter_is_down(cluster):
+    cluster.up("--dc", "east:3,west:3")
+    local = {"level": ConsistencyLevel.LOCAL_QUORUM, "serial_consistency_level": ConsistencyLevel.LOCAL_SERIAL}
+    update = "UPDATE k.t SET v = 1 WHERE k = %s IF EXISTS"
+    with connect(cluster, 1, **local) as session, connect(cluster, 2, **local) as doomed:
+        create(session, 3)
+        write(session)
+        cluster.run("stop", 4, 5, 6)
+
+        def keep_updating(_, key):
+            doomed.execute_async(update, [key]).add_callback(keep_updating, key)
+
+        for key in KEYS:
+            keep_updating(None, key)
+        time.sleep(1)
+        cluster.signal(2, signal.SIGKILL)
+        position = eventually(lambda: end(session))
+        for key in KEYS:
+            assert eventually(lambda key=key: session.execute(update, [key])).was_applied
+        assert set(keys(session, position)) == set(KEYS)
+
+
+def test_one_wrong_clock_does_not_move_the_feed(cluster, wrong_clock):
+    position = unread_changes(cluster.up("--nodes", 3), 3)
+    cluster.run("stop", 3)
+    with wrong_clock():
+        cluster.run("start", 3)
+    with connect(cluster, 3) as session:
+        write(session, [100])
+        assert keys(session, position) == [*KEYS, 100]
+        latest = rows(session, position)[-1].time.replace(tzinfo=datetime.timezone.utc)
+        assert abs(latest.timestamp() - time.time()) < 3600
+
+
+def follow_a_wrong_clock(cluster, wrong_clock, cdc):
+    """Creates and reads a feed on a single node whose clock is ahead, and corrects the clock."""
+    with wrong_clock():
+        cluster.up("--nodes", 1)
+    with connect(cluster) as session:
+        create(session, 1, cdc)
+        position = end(session, "oldest")
+    cluster.run("stop", 1)
+    cluster.run("start", 1)
+    return position
+
+
+def test_changes_expire_after_the_clock_was_ahead(cluster, wrong_clock):
+    follow_a_wrong_clock(cluster, wrong_clock, {"enabled": "true", "ttl": 1})
+    with connect(cluster) as session:
+        write(session)
+
+        def assert_empty():
+            assert keys(session, "oldest") == []
+
+        eventually(assert_empty)
+
+
+def test_truncations_arrive_after_the_clock_was_ahead(cluster, wrong_clock):
+    position = follow_a_wrong_clock(cluster, wrong_clock, "true")
+    with connect(cluster) as session:
+        write(session, [1])
+        session.execute("TRUNCATE k.t")
+        assert [row.operation for row in rows(session, position)] == ["insert", "truncate", "progress"]
