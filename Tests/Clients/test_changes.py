@@ -130,7 +130,9 @@ def test_a_snapshot_goes_on_with_the_changes(session, new_table, page):
 
 def test_readers_split_the_work_by_token(session, new_table):
     table = new_table("k int PRIMARY KEY", CDC)
-    run(session, table, "BEGIN BATCH " + " ".join(f"INSERT INTO @ (k) VALUES ({k});" for k in range(9)) + " APPLY BATCH")
+    run(
+        session, table, "BEGIN BATCH " + " ".join(f"INSERT INTO @ (k) VALUES ({k});" for k in range(9)) + " APPLY BATCH"
+    )
     for bound in ("<= 0", "> 0"):
         changes, position = read(session, table, more=f"AND token(k) {bound}")
         rows = session.execute(f"SELECT k FROM {table} WHERE token(k) {bound}")
@@ -184,3 +186,95 @@ def test_the_reader_of_the_manual_follows_a_table(session, new_table):
     assert next(changes).operation == "snapshot"
     session.execute_async(f"INSERT INTO {table} (k) VALUES (2)")
     assert next(changes).key == '{"k": 2}'
+
+
+@pytest.mark.parametrize("rows", ["", "AND c > 0", "AND c = 1"])
+def test_a_row_that_its_own_batch_deletes_is_not_inserted(session, new_table, rows):
+    table = new_table("k int, c int, v int, w int, PRIMARY KEY (k, c)", CDC)
+    batch = (
+        f"BEGIN BATCH DELETE FROM @ USING TIMESTAMP 5 WHERE k = 1 {rows}; "
+        "INSERT INTO @ (k, c, v) VALUES (1, 1, 1) USING TIMESTAMP 5; "
+    )
+    later = "UPDATE @ USING TIMESTAMP 6 SET w = 2 WHERE k = 1 AND c = 1; "
+    run(session, table, batch + "APPLY BATCH", batch + later + "APPLY BATCH")
+    for page in (1, 100):
+        assert decoded(read(session, table, page=page)[0], "data") == [None, None, {"w": 2}]
+
+
+def test_all_changes_of_a_row_have_the_same_key(session, new_table):
+    table = new_table("k int, c decimal, PRIMARY KEY (k, c)", CDC)
+    run(session, table, "INSERT INTO @ (k, c) VALUES (1, 10.50)")
+    changes, _ = read(session, table, "snapshot")
+    run(session, table, "DELETE FROM @ WHERE k = 1 AND c = 10.50")
+    changes += read(session, table)[0]
+    assert [change.key for change in changes] == ['{"k": 1, "c": 10.5}'] * 3
+    assert all('"key": {"k": 1, "c": 10.50}' in change.details for change in changes[:2])
+
+
+def test_a_compact_table_deletes_rows(session, new_table):
+    table = new_table("k int PRIMARY KEY, v int", IMAGES + " AND COMPACT STORAGE")
+    run(session, table, "INSERT INTO @ (k, v) VALUES (1, 2)", "DELETE FROM @ WHERE k = 1")
+    last = read(session, table)[0][-1]
+    assert (last.operation, last.key, last.before, last.after) == ("delete", '{"k": 1}', '{"k": 1, "v": 2}', "null")
+
+
+def test_a_compact_table_shows_no_hidden_column(session, new_table):
+    table = new_table("k int, c int, PRIMARY KEY (k, c)", CDC + " AND COMPACT STORAGE")
+    run(session, table, "INSERT INTO @ (k, c) VALUES (1, 2) USING TIMESTAMP 3")
+    for position in ("oldest", "snapshot"):
+        assert decoded(read(session, table, position)[0], "details") == [{"timestamp": 3, "cells": []}]
+
+
+@pytest.mark.parametrize("kind", ["", "UNLOGGED"])
+def test_images_do_not_change_the_size_of_a_batch(session, new_table, kind):
+    table = new_table("k int PRIMARY KEY, v text", IMAGES)
+    inserts = "".join(f"INSERT INTO {table} (k, v) VALUES ({k}, ?); " for k in range(30))
+    batch = f"BEGIN {kind} BATCH {inserts} APPLY BATCH"
+    for letter in "ab":
+        session.execute(session.prepare(batch), [letter * 100] * 30)
+    assert [row["v"][0] for row in decoded(read(session, table)[0][30:], "before")] == ["a"] * 30
+    with pytest.raises(InvalidRequest, match="Batch too large"):
+        session.execute(batch.replace("?", repr("c" * 4000)))
+
+
+def test_an_invalid_counter_batch_counts_nothing(session, new_table):
+    table = new_table("k int PRIMARY KEY, n counter", CDC)
+    updates = "".join(f"UPDATE {table} SET n = n + ? WHERE k = {k}; " for k in range(3))
+    with pytest.raises(InvalidRequest):
+        session.execute(session.prepare(f"BEGIN COUNTER BATCH {updates} APPLY BATCH"), [1, 1, None])
+    assert session.execute(f"SELECT * FROM {table}").all() == []
+
+
+def test_an_image_omits_static_columns_that_are_not_written(session, new_table):
+    table = new_table("k int, c int, s list<blob> static, PRIMARY KEY (k, c)")
+    for _ in range(5):
+        session.execute(session.prepare(f"UPDATE {table} SET s = s + ? WHERE k = 1"), [[bytes(4 << 20)]])
+    run(session, table, f"ALTER TABLE @ {IMAGES}", "INSERT INTO @ (k, c) VALUES (1, 1)", "DELETE FROM @ WHERE k = 1")
+    assert decoded(read(session, table)[0], "after") == [{"k": 1, "c": 1}, None]
+
+
+def test_a_time_before_the_feed_began_is_not_a_silent_gap(session, new_table):
+    table = new_table("k int PRIMARY KEY", CDC)
+    run(session, table, "INSERT INTO @ (k) VALUES (1)")
+    moment = read(session, table)[0][0].time.isoformat(timespec="milliseconds") + "Z"
+    assert len(read(session, table, moment)[0]) == 1
+    run(session, table, "ALTER TABLE @ WITH cdc = false", "DELETE FROM @ WHERE k = 1", f"ALTER TABLE @ {CDC}")
+    with pytest.raises(InvalidRequest, match="begins at"):
+        read(session, table, moment)
+
+
+def test_a_snapshot_with_a_limit_passes_deleted_rows_in_few_pages(session, new_table):
+    table = new_table("k int, c int, v int, PRIMARY KEY (k, c)", CDC)
+    run(session, table, f"DELETE FROM @ WHERE k = 1 AND c IN {tuple(range(100))}")
+    run(session, table, "UPDATE @ SET v = 1 WHERE k = 1 AND c IN (100, 101)")
+    result = session.execute(f"SELECT * FROM changes({table}) WHERE position = 'snapshot' LIMIT 1")
+    result.fetch_next_page()
+    first, progress = result.current_rows
+    assert [key["c"] for key in decoded([first, *read(session, table, progress.position)[0]], "key")] == [100, 101]
+
+
+def test_drivers_see_which_tables_have_a_feed(session, new_table):
+    select = "SELECT cdc FROM system_schema.tables WHERE keyspace_name = %s AND table_name = %s"
+    for options, expected in ((CDC, True), ("", None)):
+        table = new_table("k int PRIMARY KEY", options)
+        assert session.execute(select, [session.keyspace, table]).one().cdc is expected

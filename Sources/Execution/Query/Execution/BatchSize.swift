@@ -1,5 +1,4 @@
 import CQL
-import Coordination
 import DataModel
 import Primitives
 
@@ -15,17 +14,14 @@ struct BatchSize {
 
     /// Makes the mutation of a partition and counts it; a batch within one partition may have any size.
     mutating func add(_ work: inout PartitionWork) throws {
-        if work.needsRead {
+        try work.encodeAhead()
+        if let mutation = work.mutation {
+            byteCount += mutation.count
+        } else {
             // What will be written is only known once the partition was read: the values tell enough.
             for step in work.steps where byteCount <= limits.batchFailByteCount {
                 byteCount += step.bindings.values.reduce(16) { $0 + ($1.bytes?.count ?? 0) }
             }
-        } else if let mutation = work.mutation {
-            byteCount += mutation.count
-        } else {
-            let mutation: [UInt8] = try work.encoded(after: StoredPartition())
-            byteCount += mutation.count
-            work.mutation = mutation
         }
         partitionCount += 1
         if partitionCount > 1, byteCount > limits.batchFailByteCount {

@@ -19,11 +19,14 @@ struct PartitionWork: Sendable {
     /// None where the mutation was made on the hot path.
     var steps: [ModificationExecution]
     /// The mutation, when it was made before the shard of the partition is asked: for batches, whose size is checked.
+    /// It has no image yet.
     var mutation: [UInt8]?
     /// Whether the client is shown masks instead of values when a condition does not hold.
     var showsMasks = false
 
-    var needsRead: Bool { table.hasChangeImages || steps.contains { $0.plan.needsRead } }
+    var needsRead: Bool { table.hasChangeImages || dependsOnStoredRows }
+    /// Whether the mutation can only be made after a read.
+    var dependsOnStoredRows: Bool { steps.contains { $0.plan.needsRead } }
 
     init(table: CompiledTable, key: [UInt8], steps: [ModificationExecution]) {
         self.table = table
@@ -40,11 +43,27 @@ struct PartitionWork: Sendable {
         self.mutation = mutation
     }
 
-    /// The mutation that the statements come to; empty when they change nothing.
+    /// Makes the mutation early if possible, so that an invalid request is refused before any partition is written.
+    mutating func encodeAhead() throws {
+        if mutation == nil, !dependsOnStoredRows { mutation = try evaluated(after: StoredPartition()) }
+    }
+
+    /// The mutation that the statements come to, with its image if the table needs one; empty when they change nothing.
     func encoded(after found: StoredPartition) throws -> [UInt8] {
+        let bytes: [UInt8] = try mutation ?? evaluated(after: dependsOnStoredRows ? found : StoredPartition())
+        // Without statements, no rows were read.
+        guard table.hasChangeImages, !bytes.isEmpty, !steps.isEmpty else { return bytes }
+        // Reads return more than the feed shows, and the image counts towards the size of the write.
+        var image: StoredPartition = found
+        if !table.definition.isStaticCompact, steps.allSatisfy(\.plan.staticChanges.isEmpty) { image.staticRow = [] }
+        if !steps.contains(where: \.plan.namesRows) { image.rows = [:] }
+        return try image.attached(to: bytes)
+    }
+
+    private func evaluated(after found: StoredPartition) throws -> [UInt8] {
         var update = PartitionUpdate(table: table, key: key)
         var current: StoredPartition = found
-        let isSeenByLater: Bool = steps.count > 1 && steps.contains { $0.plan.needsRead }
+        let isSeenByLater: Bool = steps.count > 1 && dependsOnStoredRows
         for step in steps {
             let now: Int64 = step.times.nowSeconds
             if !step.plan.staticChanges.isEmpty {
@@ -63,7 +82,7 @@ struct PartitionWork: Sendable {
         guard !update.isEmpty else { return [] }
         var writer = ByteWriter()
         try update.write(to: &writer)
-        return table.hasChangeImages ? try found.attached(to: writer.array()) : writer.array()
+        return writer.array()
     }
 
     func clusteringKeys() throws -> [[UInt8]] {

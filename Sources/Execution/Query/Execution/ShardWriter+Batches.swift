@@ -31,7 +31,7 @@ extension ShardWriter {
     ) async throws -> [PartitionWrite] {
         var writes: [PartitionWrite] = []
         for work in works where !work.needsRead {
-            try add(work.mutation ?? work.encoded(after: StoredPartition()), of: work, to: &writes)
+            try add(work.encoded(after: StoredPartition()), of: work, to: &writes)
         }
         let reading: [PartitionWork] = works.filter(\.needsRead)
         guard !reading.isEmpty else { return writes }

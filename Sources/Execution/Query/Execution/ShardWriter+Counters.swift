@@ -90,7 +90,7 @@ extension ShardWriter {
         }
         let before: StoredPartition =
             work.table.hasChangeImages ? try await counters(of: work, level, deadline, trace) : StoredPartition()
-        let deltas: [UInt8] = try work.mutation ?? work.encoded(after: before)
+        let deltas: [UInt8] = try work.encoded(after: before)
         if deltas.isEmpty { return }
         let limit: Int = store.log.mutationLimit
         guard deltas.count <= limit else { throw StorageError.tooLarge(byteCount: deltas.count, limit: limit) }

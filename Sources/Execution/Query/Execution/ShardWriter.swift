@@ -160,10 +160,7 @@ final class ShardWriter: @unchecked Sendable {
             for place in works.indices { try size.add(&works[place]) }
             warnings = size.warnings(works, kind)
         } else if works.count > 1 {
-            // A statement that needs too much work is refused before any partition is written.
-            for place in works.indices where works[place].mutation == nil && !works[place].needsRead {
-                works[place].mutation = try works[place].encoded(after: StoredPartition())
-            }
+            for place in works.indices { try works[place].encodeAhead() }
         }
         context.trace?.add("Determining replicas for \(works.count == 1 ? "mutation" : "\(works.count) mutations")")
         if works.first?.table.isCounter == true {
@@ -261,7 +258,7 @@ final class ShardWriter: @unchecked Sendable {
         if work.needsRead {
             try await readAndSend(work, table, plan, terms, gather)
         } else {
-            try send(try work.mutation ?? work.encoded(after: StoredPartition()), table, plan, terms, gather)
+            try send(try work.encoded(after: StoredPartition()), table, plan, terms, gather)
         }
         return .start
     }
@@ -301,9 +298,6 @@ final class ShardWriter: @unchecked Sendable {
     private func apply(_ work: PartitionWork, _ table: TableStore, _ ticket: WriteTicket, within limit: Duration)
         async throws -> LogPosition
     {
-        if let mutation = work.mutation {
-            return mutation.isEmpty ? .start : try await replica.applyWithPatience(mutation, to: table, ticket)
-        }
         guard work.needsRead else { return try await apply(work, StoredPartition(), table, ticket) }
         guard await locks.enter(work.token, within: limit, on: loop) else { throw WriteTimedOut() }
         defer { locks.leave(work.token) }

@@ -31,7 +31,7 @@ struct ChangeLogRules {
             keyspace.tables[log.name] = new.options.cdc ? feed.log(of: new, id: log.id) : nil
         }
         if case .table(let name) = outcome.event.target, let table = keyspace.tables[name], table.options.cdc,
-            keyspace.changeLog(of: table) == nil
+            keyspace.changeLog(of: table) == nil, before.tables[name]?.options.cdc != true || setsOption(statement)
         {
             if table.isView {
                 result.warnings.append("A materialized view has no change feed. Read that of its base table")
@@ -43,5 +43,13 @@ struct ChangeLogRules {
         }
         result.keyspace = keyspace
         return result
+    }
+
+    /// A table can have `cdc` from a release that ignored it. Unrelated statements must not make its writes cost more.
+    private func setsOption(_ statement: Statement) -> Bool {
+        guard case .alterTable(let alter) = statement, case .setProperties(let properties) = alter.change else {
+            return false
+        }
+        return properties.contains { $0.name == "cdc" }
     }
 }

@@ -20,7 +20,7 @@ struct ChangeText {
         self.values = values
     }
 
-    /// Returns false, and writes nothing, for a row of a snapshot that is not live.
+    /// Returns false, and writes nothing, for a row of a snapshot that is not live, or one that its own batch deletes.
     func write(_ event: FeedEvent, _ columns: [ChangeColumn], to output: inout ByteWriter) throws -> Bool {
         guard let fields = try fields(of: event, columns) else { return false }
         let id: [UInt8] = event.id.bytes
@@ -70,15 +70,17 @@ struct ChangeText {
 
     private func fields(of event: FeedEvent, _ columns: [ChangeColumn]) throws -> Fields? {
         switch event.content {
-        case .write(let partition, let clustering, let row):
+        case .write(let partition, let clustering, var row):
+            if !partition.written.shadow(of: clustering).isNone {
+                row = try partition.written.mergedRow(clustering, with: StoredPartition())
+                if row.isEmpty { return nil }
+            }
             let changed: ChangedRow = try ChangedRow(row, isStatic: clustering == nil, liveAt: nil, values)
             let source: [UInt8] = values.table.isCounter ? try merged(partition, clustering) : row
             let decoded: CurrentPosition = try values.decoded(
                 source, key: partition.key, clustering: clustering, now: 0)
-            var fields: Fields = Fields(operation: changed.marker == nil ? "update" : "insert")
-            fields.key = try values.object(values.keyColumns(hasRow: clustering != nil), in: decoded)
+            var fields: Fields = try cells(changed.isInsert ? "insert" : "update", changed, decoded, columns)
             if columns.contains(.data) { fields.data = try values.object(changed.replacedColumns, in: decoded) }
-            if columns.contains(.details) { fields.details = try changed.details(decoded) }
             return try addingImages(to: fields, partition, clustering, at: event.time)
         case .rowDeletion(let partition, let clustering, let deletion):
             let fields: Fields = try self.deletion("delete", partition, clustering, deletion)
@@ -90,7 +92,12 @@ struct ChangeText {
             ]
             return try deletion("range_delete", partition, nil, range.deletion, bounds)
         case .partitionDeletion(let partition, let deletion):
-            return try self.deletion("partition_delete", partition, nil, deletion)
+            guard values.table.clustering.allSatisfy(values.isHidden) else {
+                return try self.deletion("partition_delete", partition, nil, deletion)
+            }
+            // The partition is one row, which a compact table stores in static columns.
+            let fields: Fields = try self.deletion("delete", partition, nil, deletion)
+            return try addingImages(to: fields, partition, values.table.clustering.isEmpty ? [] : nil, at: event.time)
         case .snapshot(let partition, let clustering, let row): return try snapshot(row, partition, clustering, columns)
         case .truncation: return Fields(operation: "truncate")
         case .schema(let statement):
@@ -108,19 +115,29 @@ struct ChangeText {
         let changed: ChangedRow = try ChangedRow(row, isStatic: clustering == nil, liveAt: now, values)
         if changed.isEmpty { return nil }
         let decoded: CurrentPosition = try values.decoded(row, key: partition.key, clustering: clustering, now: now)
+        var fields: Fields = try cells("snapshot", changed, decoded, columns)
+        if columns.contains(.data) { fields.data = try values.object(valueColumns(clustering), in: decoded) }
+        return fields
+    }
+
+    /// The key and details of a written row.
+    private func cells(_ operation: String, _ changed: ChangedRow, _ row: CurrentPosition, _ columns: [ChangeColumn])
+        throws -> Fields
+    {
+        let written: String = try values.object(values.keyColumns(hasRow: row.hasRow), in: row)
+        let hasScale: Bool = row.hasRow && values.table.keepsWrittenKeys
+        let key: String = hasScale ? try values.key([UInt8](row.key), [UInt8](row.clustering)) : written
         return Fields(
-            operation: "snapshot", key: try values.object(values.keyColumns(hasRow: clustering != nil), in: decoded),
-            data: try values.object(valueColumns(clustering), in: decoded),
-            details: columns.contains(.details) ? try changed.details(decoded) : nil)
+            operation: operation, key: key,
+            details: columns.contains(.details) ? try changed.details(row, key: key == written ? nil : written) : nil)
     }
 
     private func deletion(
         _ operation: String, _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ deletion: Deletion,
         _ bounds: [(String, String)] = []
     ) throws -> Fields {
-        let decoded: CurrentPosition = try values.decoded([], key: partition.key, clustering: clustering, now: 0)
-        return Fields(
-            operation: operation, key: try values.object(values.keyColumns(hasRow: clustering != nil), in: decoded),
+        Fields(
+            operation: operation, key: try values.key(partition.key, clustering),
             details: ChangeValues.object([("timestamp", "\(deletion.timestamp)")] + bounds))
     }
 

@@ -24,6 +24,8 @@ struct ChangeValues {
         return type.json(of: bytes.span.bytes, isLossless: true)
     }
 
+    func isHidden(_ column: CompiledColumn) -> Bool { table.isCompact && table.column(column.name) == nil }
+
     func isMasked(_ column: CompiledColumn) -> Bool { showsMasks && column.mask != nil }
 
     func json(_ bytes: [UInt8]?, of column: CompiledColumn) throws -> String {
@@ -43,8 +45,13 @@ struct ChangeValues {
     }
 
     func object(_ columns: [CompiledColumn], in row: CurrentPosition) throws -> String {
-        let shown: [CompiledColumn] = table.isCompact ? columns.filter { table.column($0.name) != nil } : columns
+        let shown: [CompiledColumn] = columns.filter { !isHidden($0) }
         return ChangeValues.object(try shown.map { ($0.name, try json(row.array($0), of: $0)) })
+    }
+
+    /// The primary key, with the same text in every change of a row. Deletions do not know the scale of decimals.
+    func key(_ key: [UInt8], _ clustering: [UInt8]?) throws -> String {
+        try object(keyColumns(hasRow: clustering != nil), in: decoded([], key: key, clustering: clustering, now: 0))
     }
 
     func keyColumns(hasRow: Bool) -> [CompiledColumn] {

@@ -5,7 +5,8 @@ import Primitives
 struct ChangedRow {
     private typealias Member = (name: String, value: String)
 
-    let marker: RowMarker?
+    /// The timestamp and TTL of the row itself; empty unless it is inserted.
+    private var marker: [Member] = []
     private let bytes: [UInt8]
     private let values: ChangeValues
     private var cells: [(cell: Cell, column: CompiledColumn)] = []
@@ -19,26 +20,36 @@ struct ChangedRow {
         let (slots, columns): ([Int], [CompiledColumn]) =
             isStatic ? (table.staticSlots, table.statics) : (table.regularSlots, table.regulars)
         var reader: RowReader = try RowReader(bytes.span.bytes)
-        marker = reader.marker.flatMap { $0.expiresSeconds > liveAt ?? .min ? $0 : nil }
+        if let own = reader.marker, own.expiresSeconds > liveAt ?? .min {
+            marker = ChangedRow.times(own.timestamp, own.ttl, own.expiresSeconds)
+        }
         while let cell = try reader.next() {
             if cell.column == HiddenColumn.writtenValues, !cell.isTombstone { writtenKeys[path(cell)] = value(cell) }
             if let liveAt, !cell.isLive(at: liveAt) { continue }
             guard Int(cell.column) < slots.count, case let slot = slots[Int(cell.column)], slot >= 0,
                 cell.timestamp > columns[slot].droppedAt
             else { continue }
-            cells.append((cell, columns[slot]))
+            if values.isHidden(columns[slot]), !cell.isTombstone {
+                // A compact table that has only key columns marks its rows with an empty cell.
+                marker = ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds)
+            } else {
+                cells.append((cell, columns[slot]))
+            }
         }
     }
 
-    var isEmpty: Bool { marker == nil && cells.isEmpty }
+    var isEmpty: Bool { marker.isEmpty && cells.isEmpty }
+    var isInsert: Bool { !marker.isEmpty }
 
     /// The columns that get a whole new value.
     var replacedColumns: [CompiledColumn] {
         cells.filter { !$0.column.isMultiCell || $0.cell.flags.contains(.columnDeletion) }.map(\.column)
     }
 
-    /// - Parameter row: supplies the values of single-cell columns, which for counters are totals.
-    func details(_ row: CurrentPosition) throws -> String {
+    /// - Parameters:
+    ///   - row: supplies the values of single-cell columns, which for counters are totals.
+    ///   - key: the primary key as it was written, if that differs from the column `key`.
+    func details(_ row: CurrentPosition, key: String?) throws -> String {
         var texts: [String] = []
         var lastMasked: CompiledColumn?
         for (cell, column) in cells {
@@ -57,7 +68,7 @@ struct ChangedRow {
             if cell.isTombstone, !values.isMasked(column) { members.append(("deleted", "true")) }
             texts.append(ChangeValues.object(members + ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds)))
         }
-        let own: [Member] = marker.map { ChangedRow.times($0.timestamp, $0.ttl, $0.expiresSeconds) } ?? []
+        let own: [Member] = key.map { marker + [("key", $0)] } ?? marker
         return ChangeValues.object(own + [("cells", "[" + texts.joined(separator: ", ") + "]")])
     }
 

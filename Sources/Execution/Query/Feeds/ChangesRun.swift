@@ -14,6 +14,7 @@ struct ChangesRun {
     let context: RequestContext
 
     private static let largestPageCount: Int = 5_000
+    private static let snapshotReadAheadCount: Int = 1_000
     private static let pageByteLimit: Int = 4 << 20
     private static let eventsPerTurn: Int = 64
 
@@ -22,14 +23,12 @@ struct ChangesRun {
     }
 
     func run(_ bindings: Bindings) async throws -> QueryResult {
-        guard executor.replica.changes?.log(of: plan.table.definition.id) != nil else {
-            throw CQLError.invalid(
-                message: "\(name) has no change feed. Start one with ALTER TABLE \(name) WITH cdc = true")
-        }
+        guard executor.replica.changes?.log(of: plan.table.definition.id) != nil else { throw missingFeed }
         var request: FeedRequest = try plan.request(bindings)
         if let state = context.pagingState { try resume(&request, from: state) }
+        if case .time(let time) = request.start { try checkFeedExisted(at: time) }
         let remaining: Int = request.limit
-        request.limit = min(remaining, ChangesRun.largestPageCount, context.pageSize > 0 ? context.pageSize : .max)
+        request.limit = eventLimit(of: request)
         request.level = try level()
         request.timeout = context.timeout ?? executor.configuration.timeouts.read
         let page: FeedPage = try await read(request)
@@ -41,6 +40,24 @@ struct ChangesRun {
         try checkMaskedKeys(of: table, rights, request, page.position)
         let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: rights != .clear, bindings: bindings))
         return QueryResult(.rows(try await rows(of: page, text, remaining: remaining)))
+    }
+
+    private func checkFeedExisted(at time: Int64) throws(CQLError) {
+        let log: TableDefinition? = executor.catalog.schema.table(
+            plan.table.keyspace, plan.table.definition.changeLogName)
+        guard let start = log?.changeFeed?.createdAt, time / 1_000 < start / 1_000 else { return }
+        throw .invalid(
+            message: "The change feed of \(name) begins at \(TimestampText.text(start / 1_000, separator: " ")). "
+                + "Use a later time, 'oldest' or 'snapshot'")
+    }
+
+    /// Deleted rows of a snapshot are events too. The small rest of a LIMIT would pass them at a few per request.
+    private func eventLimit(of request: FeedRequest) -> Int {
+        let pageLimit: Int = min(ChangesRun.largestPageCount, context.pageSize > 0 ? context.pageSize : .max)
+        if context.pagingState != nil, case .after(let position) = request.start, position.snapshot != nil {
+            return min(pageLimit, max(request.limit, ChangesRun.snapshotReadAheadCount))
+        }
+        return min(pageLimit, request.limit)
     }
 
     private func read(_ request: FeedRequest) async throws -> FeedPage {
@@ -73,7 +90,7 @@ struct ChangesRun {
         var (count, position, isCaughtUp): (Int, FeedPosition, Bool) = (0, page.position, page.isCaughtUp)
         for (index, event) in page.events.enumerated() {
             if try text.write(event, plan.columns, to: &output) { count += 1 }
-            if output.count >= ChangesRun.pageByteLimit, index + 1 < page.events.count {
+            if count >= remaining || output.count >= ChangesRun.pageByteLimit, index + 1 < page.events.count {
                 (position, isCaughtUp) = (event.position, false)
                 break
             }
@@ -124,6 +141,14 @@ struct ChangesRun {
         }
         throw .unauthorized(
             message: "A snapshot of \(name) needs the UNMASK permission, because its primary key is masked")
+    }
+
+    private var missingFeed: CQLError {
+        let isPossible: Bool = !plan.table.definition.isView && !SystemKeyspaceNames.isSystem(plan.table.keyspace)
+        let advice: String =
+            isPossible
+            ? "Start one with ALTER TABLE \(name) WITH cdc = true" : "Views and system tables cannot have one"
+        return .invalid(message: "\(name) has no change feed. \(advice)")
     }
 
     private func refusal(_ failure: FeedFailure) -> CQLError {

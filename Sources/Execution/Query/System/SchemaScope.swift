@@ -21,7 +21,10 @@ enum SchemaScope {
         for (name, wanted) in slices {
             guard var keyspace = schema.keyspaces[name] else { continue }
             if namesTables {
-                keyspace.tables = keyspace.tables.filter { name, _ in wanted.contains { mayHold($0, name) } }
+                // Change logs have no rows here, but decide the column `cdc` of their tables.
+                keyspace.tables = keyspace.tables.filter { name, each in
+                    each.isChangeLog || wanted.contains { mayHold($0, name) }
+                }
             }
             scope.keyspaces[name] = keyspace
         }

@@ -12,7 +12,7 @@ enum SchemaTables {
     static let all: [any ComputedTable] =
         [
             ComputedRows(SchemaKeyspaceTables.keyspaces) { context in keyspaces(context).map { row($0) } },
-            ComputedRows(SchemaKeyspaceTables.tables) { tables($0).filter { !$0.isView }.map { row($0) } },
+            ComputedRows(SchemaKeyspaceTables.tables) { context in keyspaces(context).flatMap { tableRows($0) } },
             ComputedRows(SchemaKeyspaceTables.views) { context in keyspaces(context).flatMap { viewRows($0) } },
             ComputedRows(SchemaKeyspaceTables.columns) { context in tables(context).flatMap { columnRows($0) } },
             ComputedRows(SchemaKeyspaceTables.droppedColumns) { context in tables(context).flatMap { droppedRows($0) }
@@ -92,6 +92,14 @@ enum SchemaTables {
         if table.isCounter { flags.append("counter") }
         if table.isDense { flags.append("dense") }
         return flags
+    }
+
+    private static func tableRows(_ keyspace: KeyspaceDefinition) -> [ComputedRows.Row] {
+        keyspace.visibleTables.filter { !$0.isView }.map { table in
+            var values: ComputedRows.Row = row(table)
+            if keyspace.changeLog(of: table) != nil { values["cdc"] = NativeValue.boolean(true) }
+            return values
+        }
     }
 
     private static func viewRows(_ keyspace: KeyspaceDefinition) -> [ComputedRows.Row] {

@@ -96,7 +96,7 @@ import Testing
         #expect(text(row["keyspace_name"]) == "ks")
         #expect(row["flags"] == NativeValue.set(["compound"]))
         #expect(row["gc_grace_seconds"] == [0, 0, 0, 7])
-        #expect(row["cdc"] == nil)
+        #expect(row["cdc"] == [1])
         #expect(text(row["memtable"]) == "trie")
         #expect(row["allow_auto_snapshot"] == [0])
         #expect(row["incremental_backups"] == [0])
