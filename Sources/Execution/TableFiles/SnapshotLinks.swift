@@ -48,6 +48,11 @@ package struct SnapshotLinks: Sendable {
         }
         var keyspaceFolders: [String: String] = [:]
         var begun: [(directory: String, contents: LinkedSnapshot)] = []
+        // Directories shorten long table names, so they are found by ID.
+        var stored: [UUID: Record] = [:]
+        for name in try await disk.entries(of: "\(dataDirectory)/snapshots/\(tag)") {
+            if let record = Record(tag: tag, name: name) { stored[record.id] = record }
+        }
         // Manifests come first: Medusa uploads what it finds even if nodetool fails, and an import must notice the gaps.
         for table in tables where !SystemKeyspaceNames.isSystem(table.keyspace) {
             let keyspace: String = table.keyspace
@@ -55,10 +60,10 @@ package struct SnapshotLinks: Sendable {
                 let isFree: Bool = reserved.contains(keyspace) ? false : try await isAvailable(keyspace)
                 keyspaceFolders[keyspace] = isFree ? keyspace : keyspace + SnapshotLinks.suffix
             }
-            let record = Record(table, tag: tag, folder: keyspaceFolders[keyspace] ?? keyspace)
-            let source: String = "\(dataDirectory)/\(record.snapshotPath)"
             // A table that was dropped meanwhile is not in the snapshot.
-            guard try await disk.kind(of: source) != nil else { continue }
+            guard var record = stored[table.id] else { continue }
+            record.folder = keyspaceFolders[keyspace] ?? keyspace
+            let source: String = "\(dataDirectory)/\(record.snapshotPath)"
             let contents = try await LinkedSnapshot(
                 of: source, isIncomplete: incomplete.contains(table.id), on: disk)
             begun.append((try await begin(record, contents), contents))
@@ -144,13 +149,9 @@ package struct SnapshotLinks: Sendable {
 private struct Record {
     let tag: String
     /// The keyspace, with `SnapshotLinks.suffix` if its name was taken.
-    private let folder: String
+    var folder: String
     private let table: String
-    private let id: UUID
-
-    init(_ table: TableDefinition, tag: String, folder: String) {
-        (self.tag, self.folder, self.table, self.id) = (tag, folder, table.name, table.id)
-    }
+    let id: UUID
 
     init?(tag: String, name: String) {
         let parts: [Substring] = name.dropLast(37).split(separator: ".")
