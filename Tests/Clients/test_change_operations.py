@@ -157,6 +157,35 @@ def test_an_import_reaches_the_feed(node, session, tmp_path, is_named):
     assert "was skipped" in printed
 
 
+def import_after(node, session, statement):
+    """Takes a snapshot of the table u, runs the statement, and returns the changes of importing the snapshot."""
+    nodetool(node, "snapshot", "-t", session.keyspace, session.keyspace)
+    (folder,) = (node.folder / "data/snapshots" / session.keyspace).glob("*.u-*")
+    session.execute(statement)
+    _, position = read(session, "now", "u")
+    nodetool(node, "import", session.keyspace, "u", folder)
+    return read(session, position, "u")[0]
+
+
+def test_the_images_of_an_import_end_as_the_table_does(node, session):
+    session.execute("CREATE TABLE u (k int, c int, v int, PRIMARY KEY (k, c)) WITH cdc = {'preimage': true}")
+    for k in range(4):
+        session.execute(f"INSERT INTO u (k, c, v) VALUES ({k}, 0, 0)")
+    nodetool(node, "flush", session.keyspace)
+    session.execute("UPDATE u SET v = 1 WHERE k = 0 AND c = 0")
+    for rows in ("k = 1", "k = 2 AND c = 0", "k = 3 AND c < 5"):
+        session.execute(f"DELETE FROM u WHERE {rows}")
+    last = {each.key: each.after for each in import_after(node, session, "TRUNCATE u") if '"c"' in each.key}
+    assert [row for row in last.values() if row != "null"] == ['{"k": 0, "c": 0, "v": 1}']
+
+
+def test_an_imported_counter_shows_its_value_in_the_table(node, session):
+    session.execute("CREATE TABLE u (k int PRIMARY KEY, n counter) WITH cdc = true")
+    add = "UPDATE u SET n = n + 5 WHERE k = 1"
+    session.execute(add)
+    assert [change.data for change in import_after(node, session, add)] == ['{"n": 10}']
+
+
 def test_a_change_log_is_flushed_with_its_table_but_never_copied(node, session):
     nodetool(node, "flush", session.keyspace, "t")
     assert "SSTable count: 0" not in nodetool(node, "tablestats", session.keyspace)
@@ -171,7 +200,13 @@ def test_the_longest_table_name_has_a_feed(node, session):
     session.execute(f"INSERT INTO {name} (k) VALUES (1)")
     nodetool(node, "flush", session.keyspace)
     assert len(read(session, table=name)[0]) == 1
-    nodetool(node, "snapshot", session.keyspace)
+    nodetool(node, "snapshot", "-t", "long", session.keyspace)
+    (links,) = (node.folder / "data" / session.keyspace).glob("n*/snapshots/long")
+    session.execute(f"DROP TABLE {name}")
+    nodetool(node, "import", links)
+    assert len(read(session, table=name)[0]) == 1
+    nodetool(node, "clearsnapshot", "-t", "long")
+    assert not links.exists()
 
 
 def test_listings_and_grants_do_not_see_change_logs(roles):

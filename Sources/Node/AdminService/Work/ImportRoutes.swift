@@ -323,13 +323,26 @@ final class LiveImportTarget: ImportTarget {
                 "A value of \(large.count) bytes exceeds the commit log's limit of \(limit), "
                     + (hasFeed ? "with a change feed about a quarter" : "half") + " of commitlog_segment_size.")
         }
-        var waiting: [PartitionWrite] = mutations.map { PartitionWrite(mutation: $0, replication: replication) }
+        let images: ImportImages? = ImportImages(of: table, byteLimit: limit, parts)
+        for round in images == nil ? [mutations] : ImportImages.rounds(of: mutations) {
+            try await send(round.map { PartitionWrite(mutation: $0, replication: replication) }, to: table, images)
+        }
+    }
+
+    private func send(_ all: [PartitionWrite], to table: UUID, _ images: ImportImages?) async throws {
+        let timeout: UInt32 = LiveImportTarget.timeoutMilliseconds
+        var waiting: [PartitionWrite] = all
         var pause: Duration = LiveImportTarget.firstPause
         for attempt in 1...LiveImportTarget.attemptCount {
             let ticket: WriteTicket = try await ticket(for: table)
-            let failures: [CoordinationFailure?] = await writes.write(
-                waiting, .quorum, .simple, ticket: ticket,
-                timeoutMilliseconds: LiveImportTarget.timeoutMilliseconds)
+            var failures: [CoordinationFailure?]
+            do {
+                let changes: [PartitionWrite] =
+                    try await images?.attached(to: waiting, timeoutMilliseconds: timeout) ?? waiting
+                failures = await writes.write(changes, .quorum, .simple, ticket: ticket, timeoutMilliseconds: timeout)
+            } catch let failure as CoordinationFailure {
+                failures = [CoordinationFailure?](repeating: failure, count: waiting.count)
+            }
             guard let failure = failures.compactMap({ $0 }).first else { return }
             try requireQuorumInReach(after: failure, isLastAttempt: attempt == LiveImportTarget.attemptCount)
             guard attempt < LiveImportTarget.attemptCount else {
