@@ -138,6 +138,23 @@ def test_the_position_is_stored_only_after_kafka_has_acknowledged(node, session,
     assert [key for _, key, _ in kafka.messages()] == [{"k": 1, "c": 0}]
 
 
+def test_a_snapshot_that_fails_early_still_exports_later_deletions(node, session, table, kafka):
+    for c, value in enumerate(["a", "b", "c", "x" * 2000]):
+        session.execute(f"INSERT INTO {table} (k, c, v) VALUES (1, {c}, '{value}')")
+    limits = ("-X", "message.max.bytes=1500", "-X", "queue.buffering.max.messages=1")
+    export(node, table, kafka, "--from", "snapshot", *limits, status=2)
+    session.execute(f"DELETE FROM {table} WHERE k = 1 AND c IN (0, 1)")
+    export(node, table, kafka, "--from", "snapshot")
+    compacted = {key["c"]: value for _, key, value in kafka.messages()}
+    assert [c for c, value in compacted.items() if value] == [2, 3]
+
+
+def test_a_later_host_is_tried(node, table):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        assert changes(node, table, "--host", f"127.0.0.1:{closed.getsockname()[1]}, 127.0.0.1:{node.port}") == []
+
+
 def receive_login(listener):
     """Acts as a broker with TLS up to the SASL token, since the mock cluster has neither."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -116,7 +116,9 @@ struct ChangesCommand: AsyncParsableCommand {
     /// Connects through the first host that answers.
     private func connect(_ options: ShellOptions, _ system: OperatingSystem) async throws -> CQLSession {
         let credentials: Credentials? = try LoginArguments.credentials(of: options.login)
-        let names: [String?] = host?.split(separator: ",", omittingEmptySubsequences: false).map { String($0) } ?? [nil]
+        let names: [String?] =
+            host?.split(separator: ",", omittingEmptySubsequences: false).map { String($0.drop(while: \.isWhitespace)) }
+            ?? [nil]
         for name in names {
             var target: ShellOptions = options
             try await ConnectionArguments.locate(&target, host: name, port: nil, system)

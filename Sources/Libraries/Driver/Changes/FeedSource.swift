@@ -81,8 +81,9 @@ package struct FeedSource: Sendable {
             let wait: Duration = min(session.carrier.requestTimeout / 4, .seconds(5))
             text += " AND wait = \(Int(wait / .milliseconds(1)))ms"
         }
-        let result: QueryResult = try await send(
-            text + " LIMIT ?", values + [options.pageSize], at: options.consistency)
+        // Until a position is stored, a restart takes a new snapshot, and misses deletions of the rows delivered so far.
+        let limit: Int32 = position == .snapshot ? 1 : options.pageSize
+        let result: QueryResult = try await send(text + " LIMIT ?", values + [limit], at: options.consistency)
         var rows: [FeedRow] = try result.rows.map { try FeedRow($0) }
         guard let progress = rows.popLast(), progress.operation == .progress,
             case .object(let details)? = try? JSONValue(parsing: progress.details ?? "")
