@@ -6,21 +6,26 @@ package struct FeedRow: Sendable, CustomStringConvertible {
     package let operation: String
     package let key: FeedJSON
     package let details: FeedJSON
+    let data: FeedJSON
+    let before: FeedJSON
+    let after: FeedJSON
     package let id: String
     package let timeMilliseconds: Int64?
     package let position: String
     package let description: String
 
     /// The selection that `init(_:)` expects.
-    package static let columns: String = "operation, key, details, id, time, position"
+    package static let columns: String = "operation, key, details, id, time, position, data, before, after"
 
     package init(
         _ operation: String, key: String? = nil, details: String? = nil, id: String = "", timeMilliseconds: Int64?,
-        position: String = ""
+        position: String = "", data: String? = nil, before: String? = nil, after: String? = nil
     ) {
         (self.operation, self.key, self.details) = (operation, FeedJSON(key), FeedJSON(details))
         (self.id, self.timeMilliseconds, self.position) = (id, timeMilliseconds, position)
-        description = "\(operation) \(key ?? "null") \(details ?? "null") at \(timeMilliseconds ?? 0) ms, ID \(id)"
+        (self.data, self.before, self.after) = (FeedJSON(data), FeedJSON(before), FeedJSON(after))
+        let parts: [String?] = [operation, key, details, data, before, after]
+        description = "\(parts.compactMap { $0 }.joined(separator: " ")) at \(timeMilliseconds ?? 0) ms, ID \(id)"
     }
 
     package init(_ row: Row) {
@@ -28,7 +33,7 @@ package struct FeedRow: Sendable, CustomStringConvertible {
         let time: Int64? = row.bytes(at: 4)?.reduce(0) { (high: Int64, low: UInt8) -> Int64 in high << 8 | Int64(low) }
         self.init(
             text(0) ?? "", key: text(1), details: text(2), id: text(3) ?? "", timeMilliseconds: time,
-            position: text(5) ?? "")
+            position: text(5) ?? "", data: text(6), before: text(7), after: text(8))
     }
 
     package var isCaughtUp: Bool { details["caught_up"].isTrue }

@@ -94,13 +94,18 @@ package struct FeedWrite: Sendable {
         }
     }
 
-    /// Whether a change or a row of a snapshot has this write's key, value, timestamp and TTL.
+    /// Whether a change or a row of a snapshot has this write's key, value, timestamp, TTL and images.
     func matches(_ row: FeedRow) -> Bool {
         guard row.operation == operation.rawValue || (row.operation == "snapshot" && operation != .delete),
             row.key["p"].integer == Int64(partition), row.key["c"].integer == Int64(clustering)
         else { return false }
-        if table == .counters { return true }
         var timed: [FeedJSON] = row.details["cells"].elements
+        for cell in timed where row.data[cell["column"].text ?? ""].integer != cell["value"].integer { return false }
+        if table == .counters { return true }
+        let leavesImage: Bool = table == .images && row.operation != "snapshot" && operation != .delete
+        guard row.before.isNull, leavesImage ? row.after["v"].integer == Int64(number) : row.after.isNull else {
+            return false
+        }
         let expected: [Int64?] = operation == .delete ? [] : [Int64(number)]
         guard timed.map({ $0["value"].integer }) == expected else { return false }
         if operation != .update { timed.append(row.details) }

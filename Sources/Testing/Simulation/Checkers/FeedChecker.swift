@@ -80,7 +80,10 @@ package struct FeedChecker: Sendable {
 
     /// Returns whether the reader has to give up its position.
     package mutating func readFailed(_ cursor: FeedCursor, because reason: String, wallMilliseconds: Int64) -> Bool {
-        guard FeedChecker.rejections.contains(where: { reason.contains($0) }) else { return false }
+        guard FeedChecker.rejections.contains(where: { reason.contains($0) }) else {
+            if isCalm, hasRightClocks { report(.feedResumes, cursor.name, "a read fails without a fault", [reason]) }
+            return false
+        }
         let age: Int64 = wallMilliseconds - cursor.timeMilliseconds
         if !reason.contains("The position has expired") {
             report(.feedResumes, cursor.name, "its position is rejected", [reason])

@@ -184,6 +184,8 @@ final class OperatorSite: @unchecked Sendable {
         try await audit(traffic.ledger, at: [])
         for table in traffic.all.flatMap(\.tableNames) {
             _ = try await console.read("SELECT count(*) FROM \(table)", .all)
+            guard FeedTable(rawValue: table) != nil else { continue }
+            _ = try await console.read("SELECT id FROM changes(\(table)) WHERE position = 'now'", .all)
         }
     }
 

@@ -1,3 +1,5 @@
+import Cluster
+import DataModel
 package import Environment
 package import NodeCore
 package import Primitives
@@ -104,14 +106,18 @@ package final class SimulatedNode: @unchecked Sendable {
         try await start()
     }
 
-    /// Writes what the node has in memory to files, and merges the files of tables, without waiting for the end of it.
+    /// Flushes the node and compacts some tables with their change logs, without waiting for the end of it.
     package func tidy(merging tables: [UUID]) {
-        guard let engine = node?.engine else { return }
+        guard let engine = node?.engine, let schema = node?.parts.metadata.current?.schema else { return }
+        let logs: [UUID] = schema.sortedKeyspaces.flatMap(\.sortedTables).compactMap {
+            (base: TableDefinition) -> UUID? in
+            tables.contains(base.id) ? schema.table(base.keyspace, base.changeLogName)?.id : nil
+        }
         let host: Host = machine.host
         host.background.run("tidy the node", on: host.loops[0]) {
             do {
                 try await engine.flush()
-                for table in tables { try await engine.compact(table: table) }
+                for table in tables + logs { try await engine.compact(table: table) }
             } catch {
                 // The disk fails, or the node ends: it goes on as it is, as after an operator's command that failed.
             }

@@ -4,23 +4,28 @@ import Testing
 @Suite struct FeedCheckerTests {
     private let caughtUp: FeedRow = FeedRow("progress", details: #"{"caught_up": true}"#, timeMilliseconds: 20)
 
-    private func change(_ number: Int = 5, timestamp: Int = 7, id: String = "a") -> FeedRow {
+    private func change(
+        _ number: Int = 5, timestamp: Int = 7, id: String = "a", data: String = #"{"v": 5}"#, after: String? = nil
+    ) -> FeedRow {
         FeedRow(
             "update", key: #"{"p": 0, "c": \#(number)}"#,
             details: #"{"cells": [{"column": "v", "value": \#(number), "timestamp": \#(timestamp)}]}"#, id: id,
-            timeMilliseconds: 10)
+            timeMilliseconds: 10, data: data, after: after)
     }
 
     /// The rules that a result breaks. Write 5 is acknowledged at moment 3, and earlier ones were truncated.
-    private func broken(by rows: [FeedRow], from start: FeedCursor.Start = .oldest, asked: Int = 4, isCalm: Bool = true)
+    private func broken(
+        by rows: [FeedRow], from start: FeedCursor.Start = .oldest, in table: FeedTable = .rows, asked: Int = 4,
+        isCalm: Bool = true
+    )
         -> [Rule]
     {
         var checker: FeedChecker = FeedChecker(firstNumber: 5)
-        var write: FeedWrite = FeedWrite(5, .update, in: .rows, partition: 0)
+        var write: FeedWrite = FeedWrite(5, .update, in: table, partition: 0)
         (write.timestamp, checker.isCalm) = (7, isCalm)
         checker.writeBegan(write, at: Moment(sequence: 1))
         checker.writeSucceeded(write, at: Moment(sequence: 3))
-        var cursor: FeedCursor = FeedCursor(.rows, from: start)
+        var cursor: FeedCursor = FeedCursor(table, from: start)
         for row in rows { checker.received(row, by: &cursor, during: Moment(sequence: asked)...Moment(sequence: 9)) }
         return checker.violations.map(\.rule)
     }
@@ -42,6 +47,29 @@ import Testing
     @Test func aChangeMatchesAWrite() {
         #expect(broken(by: [change(timestamp: 8)]) == [.feedShowsWrites])
         #expect(broken(by: [change(6)]) == [.feedShowsWrites])
+        #expect(broken(by: [change(data: "{}")]) == [.feedShowsWrites])
+        #expect(broken(by: [change()], in: .images) == [.feedShowsWrites])
+        #expect(broken(by: [change(after: #"{"v": 5}"#)], in: .images).isEmpty)
+    }
+
+    @Test(arguments: [true, false]) func aFailedRequestNeedsAFault(isCalm: Bool) {
+        var checker: FeedChecker = FeedChecker()
+        checker.isCalm = isCalm
+        checker.writeFailed(FeedWrite(1, .insert, in: .rows, partition: 0), because: "Timed out")
+        _ = checker.readFailed(FeedCursor(.rows, from: .now), because: "Timed out", wallMilliseconds: 0)
+        let expected: [Rule] = isCalm ? [.readersDoNotBlockWrites, .feedResumes] : []
+        #expect(checker.violations.map(\.rule) == expected)
+    }
+
+    @Test func expiryIsNeverASilentGap() {
+        var checker: FeedChecker = FeedChecker()
+        var cursor: FeedCursor = FeedCursor(.brief, from: .oldest)
+        let write: FeedWrite = FeedWrite(1, .insert, in: .brief, partition: 0)
+        checker.received(caughtUp, by: &cursor, during: Moment(sequence: 1)...Moment(sequence: 2))
+        checker.writeBegan(write, at: Moment(sequence: 3))
+        checker.writeSucceeded(write, at: Moment(sequence: 4))
+        checker.received(caughtUp, by: &cursor, during: Moment(sequence: 5)...Moment(sequence: 6))
+        #expect(checker.violations.map(\.rule) == [.feedIsComplete])
     }
 
     @Test func noChangeIsBehindAProgressRow() {
