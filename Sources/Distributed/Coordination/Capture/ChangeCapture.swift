@@ -68,7 +68,10 @@ package final class ChangeCapture: @unchecked Sendable {
         do throws(StorageError) {
             guard let feed = feeds[table.id] else { return try writeUnexpired(change, to: table) }
             let layout: ChangeLayout = try ChangeStamper.layout(of: change)
-            var writes: [Write] = [([UInt8](copying: change.extracting(layout.mutation)), table)] + derived
+            var writes: [Write] = []
+            writes.reserveCapacity(2 + derived.count)
+            writes.append(([UInt8](copying: change.extracting(layout.mutation)), table))
+            writes += derived
             guard isNew(layout.stamp, ticket), let log = store.table(feed.log), !log.isDropped else {
                 return try store.apply(together: writes)
             }

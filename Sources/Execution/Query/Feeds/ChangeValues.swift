@@ -9,14 +9,16 @@ struct ChangeValues {
     let bindings: Bindings
 
     static func object(_ members: [(name: String, value: String)]) -> String {
-        var text: String = "{"
+        var output: ByteWriter = ByteWriter(capacity: 512)
+        output.write(UInt8(ascii: "{"))
         for (index, member) in members.enumerated() {
-            if index > 0 { text += ", " }
-            text += JSONValue.quoted(member.name)
-            text += ": "
-            text += member.value
+            if index > 0 { output.writeUTF8(", ") }
+            JSONValue.writeQuoted(member.name, to: &output)
+            output.writeUTF8(": ")
+            output.writeUTF8(member.value)
         }
-        return text + "}"
+        output.write(UInt8(ascii: "}"))
+        return output.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
     }
 
     static func json(_ bytes: [UInt8]?, as type: CQLType) -> String {
@@ -45,7 +47,7 @@ struct ChangeValues {
     }
 
     func object(_ columns: [CompiledColumn], in row: CurrentPosition) throws -> String {
-        let shown: [CompiledColumn] = columns.filter { !isHidden($0) }
+        let shown: [CompiledColumn] = table.isCompact ? columns.filter { !isHidden($0) } : columns
         return ChangeValues.object(try shown.map { ($0.name, try json(row.array($0), of: $0)) })
     }
 

@@ -1,3 +1,5 @@
+package import Primitives
+
 /// A JSON text taken apart (RFC 8259). Numbers keep their spelling, so that none loses digits.
 public indirect enum JSONValue: Hashable, Sendable {
     /// One entry of an object; names may repeat, and then the last one counts.
@@ -32,22 +34,27 @@ public indirect enum JSONValue: Hashable, Sendable {
 
     /// The text as a JSON string, between double quotes.
     public static func quoted(_ text: String) -> String {
-        var quoted: [UInt8] = [UInt8(ascii: "\"")]
-        let digits: [UInt8] = Array("0123456789ABCDEF".utf8)
+        var output: ByteWriter = ByteWriter(capacity: text.utf8.count + 2)
+        writeQuoted(text, to: &output)
+        return output.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
+    }
+
+    package static func writeQuoted(_ text: String, to output: inout ByteWriter) {
+        output.write(UInt8(ascii: "\""))
         for byte in text.utf8 {
             switch byte {
-            case UInt8(ascii: "\""), UInt8(ascii: "\\"): quoted += [UInt8(ascii: "\\"), byte]
-            case 0x08: quoted += Array("\\b".utf8)
-            case 0x09: quoted += Array("\\t".utf8)
-            case 0x0A: quoted += Array("\\n".utf8)
-            case 0x0C: quoted += Array("\\f".utf8)
-            case 0x0D: quoted += Array("\\r".utf8)
-            case 0..<0x20: quoted += Array("\\u00".utf8) + [digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-            default: quoted.append(byte)
+            case UInt8(ascii: "\""): output.writeUTF8("\\\"")
+            case UInt8(ascii: "\\"): output.writeUTF8("\\\\")
+            case 0x20...: output.write(byte)
+            case 0x08: output.writeUTF8("\\b")
+            case 0x09: output.writeUTF8("\\t")
+            case 0x0A: output.writeUTF8("\\n")
+            case 0x0C: output.writeUTF8("\\f")
+            case 0x0D: output.writeUTF8("\\r")
+            default: output.writeUTF8("\\u00\(byte >> 4)\(String(byte & 15, radix: 16, uppercase: true))")
             }
         }
-        quoted.append(UInt8(ascii: "\""))
-        return String(decoding: quoted, as: UTF8.self)
+        output.write(UInt8(ascii: "\""))
     }
 
     /// The name of the Java class that Cassandra's messages would give for this value.

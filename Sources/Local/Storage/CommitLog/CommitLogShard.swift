@@ -85,13 +85,15 @@ public final class CommitLogShard: @unchecked Sendable {
     /// Adds mutations as one record, at one position. Releases before formats 5 cannot read it.
     ///
     /// - Throws: as `append`; the limit of size is for all of them together.
-    func append(group mutations: [[UInt8]]) throws(StorageError) -> LogPosition {
-        let group: [UInt8] = MutationGroup.encode(mutations)
+    func append(group writes: [(mutation: [UInt8], table: TableStore)], byteCount: Int) throws(StorageError)
+        -> LogPosition
+    {
+        var group: ByteWriter = ByteWriter(capacity: byteCount + 4 * writes.count)
+        for (mutation, table) in writes where table.isLogged { MutationGroup.append(mutation.span.bytes, to: &group) }
+        if group.isEmpty { return .start }
         try checkAccepts(group.count)
-        var tables: [UUID] = []
-        for mutation in mutations { tables.append(try CommitLogShard.table(of: mutation.span.bytes)) }
-        let position: LogPosition = try appendRecord(group.span.bytes, checksumMask: MutationGroup.checksumMask)
-        for table in tables { noteTable(table, position) }
+        let position: LogPosition = try appendRecord(group.span, checksumMask: MutationGroup.checksumMask)
+        for write in writes where write.table.isLogged { noteTable(write.table.id, position) }
         return position
     }
 

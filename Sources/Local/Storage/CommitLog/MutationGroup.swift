@@ -7,13 +7,9 @@ enum MutationGroup {
     /// XORed into the checksum of a record that holds a group, so that the checksum covers the kind of the record too.
     static let checksumMask: UInt32 = 0x4752_5550
 
-    static func encode(_ mutations: [[UInt8]]) -> [UInt8] {
-        var writer = ByteWriter(capacity: mutations.reduce(0) { $0 + 4 + $1.count })
-        for mutation in mutations {
-            writer.write(UInt32(truncatingIfNeeded: mutation.count))
-            writer.write(mutation)
-        }
-        return writer.array()
+    static func append(_ mutation: RawSpan, to group: inout ByteWriter) {
+        group.write(UInt32(truncatingIfNeeded: mutation.byteCount))
+        group.write(mutation)
     }
 
     /// Where the mutations are in a group.

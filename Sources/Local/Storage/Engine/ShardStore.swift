@@ -195,13 +195,19 @@ public final class ShardStore: @unchecked Sendable {
     package func apply(together writes: [(mutation: [UInt8], table: TableStore)]) throws(StorageError) -> LogPosition {
         mustBeOnLoop()
         require(directory.writesRecords, "a record has several mutations only from formats 5 on")
-        try admit(writes.reduce(0) { $0 + $1.mutation.count })
+        let byteCount: Int = writes.reduce(0) { $0 + $1.mutation.count }
+        try admit(byteCount)
         if isClosed || writes.contains(where: { $0.table.isDropped }) { throw .closed }
         do throws(DecodingError) {
-            for write in writes { try MutationReader.validate(write.mutation.span.bytes) }
+            for (mutation, table) in writes {
+                table.memtable?.expect(mutation: mutation.span.bytes)
+                try MutationReader.validate(mutation.span.bytes)
+            }
         } catch { throw .decoding(error) }
-        let logged: [[UInt8]] = writes.filter { $0.table.isLogged }.map(\.mutation)
-        let position: LogPosition = logged.isEmpty ? .start : try log.append(group: logged)
+        let isMeasured: Bool =
+            sampler != nil || writes.contains { TableMeters.weight(of: $0.table.writeCount &+ 1) != 0 }
+        let start: UInt64 = isMeasured ? host.time.monotonicNanoseconds : 0
+        let position: LogPosition = try log.append(group: writes, byteCount: byteCount)
         // No flush begins in between: it would mark the record as flushed before all of it is in memtables.
         var grown = 0
         defer { memoryGrew(by: grown) }
@@ -210,6 +216,9 @@ public final class ShardStore: @unchecked Sendable {
             let before: Int = memtable.byteCount
             try store(mutation.span.bytes, at: position, in: memtable, of: table)
             grown += memtable.byteCount - before
+            if isMeasured {
+                record(mutation.span.bytes, in: table, TableMeters.weight(of: table.writeCount), since: start)
+            }
         }
         return position
     }
@@ -246,12 +255,16 @@ public final class ShardStore: @unchecked Sendable {
     private func measure(
         _ mutation: RawSpan, to table: TableStore, _ weight: UInt64
     ) throws(StorageError) -> LogPosition {
-        sampler?.noteWrite(table.id, mutation)
         let start: UInt64 = host.time.monotonicNanoseconds
         let position: LogPosition = try put(mutation, into: table)
+        record(mutation, in: table, weight, since: start)
+        return position
+    }
+
+    private func record(_ mutation: RawSpan, in table: TableStore, _ weight: UInt64, since start: UInt64) {
+        sampler?.noteWrite(table.id, mutation)
         if weight != 0 { table.meters.writeNanoseconds.record(host.time.monotonicNanoseconds &- start, times: weight) }
         if let memtable = table.memtable { table.dead.noteDeletions(memtable.statistics.tombstoneCount) }
-        return position
     }
 
     @inline(__always)

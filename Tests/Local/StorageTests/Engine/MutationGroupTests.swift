@@ -40,6 +40,16 @@ import Testing
         [try await test.liveKeys().count, try await test.visible(table: other, now: test.host.time.wallSeconds).count]
     }
 
+    @Test func eachTableOfAGroupRecordsItsWriteLatency() throws {
+        try MutationGroupTests.node(.batch).run { test in
+            try await MutationGroupTests.apply(
+                MutationGroupTests.mutation(MutationGroupTests.other, value: 77), to: test)
+            for id in [EngineChange.table, MutationGroupTests.other] {
+                #expect(test.engine.shards[0].table(id)?.meters.writeNanoseconds.count == 1)
+            }
+        }
+    }
+
     @Test(arguments: [StorageOptions.Sync.batch, .periodic(milliseconds: 100)])
     func aGroupIsReplayedAlsoAfterOneOfItsTablesWasFlushed(sync: StorageOptions.Sync) throws {
         let node: RestartedEngine = MutationGroupTests.node(sync)
