@@ -303,3 +303,10 @@ def test_consumers_show_their_lag(node, session):
     assert f'martlet_change_consumer_lag_seconds{{{labels},consumer="a"}} ' in metrics
     assert f'martlet_change_consumer_lost{{{labels},consumer="b"}} 1' in metrics
     assert [each["consumer"] for each in json.loads(get(node, "/overview"))["consumers"]] == ["a", "b"]
+
+
+def test_a_value_that_is_too_costly_to_print_does_not_stop_the_feed(session):
+    session.execute("ALTER TABLE t ADD numbers frozen<list<varint>>")
+    session.execute(session.prepare("INSERT INTO t (k, numbers) VALUES (2, ?)"), [[1 << 64_000] * 400])
+    *_, change, _ = session.execute("SELECT data FROM changes(t)")
+    assert change.data.startswith('{"numbers": "0x00000190')

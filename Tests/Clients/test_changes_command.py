@@ -149,6 +149,14 @@ def test_a_snapshot_that_fails_early_still_exports_later_deletions(node, session
     assert [c for c, value in compacted.items() if value] == [2, 3]
 
 
+def test_a_snapshot_has_a_position_before_its_first_row(session, table):
+    session.execute(f"INSERT INTO {table} (k, c, v) VALUES (1, 1, 'a')")
+    (start,) = session.execute(f"SELECT * FROM changes({table}) WHERE position = 'snapshot' LIMIT 0")
+    session.execute(f"DELETE FROM {table} WHERE k = 1 AND c = 1")
+    rest = session.execute(f"SELECT operation FROM changes({table}) WHERE position = '{start.position}'")
+    assert [row.operation for row in rest] == ["delete", "progress"]
+
+
 def test_a_later_host_is_tried(node, table):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))

@@ -112,3 +112,10 @@ groups:
         annotations:
           summary: 'The view {{ $labels.keyspace }}.{{ $labels.view }} has needed a check for {{ $value | humanizeDuration }}.'
           runbook: docs/operating/monitoring.md#a-view-is-behind
+      - alert: MartletChangeConsumerLost
+        expr: max without (instance) (martlet_change_consumer_lost) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The consumer {{ $labels.consumer }} of {{ $labels.keyspace }}.{{ $labels.table }} has lost its position.'
+          runbook: docs/operating/monitoring.md#a-consumer-has-lost-its-position

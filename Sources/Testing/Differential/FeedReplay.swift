@@ -4,8 +4,6 @@ import ReferenceModel
 import SimulatedHost
 import Simulation
 
-import struct Simulation.FeedRow
-
 /// A copy of the table that gets its rows and truncations only from the `key` and `details` of the change feed.
 struct FeedReplay {
     enum Failure: Error {
@@ -56,8 +54,10 @@ struct FeedReplay {
         var options: QueryOptions = QueryOptions(consistency: route.consistency)
         options.pageSize = nil
         for _ in 0..<FeedReplay.readLimit {
-            let text: String = "SELECT \(FeedRow.columns) FROM changes(t) WHERE position = '\(position)'\(limit)"
-            let rows: [FeedRow] = try await connection.query(text, options: options).rows.map { FeedRow($0) }
+            let text: String = "SELECT \(ObservedChange.columns) FROM changes(t) WHERE position = '\(position)'\(limit)"
+            let rows: [ObservedChange] = try await connection.query(text, options: options).rows.map {
+                ObservedChange($0)
+            }
             for row in rows {
                 position = row.position
                 if row.operation != "progress", ids.insert(row.id).inserted { try apply(row) }
@@ -69,7 +69,7 @@ struct FeedReplay {
         throw Failure.neverCaughtUp
     }
 
-    private mutating func apply(_ row: FeedRow) throws {
+    private mutating func apply(_ row: ObservedChange) throws {
         switch row.operation {
         case "truncate": _ = copy.execute(.truncate)
         case "schema":
@@ -85,7 +85,7 @@ struct FeedReplay {
         }
     }
 
-    private func changes(in row: FeedRow, _ clustering: [ModelValue]) throws -> [ModelFeedChange] {
+    private func changes(in row: ObservedChange, _ clustering: [ModelValue]) throws -> [ModelFeedChange] {
         let details: FeedJSON = row.details
         var (start, end): (ModelFeedChange.Bound, ModelFeedChange.Bound) = ((clustering, true), (clustering, true))
         switch row.operation {

@@ -65,6 +65,7 @@ package struct FeedReader {
         var eventCount: UInt32 = try feed().eventCount
         var status: FeedStatus = try await probe()
         var page: FeedPage = FeedPage(after: try await start(&status), limit: request.limit)
+        if page.isFull { return page }
         if page.position.snapshot != nil { return try await readSnapshot(into: page) }
         var pause: Duration = .milliseconds(5)
         while true {

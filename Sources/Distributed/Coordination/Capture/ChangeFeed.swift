@@ -36,7 +36,7 @@ package struct ChangeFeed: Hashable, Sendable {
 
     /// The warning for a table that gets `cdc` before all nodes know change feeds.
     package static func upgradeWarning(for table: TableDefinition) -> String {
-        "The change feed needs formats \(Formats.changeFeeds). Once all nodes are upgraded, "
+        "The change feed needs formats \(Formats.changeFeeds). Once 'nodetool upgrade' shows them, "
             + "run ALTER TABLE \(table.keyspace).\(table.name) WITH cdc = true"
     }
 

@@ -23,7 +23,9 @@ struct ChangeValues {
 
     static func json(_ bytes: [UInt8]?, as type: CQLType) -> String {
         guard let bytes else { return "null" }
-        return type.json(of: bytes.span.bytes, isLossless: true)
+        // An error would stop every reader at this change.
+        let isAffordable: Bool = bytes.count <= type.jsonByteLimit && WorkMeter.canPrint(bytes.span.bytes, as: type)
+        return (isAffordable ? type : CQLType.blob).json(of: bytes.span.bytes, isLossless: true)
     }
 
     func isHidden(_ column: CompiledColumn) -> Bool { table.isCompact && table.column(column.name) == nil }

@@ -62,7 +62,7 @@ package final class ChangesPlan: Sendable {
         request.limit = .max
         if let value = try limit?.evaluate(bindings), value != .unset {
             request.limit = Int(Int32(truncatingIfNeeded: try ChangesPlan.integer(value, "LIMIT")))
-            guard request.limit > 0 else { throw .invalid(message: "LIMIT must be strictly positive") }
+            guard request.limit >= 0 else { throw .invalid(message: "LIMIT must not be negative") }
         }
         if !bounds.isEmpty { request.tokens = try tokens(bindings) }
         return request

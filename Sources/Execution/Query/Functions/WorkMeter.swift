@@ -81,6 +81,9 @@ final class WorkMeter: Sendable {
         try add(count)
     }
 
+    /// Whether the numbers in a value can be converted to digits within the limit.
+    static func canPrint(_ value: RawSpan, as type: CQLType) -> Bool { (try? printing(value, type)) ?? 0 <= limit }
+
     /// The units of going through a value once. A collection begins with the number of its elements.
     private static func walking(_ value: [UInt8], _ type: CQLType) -> Int {
         guard type.isCollection else { return value.count }

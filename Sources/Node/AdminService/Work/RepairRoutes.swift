@@ -122,7 +122,9 @@ struct RepairRoutes: Sendable {
         guard let keyspace = request.parameter("keyspace") else {
             guard request.parameters("table").isEmpty else { throw .invalid("The parameter keyspace is required.") }
             // Each repair writes its own history: it would always find that this differs.
-            return all.filter { $0.keyspace != SystemKeyspaceNames.distributed }
+            return all.filter {
+                $0.keyspace != SystemKeyspaceNames.distributed || $0.id == ChangeConsumers.definition.id
+            }
         }
         guard LiveSchema.whole(schema).keyspace(keyspace) != nil else {
             throw .invalid("Keyspace [\(keyspace)] does not exist.")

@@ -359,41 +359,6 @@ struct NodeStart {
             changes: NodeChanges(coordination, directory: repair.directory, log: logs.logger("changes")))
     }
 
-    private func beginGossip(_ data: DataParts, _ place: Place, _ watch: ClusterWatch) async {
-        let gossip: GossipLoop = data.gossip
-        let service: MessageService = place.messages.service
-        let clusterLog: Logger = logs.logger("cluster")
-        open.add(.gossip) { await gossip.stop() }
-        open.add(.hintDelivery) { await data.delivery.stop() }
-        open.add(.batchLog) { await data.coordination.batchLog.stop() }
-        place.messages.listen(gossip)
-        gossip.listen { node, key, value in
-            watch.heard(node, key, value)
-            guard key == .condition else { return }
-            let condition = NodeCondition(value)
-            gossip.liveness.set(node, takesWrites: condition[.writes] == nil)
-            if !condition.isServing {
-                clusterLog.warning(
-                    "A node is degraded", metadata: ["host.id": "\(node)", "reason": "\(condition)"])
-            }
-        }
-        gossip.liveness.listen { [departed = place.follower.departed] node, isAlive in
-            clusterLog.notice("A node is \(isAlive ? "up" : "down")", metadata: ["host.id": "\(node)"])
-            if !isAlive, !departed.contains(node) { service.disconnect(from: node) }
-            watch.livenessChanged(node, isAlive: isAlive)
-        }
-        await data.delivery.start()
-        data.coordination.batchLog.start()
-        gossip.publish(.datacenter, configuration.text("data_center"))
-        gossip.publish(.rack, configuration.text("rack"))
-        gossip.publish(.releaseVersion, ServerVersions.release)
-        gossip.publish(.formats, "\(configuration.formats)")
-        gossip.publish(.martletRelease, Release.name)
-        gossip.publish(.nativeAddress, place.native.description)
-        gossip.publish(.internodeAddress, place.internode.description)
-        gossip.start()
-    }
-
     /// Knows how this node's clock stands among the others before clients come.
     private func watchClocks(
         _ local: LocalNode, _ place: Place, _ condition: ConditionKeeper

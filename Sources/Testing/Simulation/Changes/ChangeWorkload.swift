@@ -141,7 +141,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
             case .done(let result):
                 let stopsEarly: Bool = !isFinishing && client.generator.oneIn(5)
                 let count: Int = stopsEarly ? client.generator.below(result.rows.count + 1) : result.rows.count
-                let rows: [FeedRow] = result.rows.prefix(count).map { FeedRow($0) }
+                let rows: [ObservedChange] = result.rows.prefix(count).map { ObservedChange($0) }
                 for row in rows {
                     clock.note("node \(node + 1) \(cursor.name) → \(row)")
                     checker.received(row, by: &cursor, during: asked...clock.now)
@@ -154,7 +154,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
     }
 
     private func drawQuery(for cursor: FeedCursor, _ generator: inout SeededGenerator) -> String {
-        var text: String = "SELECT \(FeedRow.columns) FROM changes(\(cursor.table.name)) WHERE position = ?"
+        var text: String = "SELECT \(ObservedChange.columns) FROM changes(\(cursor.table.name)) WHERE position = ?"
         if cursor.tokens != Int64.min...Int64.max {
             text += " AND token(p) >= \(cursor.tokens.lowerBound) AND token(p) <= \(cursor.tokens.upperBound)"
         }

@@ -16,7 +16,7 @@ package struct FeedCursor: Sendable {
     var changes: Set<Int> = []
     var snapshot: Set<Int> = []
     /// A change from before the table was emptied, unless a truncation has followed it.
-    var obsolete: FeedRow?
+    var obsolete: ObservedChange?
 
     package init(_ table: FeedTable, from start: Start) {
         (self.table, self.start, self.position) = (table, start, start.rawValue)

@@ -87,7 +87,7 @@ package struct FeedWrite: Sendable {
     var summary: String { "#\(number) to (\(partition), \(clustering)): \(statement)" }
 
     /// The numbers of the writes that a row of a table's feed shows.
-    static func numbers(in row: FeedRow, of table: FeedTable) -> [Int] {
+    static func numbers(in row: ObservedChange, of table: FeedTable) -> [Int] {
         guard table == .counters else { return [Int(row.key["c"].integer ?? .max)] }
         return row.details["cells"].elements.filter { $0["column"].text != "total" }.map {
             Int($0["value"].integer ?? .max)
@@ -95,7 +95,7 @@ package struct FeedWrite: Sendable {
     }
 
     /// Whether a change or a row of a snapshot has this write's key, value, timestamp, TTL and images.
-    func matches(_ row: FeedRow) -> Bool {
+    func matches(_ row: ObservedChange) -> Bool {
         guard row.operation == operation.rawValue || (row.operation == "snapshot" && operation != .delete),
             row.key["p"].integer == Int64(partition), row.key["c"].integer == Int64(clustering)
         else { return false }

@@ -58,7 +58,9 @@ package struct FeedChecker: Sendable {
     /// Moves a reader past a row.
     ///
     /// - Parameter request: from when the first page was asked for until this row arrived.
-    package mutating func received(_ row: FeedRow, by cursor: inout FeedCursor, during request: ClosedRange<Moment>) {
+    package mutating func received(
+        _ row: ObservedChange, by cursor: inout FeedCursor, during request: ClosedRange<Moment>
+    ) {
         cursor.position = row.position
         cursor.started = cursor.started ?? request.upperBound
         switch row.operation {
@@ -93,7 +95,7 @@ package struct FeedChecker: Sendable {
         return true
     }
 
-    private mutating func take(_ number: Int, _ row: FeedRow, _ cursor: inout FeedCursor) {
+    private mutating func take(_ number: Int, _ row: ObservedChange, _ cursor: inout FeedCursor) {
         guard number >= firstNumber else {
             cursor.obsolete = row
             return
@@ -124,7 +126,7 @@ package struct FeedChecker: Sendable {
     }
 
     /// A counter's new value has this update and those acknowledged before it, and may have concurrent ones.
-    private mutating func checkTotal(_ row: FeedRow, of entry: Entry) {
+    private mutating func checkTotal(_ row: ObservedChange, of entry: Entry) {
         let updates: [Entry] = entries.filter { $0.write.clustering == entry.write.clustering }
         let total: Int64 = row.details["cells"].elements.first { $0["column"].text == "total" }?["value"].integer ?? 0
         var (required, allowed): (Int64, Int64) = (1 << entry.write.slot, 0)
@@ -136,7 +138,7 @@ package struct FeedChecker: Sendable {
         report(.feedShowsWrites, entry.write.table.name, "the total is wrong", updates.map(\.line) + [row.description])
     }
 
-    private mutating func checkCompleteness(_ cursor: FeedCursor, _ progress: FeedRow, asked: Moment) {
+    private mutating func checkCompleteness(_ cursor: FeedCursor, _ progress: ObservedChange, asked: Moment) {
         if let row = cursor.obsolete {
             report(.feedShowsWrites, cursor.name, "no truncation follows a change that was wiped", [row.description])
         }

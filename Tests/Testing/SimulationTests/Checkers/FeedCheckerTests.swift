@@ -2,12 +2,13 @@ import Simulation
 import Testing
 
 @Suite struct FeedCheckerTests {
-    private let caughtUp: FeedRow = FeedRow("progress", details: #"{"caught_up": true}"#, timeMilliseconds: 20)
+    private let caughtUp: ObservedChange = ObservedChange(
+        "progress", details: #"{"caught_up": true}"#, timeMilliseconds: 20)
 
     private func change(
         _ number: Int = 5, timestamp: Int = 7, id: String = "a", data: String = #"{"v": 5}"#, after: String? = nil
-    ) -> FeedRow {
-        FeedRow(
+    ) -> ObservedChange {
+        ObservedChange(
             "update", key: #"{"p": 0, "c": \#(number)}"#,
             details: #"{"cells": [{"column": "v", "value": \#(number), "timestamp": \#(timestamp)}]}"#, id: id,
             timeMilliseconds: 10, data: data, after: after)
@@ -15,7 +16,7 @@ import Testing
 
     /// The rules that a result breaks. Write 5 is acknowledged at moment 3, and earlier ones were truncated.
     private func broken(
-        by rows: [FeedRow], from start: FeedCursor.Start = .oldest, in table: FeedTable = .rows, asked: Int = 4,
+        by rows: [ObservedChange], from start: FeedCursor.Start = .oldest, in table: FeedTable = .rows, asked: Int = 4,
         isCalm: Bool = true
     )
         -> [Rule]
@@ -77,7 +78,7 @@ import Testing
     }
 
     @Test func aTruncationSeparatesOldAndNewWrites() {
-        let truncation: FeedRow = FeedRow("truncate", timeMilliseconds: 10)
+        let truncation: ObservedChange = ObservedChange("truncate", timeMilliseconds: 10)
         #expect(broken(by: [change(4), truncation, change(), caughtUp]).isEmpty)
         #expect(broken(by: [change(4), change(), caughtUp]) == [.feedShowsWrites])
         #expect(broken(by: [change(), truncation]) == [.feedShowsWrites])

@@ -2,7 +2,7 @@ import DataModel
 package import Driver
 
 /// One row of `changes(table)` (docs/changes.md).
-package struct FeedRow: Sendable, CustomStringConvertible {
+package struct ObservedChange: Sendable, CustomStringConvertible {
     package let operation: String
     package let key: FeedJSON
     package let details: FeedJSON
