@@ -45,6 +45,7 @@ WITH_BACKUPS = [path for path in WITH_INDEXES if path.name not in ("1.3.tar.gz",
 WITH_VIEWS = [path for path in WITH_BACKUPS if path.name != "1.10.tar.gz"]
 WITH_CONTAINS = [path for path in WITH_VIEWS if path.name != "1.12.tar.gz"]
 WITH_EXACT_KEYS = [path for path in WITH_CONTAINS if path.name != "1.13.tar.gz"]
+WITH_FEEDS = [folder for folder in WITH_EXACT_KEYS if not folder.name.startswith("1.14.")]
 
 
 @pytest.fixture(params=FOLDERS, ids=lambda path: path.name.removesuffix(".tar.gz"))
@@ -131,3 +132,12 @@ def test_a_view_of_a_release_moves_a_row_with_a_short_tuple_key(opened):
     assert opened.execute("SELECT toJson(k) FROM by_value").all() == [("[1, 2]",)]
     opened.execute("UPDATE points SET v = 8 WHERE k = (1, 2)")
     assert opened.execute("SELECT v FROM by_value").all() == [(8,)]
+
+
+@pytest.mark.parametrize("opened", WITH_FEEDS, indirect=True, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def test_a_change_feed_of_a_release_continues(opened):
+    opened.execute("DELETE FROM orders WHERE id = 1")
+    changes = opened.execute("SELECT * FROM changes(orders)").all()
+    assert [change.operation for change in changes] == ["insert", "schema", "update", "delete", "progress"]
+    assert changes[2].data == '{"state": "paid"}'
+    assert '"state": "new"' in changes[2].before
