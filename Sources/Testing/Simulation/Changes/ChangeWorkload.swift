@@ -60,6 +60,8 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
 
     func violations() -> [Violation] { checker.violations }
 
+    func noteQuorumLoss() { checker.lastQuorumLoss = clock.now }
+
     // MARK: Writers
 
     private func write(_ client: WorkloadClient) async {

@@ -73,6 +73,11 @@ final class ClientTraffic: @unchecked Sendable {
         for client in clients { client.close() }
     }
 
+    /// Allows the present positions of feed readers to expire. Clients must be paused.
+    func noteQuorumLoss() {
+        for case let feeds as ChangeWorkload in workloads { feeds.noteQuorumLoss() }
+    }
+
     private func waitUntilIdle() async {
         while busyCount > 0 { try? await cluster.clients.sleep(for: .milliseconds(50)) }
     }

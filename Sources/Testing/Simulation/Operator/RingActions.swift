@@ -104,6 +104,7 @@ struct RingActions {
             try await site.compact()
             try await console.underFaults { try await decommission([node]) }
             try await console.waitForStableRing()
+            if site.replicaCount == 1 { site.traffic.noteQuorumLoss() }
         }
     }
 
@@ -171,6 +172,7 @@ struct RingActions {
                 for node in nodes { try site.startNode(in: site.places[node], bootstraps: true, replacing: node) }
             }
             try await console.waitForStableRing()
+            site.traffic.noteQuorumLoss()
         }
     }
 
