@@ -46,6 +46,13 @@ struct BannedCall: Sendable, CustomTestStringConvertible {
         BannedCall(
             needle: "apply(", pattern: #"(?i)(store|shard|shards\[\w+\])\??\.apply\((together:|.*\bto:)"#,
             instead: "apply mutations through ReplicaShard.write, which checks them",
+            allowed: [
+                "Sources/Distributed/Coordination/Replica/ReplicaShard.swift",
+                "Sources/Distributed/Coordination/Capture/ChangeCapture.swift",
+            ]),
+        BannedCall(
+            needle: "write(", pattern: #"\bchanges\??\.write\(.*\bwith:"#,
+            instead: "ChangeCapture.write is the last step of ReplicaShard.write, and checks nothing itself",
             allowed: ["Sources/Distributed/Coordination/Replica/ReplicaShard.swift"]),
         BannedCall(
             needle: "Date()", pattern: #"\bDate\(\)"#, instead: "ask a TimeSource", allowed: worlds + realTests,

@@ -64,8 +64,6 @@ package final class SchemaChanges: Sendable {
         let made = Mutex<SchemaTransition?>(nil)
         let tableID: UUID = identifiers.next()
         let now: Int64 = time.wallMicroseconds
-        let defaultCompaction: DefaultCompaction? = defaultCompaction
-        let dataCenterAlias: String = dataCenterAlias
         let change: @Sendable (ClusterMetadata) throws -> ClusterMetadata? = { before in
             var context = SchemaContext(
                 keyspace: keyspace, nowMicroseconds: now, newTableID: tableID,
@@ -73,8 +71,8 @@ package final class SchemaChanges: Sendable {
             context.areViewsEnabled = self.areViewsEnabled
             context.formats = before.formats
             context.areFunctionsEnabled = self.areFunctionsEnabled
-            context.defaultCompaction = defaultCompaction
-            context.dataCenterAlias = dataCenterAlias
+            context.defaultCompaction = self.defaultCompaction
+            context.dataCenterAlias = self.dataCenterAlias
             let schema: Schema = LiveSchema.whole(before.schema)
             if let creator { try SchemaChanges.authorize(statement, keyspace, by: creator, before.access, schema) }
             let transition: SchemaTransition? = try self.transition(

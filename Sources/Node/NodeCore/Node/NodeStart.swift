@@ -68,8 +68,7 @@ struct NodeStart {
         let (schema, engine, staging) = try await openTables(local, place, repair)
         let catalog = Catalog(schema, localDatacenter: local.dataCenter, functions: configuration.functionCatalog)
         let data = try await coordinate(local, place, engine, repair)
-        open.add(.changes) { data.changes.stop() }
-        try await data.changes.start(schema, wasInterrupted: engine.wasInterrupted)
+        try await startFeeds(data.changes, schema, engine)
         let views: NodeViews = try await startViews(data, schema)
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
         let ring = makeRing(local, place, data, streams, repair)
@@ -109,10 +108,22 @@ struct NodeStart {
             door: transport.makeListener(at: place.wantedNative, security: security, statements: statements),
             audit: AuditSwitch(statements, sessions, at: place.internode, on: host, logs),
             backups: startJobs(of: backups), log: log)
+        return try await serve(parts, place, admin, context)
+    }
+
+    private func startFeeds(_ changes: NodeChanges, _ schema: Schema, _ engine: StorageEngine) async throws {
+        open.add(.changes) { changes.stop() }
+        try await changes.start(schema, wasInterrupted: engine.wasInterrupted)
+    }
+
+    /// Takes the node's token ranges, and lets clients in.
+    private func serve(_ parts: Node.Parts, _ place: Place, _ admin: any NodeManagement, _ context: NodeContext)
+        async throws -> Node
+    {
         addClosings(of: parts)
         try await parts.audit.take(configuration)
         try await tell(admin, parts, context)
-        try await takeRanges(local, place, parts)
+        try await takeRanges(parts.local, place, parts)
         try await openDoor(parts, place)
         watchStorage(parts)
         return begin(parts, place, admin)
