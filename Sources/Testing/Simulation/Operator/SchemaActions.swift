@@ -51,7 +51,7 @@ struct SchemaActions {
         let stale: Int = site.generator.pick(site.cluster.present)
         let machine: SimulatedMachine = site.cluster.nodes[stale].machine
         ledger.beginWipe("DROP extra", of: .column)
-        try await console.underFaults {
+        func recreate() async throws {
             console.note("suspend node\(stale + 1)")
             machine.suspend()
             try await console.execute("ALTER TABLE ledger DROP IF EXISTS extra", avoiding: [stale])
@@ -64,6 +64,8 @@ struct SchemaActions {
             ledger.endWipe(of: .column)
             await insertWhileResuming(stale)
         }
+        // The end of the faults resumes all nodes, often while the drop is still waiting for the suspended one.
+        if site.generator.oneIn(2) { try await recreate() } else { try await console.underFaults(recreate) }
         try await console.waitForStableRing()
         ledger.confirmWipe(of: .column)
     }
@@ -141,6 +143,12 @@ struct SchemaActions {
     /// Sends writes to a suspended node, which finds them beside the news of the schema change when it resumes.
     private func insertWhileResuming(_ node: Int) async {
         let site: OperatorSite = self.site
+        let disk: SimulatedDisk = site.cluster.nodes[node].machine.disk
+        // With a slow disk, the node is still storing the new metadata when it serves clients again.
+        if !site.generator.oneIn(3) {
+            disk.faults.latency = SimulatedLatency(minimum: .milliseconds(40), maximum: .milliseconds(80))
+        }
+        defer { disk.faults.latency = DiskFaults().latency }
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 for _ in 0..<4 { await site.traffic.ledger.insert(.quorum, at: node, site.client) }
