@@ -100,6 +100,15 @@ def test_a_counter_shows_its_new_value(session, new_table):
     assert decoded(read(session, table)[0], "data") == [{"n": 5}, {"n": 3}]
 
 
+def test_a_counter_value_is_never_older_than_the_previous_one(session, new_table, monkeypatch):
+    table = new_table("k int PRIMARY KEY, n counter", CDC)
+    for timestamp in (20, 10, 30):
+        monkeypatch.setattr(session.cluster, "timestamp_generator", lambda timestamp=timestamp: timestamp)
+        run(session, table, "UPDATE @ SET n = n + 1 WHERE k = 1")
+    cells = [details["cells"][0] for details in decoded(read(session, table)[0], "details")]
+    assert [(cell["value"], cell["timestamp"]) for cell in cells] == [(1, 20), (2, 20), (3, 30)]
+
+
 def test_images_follow_the_row(session, new_table):
     table = new_table("k int, c int, l list<int>, PRIMARY KEY (k, c)", IMAGES)
     run(

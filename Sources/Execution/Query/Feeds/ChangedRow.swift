@@ -38,6 +38,17 @@ struct ChangedRow {
         }
     }
 
+    /// An update of a counter counts whatever its timestamp, so its total must not look older than the previous one.
+    mutating func useTimestamps(ofTotals row: [UInt8]) throws(DecodingError) {
+        if row.isEmpty { return }
+        var reader: RowReader = try RowReader(row.span.bytes)
+        while let total = try reader.next() {
+            if total.isTombstone { continue }
+            guard let index = cells.firstIndex(where: { $0.cell.column == total.column }) else { continue }
+            cells[index].cell.timestamp = max(cells[index].cell.timestamp, total.timestamp)
+        }
+    }
+
     var isEmpty: Bool { marker.isEmpty && cells.isEmpty }
     var isInsert: Bool { !marker.isEmpty }
 
