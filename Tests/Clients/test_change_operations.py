@@ -310,3 +310,10 @@ def test_a_value_that_is_too_costly_to_print_does_not_stop_the_feed(session):
     session.execute(session.prepare("INSERT INTO t (k, numbers) VALUES (2, ?)"), [[1 << 64_000] * 400])
     *_, change, _ = session.execute("SELECT data FROM changes(t)")
     assert change.data.startswith('{"numbers": "0x00000190')
+
+
+def test_a_zero_duration_differs_from_an_empty_value(session):
+    session.execute("ALTER TABLE t ADD d duration")
+    session.execute("INSERT INTO t (k, d) VALUES (2, 0s)")
+    *_, change, _ = session.execute("SELECT data FROM changes(t)")
+    assert change.data == '{"d": "0s"}'

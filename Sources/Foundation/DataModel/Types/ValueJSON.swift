@@ -8,7 +8,7 @@ extension CQLType {
     /// are no value of the type are a string of hexadecimal digits.
     public func json(of bytes: RawSpan?) -> String { json(of: bytes, isLossless: false) }
 
-    /// - Parameter isLossless: whether `NaN` and the infinities become strings, which `fromJson` accepts.
+    /// - Parameter isLossless: whether `NaN` and the infinities become strings, and a zero duration `0s`.
     package func json(of bytes: RawSpan?, isLossless: Bool) -> String {
         guard let bytes else { return "null" }
         switch kind {
@@ -23,6 +23,7 @@ extension CQLType {
         if bytes.byteCount == 0 { return "\"\"" }
         guard let text = scalarText(of: bytes) else { return "\"0x\(bytes.hexadecimal)\"" }
         switch kind {
+        case .duration where isLossless && text.isEmpty: return "\"0s\""
         case .date, .duration, .inet, .time, .timeuuid, .timestamp, .uuid: return "\"\(text)\""
         case .float, .double:
             guard text.hasSuffix("N") || text.hasSuffix("y") else { return text }

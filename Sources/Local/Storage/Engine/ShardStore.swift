@@ -196,7 +196,7 @@ public final class ShardStore: @unchecked Sendable {
         mustBeOnLoop()
         require(directory.writesRecords, "a record has several mutations only from formats 5 on")
         let byteCount: Int = writes.reduce(0) { $0 + $1.mutation.count }
-        try admit(byteCount)
+        if budget.isLimited { try admit(byteCount) }
         if isClosed || writes.contains(where: { $0.table.isDropped }) { throw .closed }
         do throws(DecodingError) {
             for (mutation, table) in writes {

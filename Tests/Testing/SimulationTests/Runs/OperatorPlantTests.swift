@@ -27,7 +27,7 @@ extension RunTests {
         OperatorPlant(.ignoreRemoteSources, .spread, .replace, seed: 2, .acknowledgedWriteIsReadable),
         OperatorPlant(.alterWithoutStreaming, .plain, .addDatacenter, seed: 1, .acknowledgedWriteIsReadable),
         OperatorPlant(.hintOutlivesTruncation, .plain, .truncate, seed: 3, .nothingDeletedReturns),
-        OperatorPlant(.acknowledgeWhenStale, .plain, .columns, seed: 1, .acknowledgedWriteIsReadable),
+        OperatorPlant(.acknowledgeWhenStale, .plain, .columns, seed: 4, .acknowledgedWriteIsReadable),
     ]
 
     /// The first seed usually finds the bug. The following ones are for when a change has shifted its timing.
