@@ -9,16 +9,9 @@ struct ChangeValues {
     let bindings: Bindings
 
     static func object(_ members: [(name: String, value: String)]) -> String {
-        var output: ByteWriter = ByteWriter(capacity: 512)
-        output.write(UInt8(ascii: "{"))
-        for (index, member) in members.enumerated() {
-            if index > 0 { output.writeUTF8(", ") }
-            JSONValue.writeQuoted(member.name, to: &output)
-            output.writeUTF8(": ")
-            output.writeUTF8(member.value)
-        }
-        output.write(UInt8(ascii: "}"))
-        return output.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
+        var text: JSONObjectWriter = JSONObjectWriter()
+        text.add(members)
+        return text.finish()
     }
 
     static func json(_ bytes: [UInt8]?, as type: CQLType) -> String {
@@ -49,8 +42,9 @@ struct ChangeValues {
     }
 
     func object(_ columns: [CompiledColumn], in row: CurrentPosition) throws -> String {
-        let shown: [CompiledColumn] = table.isCompact ? columns.filter { !isHidden($0) } : columns
-        return ChangeValues.object(try shown.map { ($0.name, try json(row.array($0), of: $0)) })
+        var text: JSONObjectWriter = JSONObjectWriter()
+        for column in columns where !isHidden(column) { text.add(column.name, try json(row.array(column), of: column)) }
+        return text.finish()
     }
 
     /// The primary key, with the same text in every change of a row. Deletions do not know the scale of decimals.

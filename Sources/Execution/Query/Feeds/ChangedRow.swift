@@ -61,26 +61,37 @@ struct ChangedRow {
     ///   - row: supplies the values of single-cell columns, which for counters are totals.
     ///   - key: the primary key as it was written, if that differs from the column `key`.
     func details(_ row: CurrentPosition, key: String?) throws -> String {
-        var texts: [String] = []
+        var text: JSONObjectWriter = JSONObjectWriter()
+        text.add(marker)
+        if let key { text.add("key", key) }
+        text.beginArray("cells")
         var lastMasked: CompiledColumn?
-        for (cell, column) in cells {
-            var members: [Member] = [("column", JSONValue.quoted(column.name))]
+        // The cells of a write usually have the same times.
+        var times: (of: (Int64, UInt32, Int64), members: [Member]) = ((0, 0, 0), [])
+        for (cell, column) in cells where lastMasked !== column {
+            text.beginElement()
+            text.add("column", JSONValue.quoted(column.name))
             if column.isMultiCell, values.isMasked(column) {
                 // A mask takes the whole collection. Even the number of its elements stays hidden.
-                if lastMasked !== column { texts.append(ChangeValues.object(members + [("masked", "true")])) }
+                text.add("masked", "true")
+                text.endElement()
                 lastMasked = column
                 continue
             }
             if cell.flags.contains(.path) {
-                members += try element(cell, of: column)
+                text.add(try element(cell, of: column))
             } else if !cell.isTombstone || values.isMasked(column) {
-                members.append(("value", try values.json(row.array(column), of: column)))
+                text.add("value", try values.json(row.array(column), of: column))
             }
-            if cell.isTombstone, !values.isMasked(column) { members.append(("deleted", "true")) }
-            texts.append(ChangeValues.object(members + ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds)))
+            if cell.isTombstone, !values.isMasked(column) { text.add("deleted", "true") }
+            if case let own = (cell.timestamp, cell.ttl, cell.seconds), times.members.isEmpty || times.of != own {
+                times = (own, ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds))
+            }
+            text.add(times.members)
+            text.endElement()
         }
-        let own: [Member] = key.map { marker + [("key", $0)] } ?? marker
-        return ChangeValues.object(own + [("cells", "[" + texts.joined(separator: ", ") + "]")])
+        text.endArray()
+        return text.finish()
     }
 
     private static func times(_ timestamp: Int64, _ ttl: UInt32, _ expires: Int64) -> [Member] {
