@@ -91,6 +91,19 @@ def test_a_consumer_follows_stops_and_resumes_without_repeats(node, session, tab
     assert keys(changes(node, table, "--consumer", "a", "--reset")) == [1, 2, 3]
 
 
+def test_a_position_from_a_clock_that_was_ahead_is_overwritten(node, session, table):
+    insert(session, table, 1, 2)
+    session.execute(
+        "UPDATE system_distributed.change_consumers USING TIMESTAMP %s SET position = %s "
+        "WHERE keyspace_name = 'tests' AND table_name = %s AND consumer = 'a'",
+        [int((time.time() + 3600) * 1e6), changes(node, table)[0]["position"], table],
+    )
+    assert keys(changes(node, table, "--consumer", "a", "--reset")) == [1, 2]
+    insert(session, table, 3)
+    assert keys(changes(node, table, "--consumer", "a")) == [3]
+    assert changes(node, table, "--consumer", "a") == []
+
+
 def test_a_full_disk_does_not_advance_a_consumer(node, session, table):
     insert(session, table, 1)
     with open("/dev/full", "wb") as full, running(node, table, "--consumer", "a", stdout=full) as process:

@@ -28,13 +28,13 @@ package final class ChangeExporter: Sendable {
 
     /// - Parameter start: applies only if the consumer has no position, or if `resets`.
     package func run(from start: ChangePosition, resets: Bool = false) async throws {
-        var stored: ChangePosition?
-        if let consumer, !resets { stored = try await source.position(of: consumer) }
-        var cursor: FeedCursor = FeedCursor(source, from: stored ?? start)
+        var stored: FeedSource.StoredPosition?
+        if let consumer { stored = try await source.position(of: consumer) }
+        var cursor: FeedCursor = FeedCursor(source, from: resets ? start : stored?.position ?? start)
         while let page = try await cursor.next(), proceeds(delivering: true) {
             if !page.changes.isEmpty { try await sink.deliver(page.changes) }
             // Empty pages count too, or an idle consumer would seem to lag.
-            if let consumer { try await source.store(page.progress.position, of: consumer) }
+            if let consumer { stored = try await source.store(page.progress.position, of: consumer, replacing: stored) }
             guard proceeds(delivering: false) else { return }
         }
     }

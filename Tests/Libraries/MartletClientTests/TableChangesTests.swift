@@ -36,6 +36,24 @@ import Testing
         #expect(values.count == 2 && values[0] == values[1])
     }
 
+    @Test func aSnapshotDecodesShortTuples() throws {
+        struct Route: Decodable, Equatable {
+            var start: [Int?]
+            var stops: [[Int?]]
+        }
+        let schema: [String] = [
+            "CREATE TABLE t (id int PRIMARY KEY, start tuple<int, int, int>, stops list<tuple<int, int, int>>) WITH cdc = true",
+            "INSERT INTO t (id, start, stops) VALUES (1, (1, 2), [(3, 4)])",
+        ]
+        let route: Route? = try ClientWorld.run(schema: schema) { session, _ in
+            for try await change in session.changes(of: "t", from: .snapshot) where change.operation == .snapshot {
+                return try change.decode(Route.self)
+            }
+            return nil
+        }
+        #expect(route == Route(start: [1, 2, nil], stops: [[3, 4, nil]]))
+    }
+
     @Test func aReaderOutlastsANewColumnAndANodeFailure() throws {
         let orders: [Order] = try ClientWorld.run(nodes: 3, schema: Self.schema) { session, cluster in
             var orders: [Order] = []

@@ -12,6 +12,9 @@ package struct FeedSource: Sendable {
         package let coordinator: SocketAddress
     }
 
+    /// A consumer's position and its write timestamp.
+    package typealias StoredPosition = (position: ChangePosition, timestamp: Int64)
+
     package let keyspace: String
     package let table: String
     let options: ChangeFeedOptions
@@ -44,13 +47,15 @@ package struct FeedSource: Sendable {
         return try await retrying { try await session.prepare(text).resultColumns }
     }
 
-    package func position(of consumer: String) async throws -> ChangePosition? {
+    package func position(of consumer: String) async throws -> StoredPosition? {
         do {
             let result: QueryResult = try await send(
-                "SELECT position FROM \(Self.consumers) WHERE \(Self.consumerKey)", [keyspace, table, consumer],
+                "SELECT position, writetime(position) FROM \(Self.consumers) WHERE \(Self.consumerKey)",
+                [keyspace, table, consumer],
                 at: .quorum
             )
-            return try Array(result.rows).first?[0, as: String.self].map { ChangePosition(rawValue: $0) }
+            guard let row = Array(result.rows).first, let text = try row[0, as: String.self] else { return nil }
+            return (ChangePosition(rawValue: text), try row[1, as: Int64.self] ?? 0)
         } catch CQLError.invalid(let message) {
             // The table of consumers comes with the first feed. If there is none, a read has the more useful error.
             _ = try await read(after: .now, isFirst: true)
@@ -58,10 +63,15 @@ package struct FeedSource: Sendable {
         }
     }
 
-    package func store(_ position: ChangePosition, of consumer: String) async throws {
+    /// - Parameter last: is overwritten even if its writer's clock was ahead of this one.
+    package func store(_ position: ChangePosition, of consumer: String, replacing last: StoredPosition?) async throws
+        -> StoredPosition
+    {
+        let timestamp: Int64 = max(session.carrier.host.time.wallMicroseconds, (last?.timestamp ?? 0) &+ 1)
         _ = try await send(
             "UPDATE \(Self.consumers) SET position = ? WHERE \(Self.consumerKey)",
-            [position.rawValue, keyspace, table, consumer], at: .quorum)
+            [position.rawValue, keyspace, table, consumer], at: .quorum, timestamp: timestamp)
+        return (position, timestamp)
     }
 
     /// - Parameter isFirst: the first read sets the token range, which later positions carry. It does not wait, because
@@ -92,13 +102,15 @@ package struct FeedSource: Sendable {
         return Page(changes: rows, progress: progress, isCaughtUp: isCaughtUp, coordinator: result.coordinator)
     }
 
-    private func send(_ text: String, _ values: [(any CQLEncodable)?], at level: Consistency) async throws
+    private func send(_ text: String, _ values: [(any CQLEncodable)?], at level: Consistency, timestamp: Int64? = nil)
+        async throws
         -> QueryResult
     {
         try await retrying {
             var request: SessionRequest = SessionRequest(
                 .prepared(try await session.prepared(text), values: values), options: QueryOptions(consistency: level))
             request.isIdempotent = true
+            request.options.timestamp = timestamp
             return try await session.send(request)
         }
     }

@@ -69,12 +69,30 @@ public struct TableChange: Sendable {
                 }
                 // An empty string is the empty value of any type.
                 let bytes: [UInt8]? =
-                    member.value == .string("") ? [] : try column.type.valueBytes(ofJSON: member.value)
+                    member.value == .string("")
+                    ? [] : try column.type.valueBytes(ofJSON: padded(member.value, as: column.type))
                 columns.append(column)
                 values.append(bytes.map { WireValue(offset: body.count, byteCount: $0.count) } ?? .null)
                 body += bytes ?? []
             }
         }
         return columns.isEmpty ? nil : Row(columns: columns, body: body, values: values)
+    }
+
+    /// Fills short tuples with nulls. They can be stored, but the conversion from JSON rejects them.
+    private static func padded(_ json: JSONValue, as type: CQLType) -> JSONValue {
+        switch (type, json) {
+        case (.tuple(let fields), .array(let values)) where values.count <= fields.count:
+            return .array(fields.indices.map { $0 < values.count ? padded(values[$0], as: fields[$0]) : .null })
+        case (.list(let element, _), .array(let values)), (.set(let element, _), .array(let values)),
+            (.vector(let element, _), .array(let values)):
+            return .array(values.map { padded($0, as: element) })
+        case (.map(_, let value, _), .object(let members)):
+            return .object(members.map { JSONValue.Member(name: $0.name, value: padded($0.value, as: value)) })
+        case (.userDefined, .object(let members)) where members.count <= type.parts.count:
+            return .object(
+                zip(members, type.parts).map { JSONValue.Member(name: $0.name, value: padded($0.value, as: $1)) })
+        default: return json
+        }
     }
 }
