@@ -259,3 +259,28 @@ def test_truncations_arrive_after_the_clock_was_ahead(cluster, wrong_clock):
         write(session, [1])
         session.execute("TRUNCATE k.t")
         assert [row.operation for row in rows(session, position)] == ["insert", "truncate", "progress"]
+
+
+def test_a_truncation_follows_the_writes_of_all_coordinators(cluster, wrong_clock):
+    with wrong_clock():
+        cluster.up("--nodes", 2)
+    position = unread_changes(cluster, 1)
+    cluster.run("stop", 1, 2)
+    cluster.run("start", 1, 2)
+    with connect(cluster, 1) as first, connect(cluster, 2) as second:
+        for key in range(4):
+            for before, after in ((first, second), (second, first)):
+                position = end(first, position)
+                write(before, [key] * 3)
+                before.execute("TRUNCATE k.t")
+                write(after, [100])
+                operations = [row.operation for row in rows(first, position)]
+                assert operations == ["insert"] * 3 + ["truncate", "insert", "progress"]
+
+
+def test_the_oldest_position_precedes_truncations_after_the_clock_was_ahead(cluster, wrong_clock):
+    follow_a_wrong_clock(cluster, wrong_clock, "true")
+    with connect(cluster) as session:
+        write(session, [1])
+        session.execute("TRUNCATE k.t")
+        assert [row.operation for row in rows(session, "oldest")] == ["insert", "truncate", "progress"]

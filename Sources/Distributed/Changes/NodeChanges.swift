@@ -22,6 +22,7 @@ package final class NodeChanges: Sendable {
     private let state: Mutex<State> = Mutex(State())
 
     private static let expiryPeriod: Duration = .seconds(2)
+    private static let clockTimeout: Duration = .seconds(2)
     private static let inheritanceTimeout: Duration = .seconds(10)
 
     /// - Parameter directory: where closed and expired times are stored.
@@ -51,6 +52,7 @@ package final class NodeChanges: Sendable {
         handle(.changeStatus) { await $0.status(try StatusRequest($1)).bytes }
         handle(.changeRead) { try await $0.read(ReadRequest($1)).bytes }
         handle(.changePublish) { try await $0.store(PublishRequest($1)) }
+        node.truncation.beforeEmptying { [weak self] in await self?.placeTruncation(of: $0) }
         follow(schema)
     }
 
@@ -90,6 +92,28 @@ package final class NodeChanges: Sendable {
             state.isStopped = true
             state.expiry.take()?.cancel()
         }
+    }
+
+    /// Gives a truncation a place after all stored changes and before all future ones, whatever their coordinators' clocks.
+    /// Called on loop 0. Every node does this, so one that is silent now moves the clocks when it does its own part.
+    private func placeTruncation(of base: UUID) async {
+        guard let table = node.shards[0].replica.changes?.log(of: base) else { return }
+        let newest: Int64 = await newestChange(StatusRequest(log: table, base: base, time: 0))
+        _ = await newestChange(StatusRequest(log: table, base: base, time: newest))
+        // A truncation has to work on a full disk.
+        try? await ledger.reserve(newest)
+        for shard in node.replica.shards {
+            await shard.store.loop.value { () -> Void in shard.changes?.placeTruncation(of: base, after: newest) }
+        }
+    }
+
+    /// Moves the clocks of all nodes to the request's time, and returns the time of their newest change. On loop 0.
+    private func newestChange(_ request: StatusRequest) async -> Int64 {
+        let members: [NodeID] = node.shards[0].view.topology.members.filter { $0.state != .left }.map(\.id)
+        let answers: [NodeID: Result<[UInt8], MessageFailure>] = await Fanout.ask(
+            .changeStatus, members.map { ($0, request.bytes) }, timeout: NodeChanges.clockTimeout, node,
+            on: node.parts.host.loops[0])
+        return answers.values.compactMap { try? FeedStatus($0.get()).newest }.max() ?? 0
     }
 
     private func handle(_ verb: Verb, _ body: @escaping @Sendable (ChangeReplica, [UInt8]) async throws -> [UInt8]) {

@@ -184,11 +184,24 @@ package struct FeedReader {
             throw FeedFailure.otherDatacenter(bound)
         }
         position.datacenter = datacenter
-        // A later write from a node whose clock is behind must not fall behind the new position.
-        if case .now = request.start {
+        switch request.start {
+        case .after, .snapshot: break
+        case .oldest, .time: position.history.truncation = try await lastTruncation(before: position, status)
+        case .now:
+            // A later write from a node whose clock is behind must not fall behind the new position.
             _ = try await quorum.read(after: position, through: position.time, limit: 1, silent: silent)
         }
         return position
+    }
+
+    /// Stamps only suggest that a truncation precedes a time, because they have another clock. The next change knows.
+    private mutating func lastTruncation(before position: FeedPosition, _ status: FeedStatus) async throws -> Int64 {
+        let assumed: Int64 = position.history.truncation
+        guard assumed > 0, assumed == status.truncation else { return assumed }
+        let through: Int64 = try await settle(status)
+        let outcome: FeedQuorum.Outcome = try await quorum.read(
+            after: position, through: through, limit: 1, silent: silent)
+        return outcome.records.reduce(assumed) { min($0, $1.history.truncation) }
     }
 
     private func position(at time: Int64, in feed: ChangeFeed, _ status: FeedStatus) -> FeedPosition {

@@ -41,8 +41,13 @@ final class ChangeLedger: @unchecked Sendable {
 
     /// Returns once this node will never again accept a change at or before `time`.
     func close(_ time: Int64) async throws {
-        if time > lease.load(ordering: .acquiring) { try await save(closing: time, horizons: [:]) }
+        try await reserve(time)
         clock.close(time)
+    }
+
+    /// Returns once no restart can take the clock back behind `time`.
+    func reserve(_ time: Int64) async throws {
+        if time > lease.load(ordering: .acquiring) { try await save(closing: time, horizons: [:]) }
     }
 
     /// Returns once readers from before `time` are refused, so that its changes may be deleted.
@@ -66,7 +71,7 @@ final class ChangeLedger: @unchecked Sendable {
             }
             try await record.store(writer.array())
             lease.store(next, ordering: .releasing)
-            clock.close(time)
+            if !raised.isEmpty { clock.close(time) }
             clock.horizons = horizons
         }
     }

@@ -26,6 +26,8 @@ package final class ChangeCapture: @unchecked Sendable {
     private let publish: Publisher
     /// By the ID of the base table.
     private var feeds: [UUID: Feed] = [:]
+    /// By the ID of the base table: changes up to `time` follow no later truncation than `stamp`.
+    private var truncationBounds: [UUID: (time: Int64, stamp: Int64)] = [:]
     private var encoder: ChangeRowEncoder = ChangeRowEncoder()
     /// Paxos decisions that are in the feed: contention commits them again. Two generations bound the memory.
     private var decisions: (recent: Set<UUID>, older: Set<UUID>) = ([], [])
@@ -50,6 +52,12 @@ package final class ChangeCapture: @unchecked Sendable {
             feeds[base.id] = Feed(log: log.id, eventCount: log.changeFeed?.eventCount ?? 0)
         }
         mark(true)
+        truncationBounds = truncationBounds.filter { feeds[$0.key] != nil }
+    }
+
+    /// Places the next truncation after a time. A slow write would otherwise pull it ahead of acknowledged ones.
+    package func placeTruncation(of base: UUID, after time: Int64) {
+        truncationBounds[base] = (time, replica.admission.truncationStamp(of: base))
     }
 
     /// The change log into which writes to a table go.
@@ -76,7 +84,8 @@ package final class ChangeCapture: @unchecked Sendable {
                 return try store.apply(together: writes)
             }
             if let stamp = try admittedStamp(layout, ticket) {
-                let row: [UInt8] = encoder.mutation(change, layout, stamp, history(of: table.id), in: feed.log)
+                let history: ChangeRecord.History = history(of: table.id, at: stamp.time)
+                let row: [UInt8] = encoder.mutation(change, layout, stamp, history, in: feed.log)
                 if writes.reduce(row.count + 32, { $0 + $1.mutation.count + 8 }) <= stamper.mutationLimit {
                     writes.append((row, log))
                 } else {
@@ -115,7 +124,9 @@ package final class ChangeCapture: @unchecked Sendable {
 
     /// Adds only the change log row, for a hint or a replayed batch whose values are applied separately.
     func record(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
-        guard let feed = feeds[table.id], let record = try? ChangeRecord(change, history(of: table.id)) else { return }
+        guard let feed = feeds[table.id],
+            let record = try? ChangeRecord(change, history: { history(of: table.id, at: $0) })
+        else { return }
         do throws(ReplicaError) {
             try await store(record, in: feed.log, placementEpoch: nil)
         } catch {
@@ -158,7 +169,9 @@ package final class ChangeCapture: @unchecked Sendable {
     private func publish(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) {
         guard let feed = feeds[table.id] else { return }
         let record: ChangeRecord
-        do { record = try ChangeRecord(change, history(of: table.id)) } catch { throw .storage(.decoding(error)) }
+        do { record = try ChangeRecord(change, history: { history(of: table.id, at: $0) }) } catch {
+            throw .storage(.decoding(error))
+        }
         decisions.recent.remove(record.stamp.id)
         decisions.older.remove(record.stamp.id)
         let level: Consistency? = await publish(record, feed.log)
@@ -198,9 +211,10 @@ package final class ChangeCapture: @unchecked Sendable {
         return stamper.clock.admits(stamp.time) || stamp.isPublished
     }
 
-    private func history(of base: UUID) -> ChangeRecord.History {
-        ChangeRecord.History(
-            truncation: replica.admission.truncationStamp(of: base), eventCount: feeds[base]?.eventCount ?? 0)
+    private func history(of base: UUID, at time: Int64) -> ChangeRecord.History {
+        var truncation: Int64 = replica.admission.truncationStamp(of: base)
+        if let bound = truncationBounds[base], time <= bound.time { truncation = bound.stamp }
+        return ChangeRecord.History(truncation: truncation, eventCount: feeds[base]?.eventCount ?? 0)
     }
 
     private func remember(_ decision: UUID) {

@@ -33,6 +33,11 @@ package struct ChangeRecord: Sendable {
         (self.history, self.stamp, self.change) = (history, stamp, change)
     }
 
+    init(_ change: [UInt8], history: (_ time: Int64) -> History) throws(DecodingError) {
+        try self.init(change, History(truncation: 0, eventCount: 0))
+        self.history = history(stamp.time)
+    }
+
     package init(_ bytes: RawSpan) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes)
         let history: History = History(truncation: try reader.readInt64(), eventCount: try reader.readUInt32())

@@ -49,6 +49,7 @@ package final class TruncationCoordinator: Sendable {
     private let liveness: Liveness
     private let host: Host
     private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
+    private let beginning: Hook<@Sendable (UUID) async -> Void> = Hook()
     /// For each table that is being truncated here, its gate and how many truncations hold or await it.
     private let gates: Mutex<[UUID: (gate: SerialGate, count: Int)]> = Mutex([:])
 
@@ -95,6 +96,9 @@ package final class TruncationCoordinator: Sendable {
     package func whenEmptied(_ body: @escaping @Sendable (UUID) async throws -> Void) {
         emptied.set(body)
     }
+
+    /// Sets what runs before this node's part of each truncation. Called once, at start.
+    package func beforeEmptying(_ body: @escaping @Sendable (UUID) async -> Void) { beginning.set(body) }
 
     /// Empties a table of this node alone, for a node that has given rows of it to this one and has emptied it. A table
     /// that is not here is empty.
@@ -223,6 +227,7 @@ package final class TruncationCoordinator: Sendable {
 
     /// This node's part. On loop 0.
     private func truncateHere(_ table: UUID, _ stamp: Int64) async throws(LocalFailure) -> Int64? {
+        await beginning.function?(table)
         if let known = try await emptyHere(table, stamp) { return known }
         guard let tell = emptied.function else { return nil }
         do {
