@@ -36,7 +36,7 @@ package final class SchemaChanges: Sendable {
     ///   - applied: by which value this node acts; nil when it acts by each value that the log tells it of.
     ///   - areFunctionsEnabled: `user_defined_functions_enabled`.
     ///   - recreationStamp: `TruncationCoordinator.recreationStamp`; nil for the wall clock.
-    ///   - liveness: which nodes a drop waits for; nil for none.
+    ///   - liveness: which nodes a drop or a new change feed waits for; nil for none.
     package init(
         log: MetadataLog, host: Host, timeout: Duration, areViewsEnabled: Bool = true,
         defaultCompaction: DefaultCompaction? = nil,
@@ -108,7 +108,7 @@ package final class SchemaChanges: Sendable {
         }
         guard let event = transition.event else { return QueryResult(.void, warnings: transition.warnings) }
         var warnings: [String] = transition.warnings + SchemaChanges.optionWarnings(transition)
-        warnings += try await confirmDrop(transition, decided)
+        warnings += try await confirm(transition, decided)
         if case .keyspace = event.target, try await !isPlaced(event.keyspace) {
             warnings.append(
                 "The new replication of \(event.keyspace) takes effect once its data has been streamed to the new replicas. "
@@ -117,14 +117,20 @@ package final class SchemaChanges: Sendable {
         return QueryResult(.schemaChange(event), warnings: warnings)
     }
 
-    /// Nodes that have missed a drop can still form a write quorum among themselves. If the name were reused meanwhile,
-    /// they would acknowledge writes to the old table or column. So a drop waits for them, or warns.
-    private func confirmDrop(_ transition: SchemaTransition, _ decided: ClusterMetadata) async throws -> [String] {
-        guard let liveness, transition.dropsWritableData, let nodes = try await log.nodesWithout(decided, liveness)
+    /// Nodes that have missed a change can still form a write quorum among themselves. Their writes would go to a dropped
+    /// table or column whose name is in use again, or bypass a new change feed. So these changes wait for them, or warn.
+    private func confirm(_ transition: SchemaTransition, _ decided: ClusterMetadata) async throws -> [String] {
+        let startsFeed: Bool = !transition.createdTables.isEmpty && transition.createdTables.allSatisfy(\.isChangeLog)
+        guard let liveness, startsFeed || transition.dropsWritableData,
+            let nodes = try await log.nodesWithout(decided, liveness)
         else { return [] }
+        let agreed: String = "'nodetool describecluster' shows one schema version"
         return [
-            "The drop is in effect on all nodes except \(nodes). If they still serve clients, do not reuse the name "
-                + "until 'nodetool describecluster' shows one schema version: writes that reach only them would be lost"
+            startsFeed
+                ? "The change feed has started on all nodes except \(nodes). If they still serve clients, it can lack "
+                    + "their writes: start readers from a snapshot once \(agreed)"
+                : "The drop is in effect on all nodes except \(nodes). If they still serve clients, do not reuse the "
+                    + "name until \(agreed): writes that reach only them would be lost"
         ]
     }
 

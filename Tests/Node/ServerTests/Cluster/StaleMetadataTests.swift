@@ -76,8 +76,10 @@ import Testing
         }
     }
 
-    @Test(arguments: ["ALTER TABLE k.t DROP v", "DROP TABLE k.t", "DROP KEYSPACE k"], [true, false])
-    func aDropWaitsForANodeBehindAPartitionOrNamesIt(statement: String, heals: Bool) throws {
+    @Test(
+        arguments: ["ALTER TABLE k.t DROP v", "DROP TABLE k.t", "DROP KEYSPACE k", "ALTER TABLE k.t WITH cdc = true"],
+        [true, false])
+    func aDropOrANewFeedWaitsForANodeBehindAPartitionOrNamesIt(statement: String, heals: Bool) throws {
         try WriteFixture.started().run { cluster in
             let connection = try await cluster.clients.connect(to: cluster.nodes[0])
             cluster.world.network.split([cluster.nodes[2].machine], from: cluster.nodes[..<2].map(\.machine))
