@@ -284,3 +284,39 @@ def test_the_oldest_position_precedes_truncations_after_the_clock_was_ahead(clus
         write(session, [1])
         session.execute("TRUNCATE k.t")
         assert [row.operation for row in rows(session, "oldest")] == ["insert", "truncate", "progress"]
+
+
+def replayed(changes):
+    """The keys in a consumer's copy."""
+    copy = set()
+    for row in changes:
+        if row.operation == "truncate":
+            copy.clear()
+        elif row.key:
+            copy.add(json.loads(row.key)["k"])
+    return sorted(copy)
+
+
+def test_a_snapshot_that_overlaps_a_truncation_keeps_no_rows(cluster):
+    with connect(cluster.up("--nodes", 2)) as session:
+        create(session, 2)
+        for _ in range(10):
+            write(session)
+            truncation = session.execute_async("TRUNCATE k.t")
+            snapshots = [rows(session, "snapshot") for _ in range(5)]
+            truncation.result()
+            write(session, [100])
+            for snapshot in snapshots:
+                assert replayed(snapshot + rows(session, snapshot[-1].position)) == [100]
+
+
+@pytest.mark.parametrize("streams", ["true", "false"])
+def test_a_new_node_does_not_repeat_an_earlier_truncation(cluster, streams):
+    with connect(cluster.up("--nodes", 1, "--set", f"auto_bootstrap={streams}")) as session:
+        create(session, 1, cdc="false")
+        session.execute("TRUNCATE k.t")
+        cluster.run("add")
+        session.execute("ALTER TABLE k.t WITH cdc = true")
+        write(session)
+        for start in ["oldest"] + [f"{row.time:%F %T.%f}"[:-3] + "Z" for row in rows(session, "oldest") if row.key]:
+            assert {row.operation for row in rows(session, start)} == {"insert", "progress"}

@@ -29,17 +29,19 @@ struct FeedStatus: Sendable {
     /// Changes up to this time may have been deleted.
     var horizon: Int64
     var truncation: Int64
+    var isTruncating: Bool
 
     func merged(with other: FeedStatus) -> FeedStatus {
         FeedStatus(
             now: max(now, other.now), settled: min(settled, other.settled), closed: max(closed, other.closed),
             newest: max(newest, other.newest), horizon: max(horizon, other.horizon),
-            truncation: max(truncation, other.truncation))
+            truncation: max(truncation, other.truncation), isTruncating: isTruncating || other.isTruncating)
     }
 
     var bytes: [UInt8] {
-        var writer: ByteWriter = ByteWriter(capacity: 48)
+        var writer: ByteWriter = ByteWriter(capacity: 49)
         for time in [now, settled, closed, newest, horizon, truncation] { writer.write(time) }
+        writer.writeFlag(isTruncating)
         return writer.array()
     }
 }
@@ -116,7 +118,8 @@ extension FeedStatus {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         self.init(
             now: try reader.readTime(), settled: try reader.readTime(), closed: try reader.readTime(),
-            newest: try reader.readTime(), horizon: try reader.readTime(), truncation: try reader.readTime())
+            newest: try reader.readTime(), horizon: try reader.readTime(), truncation: try reader.readTime(),
+            isTruncating: try reader.readFlag())
     }
 }
 

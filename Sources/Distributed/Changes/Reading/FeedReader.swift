@@ -125,6 +125,22 @@ package struct FeedReader {
         return settled
     }
 
+    /// Returns a settled time at which the status's truncation had ended everywhere and no other had begun. A new reader
+    /// could otherwise copy rows that are about to be removed, with a position that has passed their truncation.
+    private mutating func settleBetweenTruncations(_ status: inout FeedStatus) async throws -> Int64 {
+        let deadline: Duration = now + request.timeout
+        while true {
+            let settled: Int64 = try await settle(status)
+            let later: FeedStatus = try await probe()
+            if !status.isTruncating, !later.isTruncating, later.truncation <= status.truncation { return settled }
+            guard now < deadline else {
+                throw CoordinationFailure.readTimedOut(request.level, received: 0, required: 1, hasData: false)
+            }
+            if later.isTruncating { try await time.sleep(for: FeedReader.longestPause) }
+            status = later
+        }
+    }
+
     /// Asks all nodes, because any of them can be coordinating a write.
     private mutating func probe() async throws -> FeedStatus {
         try checkCancellation()
@@ -166,7 +182,8 @@ package struct FeedReader {
             if feed.lostAt > 0, time <= feed.lostAt { throw FeedFailure.expired }
             position = self.position(at: max(0, time - 1), in: feed, status)
         case .now, .snapshot:
-            position = self.position(at: try await settle(status), in: feed, status)
+            let settled: Int64 = try await settleBetweenTruncations(&status)
+            position = self.position(at: settled, in: feed, status)
             position.history = ChangeRecord.History(truncation: status.truncation, eventCount: feed.eventCount)
             status.settled = position.time
         }

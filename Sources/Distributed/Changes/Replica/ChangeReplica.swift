@@ -28,7 +28,7 @@ struct ChangeReplica: Sendable {
         let (now, settled): (Int64, Int64) = clock.advance(to: max(request.time, newest))
         return FeedStatus(
             now: now, settled: settled, closed: clock.closed, newest: newest, horizon: clock.horizons[request.log] ?? 0,
-            truncation: truncation)
+            truncation: truncation, isTruncating: node.truncation.isTruncating(request.base))
     }
 
     func store(_ request: PublishRequest) async throws -> [UInt8] {

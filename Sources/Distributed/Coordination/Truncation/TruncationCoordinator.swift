@@ -52,6 +52,8 @@ package final class TruncationCoordinator: Sendable {
     private let beginning: Hook<@Sendable (UUID) async -> Void> = Hook()
     /// For each table that is being truncated here, its gate and how many truncations hold or await it.
     private let gates: Mutex<[UUID: (gate: SerialGate, count: Int)]> = Mutex([:])
+    /// For each table, how many truncations this node is coordinating.
+    private let coordinated: Mutex<[UUID: Int]> = Mutex([:])
 
     package init(
         local: NodeID, engine: StorageEngine, times: TruncationTimes, clock: HybridClock, messenger: any Messenger,
@@ -110,6 +112,18 @@ package final class TruncationCoordinator: Sendable {
         } catch { throw Refusal(code: TruncationCoordinator.refusesFailure, reason: error.reason) }
     }
 
+    /// Whether this node is coordinating a truncation of a table, or doing its part of one.
+    package func isTruncating(_ table: UUID) -> Bool {
+        coordinated.withLock { $0[table] != nil } || gates.withLock { $0[table] != nil }
+    }
+
+    private func countCoordinated(_ table: UUID, by change: Int) {
+        coordinated.withLock { counts in
+            let count: Int = (counts[table] ?? 0) + change
+            counts[table] = count > 0 ? count : nil
+        }
+    }
+
     /// Empties a table on all members that have not left.
     ///
     /// - Throws: `TruncationFailure`.
@@ -121,6 +135,8 @@ package final class TruncationCoordinator: Sendable {
         if members.count > 1, let fault = clock.futureFault, let own = members.first(where: { $0.id == local }) {
             throw .failed(at: own.internode, reason: fault)
         }
+        countCoordinated(table, by: 1)
+        defer { countCoordinated(table, by: -1) }
         // Newer than those of all tables, because a write names only the newest stamp that its coordinator knows.
         var newest: Int64 = times.newest
         let start: UInt64 = host.time.monotonicNanoseconds
