@@ -69,7 +69,7 @@ package struct FeedPage: Sendable {
     }
 
     /// Sorts records by time and ID, and joins the replicas' copies.
-    private static func merged(_ records: [ChangeRecord]) -> [ChangeRecord] {
+    static func merged(_ records: [ChangeRecord]) -> [ChangeRecord] {
         let stamps: [ChangeStamp] = records.map(\.stamp)
         let order: [Int] = stamps.indices.sorted { left, right in
             let (first, second): (ChangeStamp, ChangeStamp) = (stamps[left], stamps[right])

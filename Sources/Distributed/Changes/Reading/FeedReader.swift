@@ -38,6 +38,8 @@ package struct FeedReader {
     /// The members that did not answer the last request for their status.
     private(set) var silent: Set<NodeID> = []
     private var latestTime: Int64 = 0
+    /// False if a node has joined without learning of the last truncation, so that its changes seem to precede it.
+    private var isTruncationKnownToAll: Bool = true
 
     /// A node that takes longer counts as failed, and the changes that it is sending may be repeated.
     private static let statusTimeout: Duration = .seconds(2)
@@ -160,6 +162,7 @@ package struct FeedReader {
         }
         let status: FeedStatus = statuses.reduce(first) { $0.merged(with: $1) }
         latestTime = max(latestTime, status.now)
+        isTruncationKnownToAll = status.isTruncating || statuses.allSatisfy { $0.truncation == status.truncation }
         return status
     }
 
@@ -214,11 +217,11 @@ package struct FeedReader {
     /// Stamps only suggest that a truncation precedes a time, because they have another clock. The next change knows.
     private mutating func lastTruncation(before position: FeedPosition, _ status: FeedStatus) async throws -> Int64 {
         let assumed: Int64 = position.history.truncation
-        guard assumed > 0, assumed == status.truncation else { return assumed }
+        guard assumed > 0, assumed == status.truncation, isTruncationKnownToAll else { return assumed }
         let through: Int64 = try await settle(status)
         let outcome: FeedQuorum.Outcome = try await quorum.read(
             after: position, through: through, limit: 1, silent: silent)
-        return outcome.records.reduce(assumed) { min($0, $1.history.truncation) }
+        return FeedPage.merged(outcome.records).reduce(assumed) { min($0, $1.history.truncation) }
     }
 
     private func position(at time: Int64, in feed: ChangeFeed, _ status: FeedStatus) -> FeedPosition {
