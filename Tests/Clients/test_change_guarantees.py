@@ -320,3 +320,16 @@ def test_a_new_node_does_not_repeat_an_earlier_truncation(cluster, streams):
         write(session)
         for start in ["oldest"] + [f"{row.time:%F %T.%f}"[:-3] + "Z" for row in rows(session, "oldest") if row.key]:
             assert {row.operation for row in rows(session, start)} == {"insert", "progress"}
+
+
+@pytest.mark.parametrize("streams", ["true", "false"])
+def test_the_changes_of_a_new_node_follow_an_earlier_truncation(cluster, streams):
+    with connect(cluster.up("--nodes", 1, "--set", f"auto_bootstrap={streams}")) as session:
+        create(session, 1)
+        write(session, [100])
+        session.execute("TRUNCATE k.t")
+        cluster.run("add")
+        moved = [key for key in KEYS if "127.0.0.2" in nodetool(cluster, "getendpoints", "k", "t", str(key))]
+        assert moved
+        write(session, moved)
+        assert replayed(rows(session, "oldest")) == moved

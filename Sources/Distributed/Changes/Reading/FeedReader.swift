@@ -38,6 +38,7 @@ package struct FeedReader {
     /// The members that did not answer the last request for their status.
     private(set) var silent: Set<NodeID> = []
     private var latestTime: Int64 = 0
+    private var latestTruncation: Int64 = 0
     /// False if a node has joined without learning of the last truncation, so that its changes seem to precede it.
     private var isTruncationKnownToAll: Bool = true
 
@@ -105,7 +106,18 @@ package struct FeedReader {
         let outcome: FeedQuorum.Outcome = try await quorum.read(
             after: page.position, through: through, limit: max(1, request.limit - page.events.count), silent: silent)
         try await reachSchema(outcome.schemaEpoch)
-        return try page.add(outcome.records, through: outcome.through, of: feed()) && outcome.through == through
+        return try page.add(records(of: outcome), through: outcome.through, of: feed()) && outcome.through == through
+    }
+
+    /// A node that took over ranges without their data knows of no earlier truncation, but its changes follow it.
+    private func records(of outcome: FeedQuorum.Outcome) throws -> [ChangeRecord] {
+        var records: [ChangeRecord] = outcome.records
+        let lostAt: Int64 = try feed().lostAt
+        guard latestTruncation < lostAt else { return records }
+        for index in 0..<records.count where records[index].history.truncation == 0 {
+            if records[index].stamp.time > lostAt { records[index].history.truncation = latestTruncation }
+        }
+        return records
     }
 
     /// Changes can have columns that this node has yet to hear of.
@@ -162,6 +174,7 @@ package struct FeedReader {
         }
         let status: FeedStatus = statuses.reduce(first) { $0.merged(with: $1) }
         latestTime = max(latestTime, status.now)
+        latestTruncation = max(latestTruncation, status.truncation)
         isTruncationKnownToAll = status.isTruncating || statuses.allSatisfy { $0.truncation == status.truncation }
         return status
     }
@@ -221,7 +234,7 @@ package struct FeedReader {
         let through: Int64 = try await settle(status)
         let outcome: FeedQuorum.Outcome = try await quorum.read(
             after: position, through: through, limit: 1, silent: silent)
-        return FeedPage.merged(outcome.records).reduce(assumed) { min($0, $1.history.truncation) }
+        return try FeedPage.merged(records(of: outcome)).reduce(assumed) { min($0, $1.history.truncation) }
     }
 
     private func position(at time: Int64, in feed: ChangeFeed, _ status: FeedStatus) -> FeedPosition {
