@@ -333,3 +333,17 @@ def test_the_changes_of_a_new_node_follow_an_earlier_truncation(cluster, streams
         assert moved
         write(session, moved)
         assert replayed(rows(session, "oldest")) == moved
+
+
+def test_a_rebuild_does_not_repeat_a_truncation_from_before_the_feed(cluster):
+    with connect(cluster.up("--nodes", 1, "--set", "auto_bootstrap=false")) as session:
+        create(session, 1)
+        session.execute("ALTER TABLE k.t WITH cdc = false")
+        session.execute("TRUNCATE k.t")
+        cluster.run("add")
+        session.execute("ALTER TABLE k.t WITH cdc = true")
+        moved = [key for key in KEYS if "127.0.0.2" in nodetool(cluster, "getendpoints", "k", "t", str(key))]
+        assert moved
+        write(session, moved)
+        nodetool(cluster, "rebuild", number=2)
+        assert replayed(rows(session, "oldest")) == moved

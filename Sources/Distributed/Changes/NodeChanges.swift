@@ -78,6 +78,31 @@ package final class NodeChanges: Sendable {
         try await ledger.expire(table, through: status.horizon)
     }
 
+    /// Learns of earlier truncations, for a node that joins without streaming. Its changes would seem to precede them.
+    package func inheritTruncations(of schema: Schema) async throws {
+        // Other tables can get a feed later.
+        let shared: [TableDefinition] = schema.sortedKeyspaces.filter { !$0.isLocal }.flatMap(\.visibleTables)
+        let tables: [UUID] = (shared.filter(\.options.cdc) + shared.filter { !$0.options.cdc }).map(\.id)
+        try await node.replica.run(on: 0) { [node] shard in
+            let view: ClusterView = node.shards[0].view
+            guard view.messages.formats >= .changeFeeds else { return }
+            var members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)
+            for table in tables {
+                // No table has this ID, so the answers move no clock.
+                let body: [UInt8] = StatusRequest(log: UUID(high: 0, low: 0), base: table, time: 0).bytes
+                let answers: [NodeID: FeedStatus] = await Fanout.ask(
+                    .changeStatus, members.map { ($0, body) }, timeout: NodeChanges.clockTimeout, node,
+                    on: shard.store.loop
+                ).compactMapValues { try? FeedStatus($0.get()) }
+                members.removeAll { answers[$0] == nil }
+                guard !answers.values.contains(where: \.isTruncating),
+                    let stamp = answers.values.map(\.truncation).max(), stamp > node.parts.truncations.begun(table)
+                else { continue }
+                try await node.parts.truncations.adopt(stamp, of: table)
+            }
+        }
+    }
+
     /// Stops answering for the past of a change log that has lost rows. It does nothing for other tables.
     package func recordLoss(in table: UUID) async throws {
         let feed: ChangeFeed? = try await node.replica.run(on: 0) { $0.store.table(table)?.definition.changeFeed }

@@ -109,7 +109,7 @@ package struct FeedReader {
         return try page.add(records(of: outcome), through: outcome.through, of: feed()) && outcome.through == through
     }
 
-    /// A node that took over ranges without their data knows of no earlier truncation, but its changes follow it.
+    /// A node that took over ranges without their data can store changes before it has learned of earlier truncations.
     private func records(of outcome: FeedQuorum.Outcome) throws -> [ChangeRecord] {
         var records: [ChangeRecord] = outcome.records
         let lostAt: Int64 = try feed().lostAt

@@ -84,12 +84,15 @@ extension NodeStart {
     }
 
     /// Returns once this node owns its tokens, with their data.
-    func takeTokens(_ local: LocalNode, _ place: Place, _ ring: RingOperations) async throws {
+    func takeTokens(_ local: LocalNode, _ place: Place, _ ring: RingOperations, _ changes: NodeChanges) async throws {
         let id = NodeID(local.hostID)
         guard let known = place.metadata.current else { throw MetadataFailure.notStarted }
         let end: RingChangeEnd
         switch known.member(id)?.state {
-        case nil: end = try await ring.end(of: try await join(local, place, ring, known))
+        case nil:
+            let change: UUID = try await join(local, place, ring, known)
+            if !configuration.boolean("auto_bootstrap") { try await changes.inheritTruncations(of: known.schema) }
+            end = try await ring.end(of: change)
         case .joining:
             guard let change = known.change(of: id) else { return }
             log.info("Resuming the bootstrap", metadata: ["change.id": "\(change.id)"])

@@ -108,7 +108,7 @@ struct NodeStart {
             door: transport.makeListener(at: place.wantedNative, security: security, statements: statements),
             audit: AuditSwitch(statements, sessions, at: place.internode, on: host, logs),
             backups: startJobs(of: backups), log: log)
-        return try await serve(parts, place, admin, context)
+        return try await serve(parts, place, admin, context, data.changes)
     }
 
     private func startFeeds(_ changes: NodeChanges, _ schema: Schema, _ engine: StorageEngine) async throws {
@@ -117,13 +117,15 @@ struct NodeStart {
     }
 
     /// Takes the node's token ranges, and lets clients in.
-    private func serve(_ parts: Node.Parts, _ place: Place, _ admin: any NodeManagement, _ context: NodeContext)
+    private func serve(
+        _ parts: Node.Parts, _ place: Place, _ admin: any NodeManagement, _ context: NodeContext, _ changes: NodeChanges
+    )
         async throws -> Node
     {
         addClosings(of: parts)
         try await parts.audit.take(configuration)
         try await tell(admin, parts, context)
-        try await takeRanges(parts.local, place, parts)
+        try await takeRanges(place, parts, changes)
         try await openDoor(parts, place)
         watchStorage(parts)
         return begin(parts, place, admin)
@@ -165,9 +167,9 @@ struct NodeStart {
         open.add(.streams) { await parts.streams.stop() }
     }
 
-    private func takeRanges(_ local: LocalNode, _ place: Place, _ parts: Node.Parts) async throws {
+    private func takeRanges(_ place: Place, _ parts: Node.Parts, _ changes: NodeChanges) async throws {
         try await waitUntilStaleRowsAreGone(parts)
-        try await takeTokens(local, place, parts.ring)
+        try await takeTokens(parts.local, place, parts.ring, changes)
         try await fillGainedRanges(parts)
         try await beginViews(parts)
     }
