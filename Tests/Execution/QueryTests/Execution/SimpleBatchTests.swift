@@ -1,4 +1,5 @@
 import CQL
+import Coordination
 import DataModel
 import Primitives
 import SimulatedHost
