@@ -103,7 +103,10 @@ def unread_changes(cluster, factor, more=""):
 def assert_gap_is_reported(cluster, position):
     with connect(cluster) as session:
         restarts = [end(session, start) for start in ("oldest", "snapshot", "now")]
-        for start in (position, "2020-01-01 00:00:00Z"):
+        with pytest.raises(InvalidRequest, match="begins at") as refusal:
+            rows(session, "2020-01-01 00:00:00Z")
+        beginning = str(refusal.value).split("begins at ")[1].split(". ")[0]
+        for start in (position, beginning):
             with pytest.raises(InvalidRequest, match="The position has expired"):
                 rows(session, start)
         write(session, [100])
