@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 import DataModel
 import Environment
 import Primitives
@@ -12,24 +12,42 @@ extension RingOperations {
     private static let clearTimeout: Duration = .seconds(5)
 
     /// Begins the change of a node.
+    ///
+    /// - Parameter request: stands for the change until it begins, and has its ID.
     func begin(
-        within timeout: Duration, waitsForTurn: Bool = false,
+        _ request: RingChange, within timeout: Duration, waitsForTurn: Bool = false,
         _ make: @escaping @Sendable (ClusterMetadata) throws -> (change: RingChange, member: Member)
     ) async throws {
-        try await begin(within: timeout, waitsForTurn: waitsForTurn, yieldsToReplication: true) { before in
-            let wanted: (change: RingChange, member: Member) = try make(before)
-            let begun: ClusterMetadata = try before.beginning(wanted.change, wanted.member)
-            return (begun.change(wanted.change.id) ?? wanted.change, begun)
-        } dead: { before in
-            (try? make(before))?.change.dead
+        requested[request.id] = request
+        defer {
+            requested[request.id] = nil
+            withdrawn.remove(request.id)
+        }
+        let wasLost: Bool = request.dead.map { parts.log.current?.lostNodes.contains($0) == true } ?? false
+        do {
+            try await begin(request.id, within: timeout, waitsForTurn: waitsForTurn, yieldsToReplication: true) {
+                before in
+                let wanted: (change: RingChange, member: Member) = try make(before)
+                let begun: ClusterMetadata = try before.beginning(wanted.change, wanted.member)
+                return (begun.change(wanted.change.id) ?? wanted.change, begun)
+            } dead: { before in
+                (try? make(before))?.change.dead
+            }
+        } catch RingFailure.withdrawn {
+            if let node = request.dead, !wasLost { try await revokeLoss(of: node) }
+            aborted.insert(request.id)
+            throw RingFailure.withdrawn
         }
     }
 
     /// Begins a change once everybody works by the last placement: a step must have only neighbours.
     ///
-    /// - Parameter dead: the node that the change declares dead, if any.
+    /// - Parameters:
+    ///   - request: the ID of its entry in `requested`, if it has one.
+    ///   - dead: the node that the change declares dead, if any.
     func begin(
-        within timeout: Duration, waitsForTurn: Bool, yieldsToReplication: Bool, _ propose: @escaping Proposal,
+        _ request: UUID? = nil, within timeout: Duration, waitsForTurn: Bool, yieldsToReplication: Bool,
+        _ propose: @escaping Proposal,
         dead: (ClusterMetadata) -> NodeID? = { _ in nil }
     ) async throws {
         let time: any TimeSource = host.time
@@ -40,6 +58,7 @@ extension RingOperations {
         await parts.log.refresh()
         while true {
             guard let present = parts.log.current, !isStopped else { throw MetadataFailure.notStarted }
+            if let request { try checkStillWanted(request) }
             if present.member(local) == nil { await findReachable(present.members) }
             do {
                 if yieldsToReplication, !replicationsInProgress(in: present).isEmpty {
@@ -71,6 +90,32 @@ extension RingOperations {
         }
     }
 
+    /// A change can wait for hours. Meanwhile it may be aborted, and a node that was to be removed may return.
+    private func checkStillWanted(_ id: UUID) throws(RingFailure) {
+        guard let request = requested[id] else { return }
+        if withdrawn.contains(id) { throw .withdrawn }
+        if request.kind == .remove, parts.liveness.isAlive(request.node) { throw .isAlive(request.node) }
+    }
+
+    /// Keeps a requested change and its repetitions from beginning; false if there is none, or one has begun all the same.
+    func withdraw(_ id: UUID) async throws -> Bool {
+        guard let request = requested[id] else { return false }
+        let ids: [UUID] = requested.values.filter { $0.kind == request.kind && $0.node == request.node }.map(\.id)
+        withdrawn.formUnion(ids)
+        while ids.contains(where: { requested[$0] != nil }) { try await host.time.sleep(for: settings.interval) }
+        return aborted.isSuperset(of: ids)
+    }
+
+    /// The changes of nodes that were asked for on this node and have not begun. A repeated command counts once.
+    package var requestedChanges: [RingChange] {
+        var found: [RingChange] = []
+        for request in requested.values.sorted(by: { ($0.id.high, $0.id.low) < ($1.id.high, $1.id.low) }) {
+            let known: [RingChange] = found + (parts.log.current?.changes ?? [])
+            if !known.contains(where: { $0.kind == request.kind && $0.node == request.node }) { found.append(request) }
+        }
+        return found
+    }
+
     private func attempt(_ propose: @escaping Proposal, from present: ClusterMetadata, until deadline: UInt64)
         async throws
     {
@@ -93,6 +138,7 @@ extension RingOperations {
         }
         if let replaced = change.replaced { try await waitUntilUnheard(replaced) }
         let uncleared: [NodeID] = try await clearGainers(of: change, in: begun, since: present)
+        try checkStillWanted(change.id)
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == present.placementEpoch, before.formats == present.formats else {
                 throw RingChangeRefused.superseded
@@ -118,6 +164,7 @@ extension RingOperations {
 
     /// While the first barrier is waited for: nobody gossips with a node that is no member yet, nor tells it of changes.
     private func lookAround(for change: RingChange, since known: ClusterMetadata) async throws {
+        try checkStillWanted(change.id)
         if known.member(local) == nil {
             await parts.log.refresh()
             await findReachable(known.members)

@@ -28,6 +28,8 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// The ring changed during a cleanup.
     case interrupted
     case cannotForceDecommission
+    /// The change was aborted while it waited for its turn.
+    case withdrawn
     /// The node died during its decommission.
     case isDecommissioning(NodeID)
 
@@ -51,6 +53,7 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
         case .interrupted: "The ring changed during the cleanup; run it again when 'nodetool ringchanges' shows none"
         case .isAlive(let node):
             "Node \(node) is alive and owns this ID. Use decommission command to remove it from the ring"
+        case .withdrawn: "The topology change was aborted before it began"
         case .isSelf: "Cannot remove self"
         case .notMember: "This node is not a member of the ring"
         case .timedOut: "The topology change did not start in time, because others were in progress"
@@ -77,10 +80,12 @@ extension RingOperations {
         await findReachable(known.members)
         let local: NodeID = self.local
         let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        try await begin(within: timeout, waitsForTurn: true) { before in
+        let request: RingChange = RingChange(
+            id: id, kind: replaced == nil ? .join : .replace, node: local, tokens: [], replaced: replaced, driver: local
+        )
+        try await begin(request, within: timeout, waitsForTurn: true) { before in
             var change = RingChange(
-                id: id, kind: replaced == nil ? .join : .replace, node: local, tokens: try tokens(before),
-                replaced: replaced, driver: local)
+                id: id, kind: request.kind, node: local, tokens: try tokens(before), replaced: replaced, driver: local)
             // A replacement takes over a dead node's share of every quorum, so it always streams.
             change.isWithoutData = isWithoutData && replaced == nil
             var member: Member = entry
@@ -95,11 +100,12 @@ extension RingOperations {
     }
 
     /// Begins to hand over all that this node has.
-    package func decommission(isForced: Bool) async throws -> UUID {
+    package func decommission(isForced: Bool, id: UUID? = nil) async throws -> UUID {
         let local: NodeID = self.local
         if let running = parts.log.current?.change(of: local), running.kind == .leave { return running.id }
-        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        try await begin(within: settings.beginTimeout) { before in
+        let id: UUID = id ?? .version4(high: host.entropy.next(), low: host.entropy.next())
+        let request: RingChange = RingChange(id: id, kind: .leave, node: local, tokens: [], driver: local)
+        try await begin(request, within: settings.beginTimeout) { before in
             guard let member = before.member(local) else { throw RingFailure.notMember }
             guard member.state == .normal else { throw RingChangeRefused.wrongState(local, member.state) }
             // The node may hold the rows that a waiting change of replication has yet to stream.
@@ -109,7 +115,7 @@ extension RingOperations {
             try before.checkDeparture(of: local, isForced: isForced)
             let kept: [String] = before.keyspaces(unstreamedAt: local)
             guard isForced || kept.isEmpty else { throw RingChangeRefused.keepsUnstreamed(keyspaces: kept) }
-            return (RingChange(id: id, kind: .leave, node: local, tokens: [], driver: local), member)
+            return (request, member)
         }
         return id
     }
@@ -117,7 +123,7 @@ extension RingOperations {
     /// Begins to take a dead node out; others get what it had from those who have it too.
     ///
     /// - Parameter isForced: whether what is there is enough where too few of those are up that have it.
-    package func remove(_ node: NodeID, isForced: Bool = false) async throws -> UUID {
+    package func remove(_ node: NodeID, isForced: Bool = false, id: UUID? = nil) async throws -> UUID {
         guard node != local else { throw RingFailure.isSelf }
         guard parts.log.current?.member(local)?.state.isOwner == true else { throw RingFailure.notMember }
         guard !parts.liveness.isAlive(node) || parts.log.current?.member(node) == nil else {
@@ -129,15 +135,16 @@ extension RingOperations {
             if isForced { try await takeOver(running.id, isForced: true) }
             return running.id
         }
-        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        try await begin(within: settings.beginTimeout) { before in
+        let id: UUID = id ?? .version4(high: host.entropy.next(), low: host.entropy.next())
+        let request: RingChange = RingChange(id: id, kind: .remove, node: node, tokens: [], driver: local)
+        try await begin(request, within: settings.beginTimeout) { before in
             guard let member = before.member(node) else { throw RingChangeRefused.unknownNode(node) }
             if before.change(of: node)?.kind == .leave { throw RingFailure.isDecommissioning(node) }
             guard member.state == .normal else { throw RingChangeRefused.wrongState(node, member.state) }
             try before.checkDeparture(of: node, isForced: true)
             let endangered: [String] = before.keyspaces(heldOnlyBy: node)
             guard isForced || endangered.isEmpty else { throw RingChangeRefused.onlyReplica(keyspaces: endangered) }
-            var change = RingChange(id: id, kind: .remove, node: node, tokens: [], driver: local)
+            var change: RingChange = request
             change.isForced = isForced
             return (change, member)
         }
@@ -145,18 +152,19 @@ extension RingOperations {
     }
 
     /// Begins to give this node other tokens.
-    package func move(to tokens: [Token]) async throws -> UUID {
+    package func move(to tokens: [Token], id: UUID? = nil) async throws -> UUID {
         let local: NodeID = self.local
         let sorted: [Token] = Set(tokens).sorted()
-        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
-        try await begin(within: settings.beginTimeout) { before in
+        let id: UUID = id ?? .version4(high: host.entropy.next(), low: host.entropy.next())
+        let request: RingChange = RingChange(id: id, kind: .move, node: local, tokens: sorted, driver: local)
+        try await begin(request, within: settings.beginTimeout) { before in
             guard let member = before.member(local) else { throw RingFailure.notMember }
             guard member.state == .normal else { throw RingChangeRefused.wrongState(local, member.state) }
             guard !sorted.isEmpty, sorted[0] != .minimum else { throw RingChangeRefused.noTokens }
             for other in before.members where other.state != .left && other.id != local {
                 if let taken = sorted.first(where: other.tokens.contains) { throw RingChangeRefused.tokenTaken(taken) }
             }
-            return (RingChange(id: id, kind: .move, node: local, tokens: sorted, driver: local), member)
+            return (request, member)
         }
         return id
     }
@@ -214,8 +222,9 @@ extension RingOperations {
         }
     }
 
-    /// Takes a change back.
+    /// Takes a change back, also one that still waits for its turn on this node.
     package func abort(_ id: UUID) async throws {
+        if try await withdraw(id) { return }
         let local: NodeID = self.local
         let isDriven: Bool = parts.log.current?.change(id).map { parts.liveness.isAlive($0.driver) } ?? false
         _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
@@ -239,6 +248,8 @@ extension RingOperations {
             removal.isWithoutData = true
             // If it cannot begin, the edit below says why.
             if let begun = try? present.beginning(removal, member) {
+                waitingToBegin[removal.id] = removal
+                defer { (waitingToBegin[removal.id], progress[removal.id]) = (nil, nil) }
                 _ = try await clearGainers(of: removal, in: begun, since: present)
             }
         }

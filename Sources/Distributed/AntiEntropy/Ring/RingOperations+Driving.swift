@@ -179,7 +179,7 @@ extension RingOperations {
                 var after: ClusterMetadata = try before.dropping(change.id, after: change.stepEpoch)
                 plan.retainPending(in: &after)
                 after.keepLiveVoters(of: before, isAlive: self.isAlive)
-                return after
+                return present.dead.flatMap { after.revokingLoss(of: $0, isAlive: self.isAlive) } ?? after
             }
             var after: ClusterMetadata = try before.givingBack(change.id, after: change.stepEpoch)
             plan.retainGivenBack(in: &after)

@@ -60,9 +60,29 @@ extension RingOperations {
         }
         return true
     }
+
+    /// Has ring changes and self-healing wait for a node again, after its removal or replacement was called off.
+    ///
+    /// - Returns: false if it has to stay given up.
+    @discardableResult
+    package func revokeLoss(of node: NodeID) async throws -> Bool {
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+            before.revokingLoss(of: node, isAlive: isAlive)
+        }
+        return parts.log.current?.lostNodes.contains(node) == false
+    }
 }
 
 extension ClusterMetadata {
+    /// Nil if the node is not given up, or must stay so: a change needs that, or most voters would be down with it.
+    func revokingLoss(of node: NodeID, isAlive: (NodeID) -> Bool) -> ClusterMetadata? {
+        guard lostNodes.contains(node), !changes.contains(where: { $0.dead == node }) else { return nil }
+        var after: ClusterMetadata = self
+        after.lostNodes.remove(node)
+        let voters: [NodeID] = after.chosenVoters
+        return 2 * voters.count(where: isAlive) > voters.count ? after : nil
+    }
+
     /// When fewer voters remain than there were, gives their seats to those that are up: the others could be a majority.
     /// If most of the new voters are still down, prefers any live member, as far as datacenters and racks leave a choice.
     mutating func keepLiveVoters(of before: ClusterMetadata, isAlive: (NodeID) -> Bool) {

@@ -12,13 +12,13 @@ extension RingOperations {
     ///   - tell: is told what the rebuild waits for.
     ///   - omitted: is told before each fetch which needed replicas are down.
     package func rebuild(
-        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void = { _ in },
+        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) throws -> Void = { _ in },
         omitted: @Sendable ([NodeID]) -> Void = { _ in }
     ) async throws {
         let (recovered, epoch): ([RebuildPlan.Recovery], UInt64) = try await fetchOwnedRanges(
             from: datacenter, keyspaces: keyspaces, tell, omitted)
         if recovered.isEmpty { return }
-        tell("Repairing the recovered ranges")
+        try tell("Repairing the recovered ranges")
         do { try await repair(recovered) } catch {
             if parts.log.current?.placementEpoch == epoch { throw error }
             // The ring has changed, so the former owners keep the ranges in any case.
@@ -75,7 +75,7 @@ extension RingOperations {
     /// - Returns: what former owners need no longer retain. That is nothing if the ring changed during the last fetch: this
     ///   node may have passed a range on before its rows arrived.
     private func fetchOwnedRanges(
-        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) -> Void,
+        from datacenter: String?, keyspaces: [String]?, _ tell: @Sendable (String) throws -> Void,
         _ omitted: @Sendable ([NodeID]) -> Void
     ) async throws -> (recovered: [RebuildPlan.Recovery], placementEpoch: UInt64) {
         var fetched: (plan: RebuildPlan, epoch: UInt64)?
@@ -113,7 +113,7 @@ extension RingOperations {
     /// - Parameter isForced: whether that includes ranges which were never streamed to their new owners.
     /// - Throws: `RingFailure.retainsRanges` when it has left such ranges, after it has removed the others.
     package func cleanup(
-        _ keyspaces: [String]?, isForced: Bool = false, _ tell: @Sendable (String) -> Void = { _ in }
+        _ keyspaces: [String]?, isForced: Bool = false, _ tell: @Sendable (String) throws -> Void = { _ in }
     ) async throws {
         try await waitForReplication(of: keyspaces, tell)
         if isForced { try await giveUpUnstreamedRanges(of: keyspaces) }

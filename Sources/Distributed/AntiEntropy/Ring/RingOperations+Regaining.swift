@@ -55,7 +55,8 @@ extension RingOperations {
         let after: ClusterMetadata = try metadata.ending(change.id, after: change.stepEpoch)
         let cuts: RepairCuts = RepairCuts()
         var repaired: Set<RegainedRanges> = []
-        for regained in after.regainedRanges(since: metadata) where regained.replicas.allSatisfy(isAlive) {
+        for regained in after.regainedRanges(since: metadata) {
+            guard regained.replicas.allSatisfy({ isReady($0, in: metadata) }) else { continue }
             guard parts.log.current?.change(change.id) == change else { break }
             note(change, "Repairing the ranges that former owners have regained")
             do {

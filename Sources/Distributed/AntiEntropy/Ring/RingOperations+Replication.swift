@@ -111,13 +111,14 @@ extension RingOperations {
 
     /// Returns once the replication of some keyspaces, or of all when nil, is in effect.
     ///
-    /// - Parameter tell: is told what that waits for.
-    package func waitForReplication(of keyspaces: [String]?, _ tell: @Sendable (String) -> Void) async throws {
+    /// - Parameter tell: is told what that waits for, and ends the wait if it throws.
+    package func waitForReplication(of keyspaces: [String]?, _ tell: @Sendable (String) throws -> Void) async throws {
         while let report = reports.first(where: {
             $0.change.target.map { keyspaces?.contains($0.keyspace) ?? true } == true
         }) {
             guard !isStopped else { throw MetadataFailure.stopped }
-            tell("Waiting for \(report.change.words)" + (report.explanation.isEmpty ? "" : ". \(report.explanation)"))
+            try tell(
+                "Waiting for \(report.change.words)" + (report.explanation.isEmpty ? "" : ". \(report.explanation)"))
             try await host.time.sleep(for: settings.interval)
         }
     }
@@ -144,6 +145,11 @@ extension RingOperations {
         where change.target == nil && metadata.change(change.id) == nil {
             reports.append(
                 Report(change: change, isQueued: true, progress: nil, words: progress[change.id]?.words ?? ""))
+        }
+        for change in requestedChanges where waitingToBegin[change.id] == nil {
+            guard let keyspace = replicationsInProgress(in: metadata).first else { break }
+            let words: String = "Waiting for the end of the change of replication of \(keyspace)"
+            reports.append(Report(change: change, isQueued: true, progress: nil, words: words))
         }
         return reports
     }

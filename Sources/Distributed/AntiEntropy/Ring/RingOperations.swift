@@ -114,6 +114,9 @@ package actor RingOperations {
     var drivenThroughout: Set<UUID> = []
     /// The changes that this node wants to begin, while they wait for their turn.
     var waitingToBegin: [UUID: RingChange] = [:]
+    /// The changes of nodes that were asked for here and have not begun, and those of them that are no longer wanted.
+    var requested: [UUID: RingChange] = [:]
+    var withdrawn: Set<UUID> = []
     /// The changes that were seen being taken back, which can be over sooner than anybody looks.
     var aborted: Set<UUID> = []
     /// The plans of the running rebuilds whose sources have kept their ranges so far, by pull.

@@ -154,6 +154,7 @@ package actor RingReceptions {
     /// The node counts as a source of its own there, and those that go may be the only ones that it can heal from. They are
     /// replicas until the range is handed over, so healing can finish meanwhile. The same goes for ranges that it gave
     /// away without streaming and now regains: as an owner it would heal them from a replica that never had their rows.
+    /// And for ranges of which it becomes the only replica: after the handover it has nobody to heal from.
     private func unhealedRanges(_ plan: ChangePlan, needed: [RangeSet], _ retained: RetainedRanges) -> [String:
         RangeSet]
     {
@@ -164,8 +165,12 @@ package actor RingReceptions {
                 .intersection(ranges)
             let fetched: RangeSet = RangeSet(group.moves.filter { !$0.before.isEmpty }.map(\.range)).intersection(
                 ranges)
+            let sole: RangeSet = RangeSet(
+                group.moves.filter { $0.after == [local] && !plan.lost.isSuperset(of: $0.before) }.map(\.range)
+            ).intersection(ranges)
             for name in group.keyspaces where !ClusterMetadata.expendableKeyspaces.contains(name) {
-                let vouched: RangeSet = staying.union(retained[name, local].unstreamed.intersection(fetched))
+                let vouched: RangeSet = staying.union(sole).union(
+                    retained[name, local].unstreamed.intersection(fetched))
                 if !vouched.isEmpty { unhealed[name] = receiver.incompleteRanges(of: name).intersection(vouched) }
             }
         }

@@ -28,12 +28,12 @@ struct MembershipRoutes: Sendable {
             .work("/ring/decommission") { (request) throws(AdminFailure) in
                 try request.refuseParameters(except: "force")
                 let isForced: Bool = request.parameter("force") == "true"
-                return try self.change("decommission") { try await $0.decommission(isForced: isForced) }
+                return try self.change("decommission") { try await $0.decommission(isForced: isForced, id: $1) }
             },
             .work("/ring/removenode") { (request) throws(AdminFailure) in
                 let node: NodeID = try self.node(request)
                 let isForced: Bool = request.parameter("force") == "true"
-                return try self.change("removenode") { try await $0.remove(node, isForced: isForced) }
+                return try self.change("removenode") { try await $0.remove(node, isForced: isForced, id: $1) }
             },
             .change("/ring/assassinate") { (request) throws(AdminFailure) in
                 let node: NodeID = try self.node(request)
@@ -52,7 +52,7 @@ struct MembershipRoutes: Sendable {
                     tokens.append(Token(value))
                 }
                 let wanted: [Token] = tokens
-                return try self.change("move") { try await $0.move(to: wanted) }
+                return try self.change("move") { try await $0.move(to: wanted, id: $1) }
             },
         ]
     }
@@ -64,19 +64,21 @@ struct MembershipRoutes: Sendable {
             },
             .work("/ring/resume") { (request) throws(AdminFailure) in
                 let change: RingChange = try self.chosenChange(request)
-                return try self.change("resume") { ring in
+                return try self.change("resume") { ring, _ in
                     try await ring.resume(change.id)
                     return change.id
                 }
             },
             .work("/ring/abort") { (request) throws(AdminFailure) in
-                let change: RingChange = try self.chosenChange(request)
+                let ring: RingOperations = try self.source.current().parts.ring
+                let waiting: [RingChange] = await ring.requestedChanges
+                if waiting.isEmpty, let revocation = try self.revokeLoss(request) { return revocation }
+                let change: RingChange = try self.chosenChange(request, orAmong: waiting)
                 if let target = change.target {
                     throw .invalid(
                         "To abort this change, ALTER KEYSPACE \(target.keyspace) back to its previous replication.")
                 }
                 try self.draining.refuseOnceBegun()
-                let ring: RingOperations = try self.source.current().parts.ring
                 return self.operations.begin("abort") { _ in
                     try await ring.abort(change.id)
                     guard try await ring.end(of: change.id) == .aborted else {
@@ -87,7 +89,7 @@ struct MembershipRoutes: Sendable {
             },
             .work("/ring/force") { (request) throws(AdminFailure) in
                 let change: RingChange = try self.chosenChange(request)
-                return try self.change("force") { ring in
+                return try self.change("force") { ring, _ in
                     try await ring.force(change.id)
                     return change.id
                 }
@@ -100,8 +102,9 @@ struct MembershipRoutes: Sendable {
             .work("/ring/proceed") { (request) throws(AdminFailure) in
                 try request.refuseParameters(except: "change")
                 let name: String? = request.parameter("change")
-                return try self.change("ring change") { ring in
+                return try self.change("ring change") { ring, _ in
                     let found: [RingOperations.Report] = await ring.reports.filter { report in
+                        if report.isQueued, report.change.target == nil { return false }
                         guard let name else { return !report.words.isEmpty }
                         return name == report.change.id.description || name == report.change.target?.keyspace
                     }
@@ -154,6 +157,7 @@ struct MembershipRoutes: Sendable {
                     MembershipRoutes.measure(operation, parts.streams)
                     let down: Mutex<[NodeID]> = Mutex([])
                     try await parts.ring.rebuild(from: datacenter, keyspaces: names.isEmpty ? nil : names) {
+                        if operation.isStopWanted { throw CancellationError() }
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     } omitted: { nodes in
                         down.withLock { $0 = nodes }
@@ -172,6 +176,7 @@ struct MembershipRoutes: Sendable {
                 let isForced: Bool = request.parameter("force") == "true"
                 return self.operations.begin("cleanup") { operation in
                     try await parts.ring.cleanup(names.isEmpty ? nil : names, isForced: isForced) {
+                        if operation.isStopWanted { throw CancellationError() }
                         operation.note(MembershipRoutes.withAddresses($0, metadata))
                     }
                     return .object([])
@@ -197,21 +202,20 @@ struct MembershipRoutes: Sendable {
     }
 
     /// Begins a change of the ring and follows it to its end.
+    ///
+    /// - Parameter begin: gets the ID that a new change is to have, and returns that of the change.
     private func change(
-        _ name: String, _ begin: @escaping @Sendable (RingOperations) async throws -> UUID
+        _ name: String, _ begin: @escaping @Sendable (RingOperations, UUID) async throws -> UUID
     ) throws(AdminFailure) -> Operation {
         let parts: any MembershipParts = try source.current().parts
         try draining.refuseOnceBegun()
         return operations.begin(name) { operation in
             let ring: RingOperations = parts.ring
-            let id: UUID = try await begin(ring)
-            operation.whenStopped {
-                do {
-                    try await ring.abort(id)
-                } catch RingChangeRefused.noSuchChange {
-                    // It has ended already.
-                }
-            }
+            operation.whenStopped { try await MembershipRoutes.abort(operation.id, ring) }
+            let id: UUID = try await begin(ring, operation.id)
+            operation.whenStopped { try await MembershipRoutes.abort(id, ring) }
+            // If the abort is refused, the change goes on and its end is reported.
+            if operation.isStopWanted { try? await MembershipRoutes.abort(id, ring) }
             let end: RingChangeEnd = try await ring.end(of: id) { progress in
                 operation.note(done: Int(progress.share * 1_000), of: 1_000, unit: "thousandths")
                 if !progress.words.isEmpty {
@@ -223,11 +227,37 @@ struct MembershipRoutes: Sendable {
         }
     }
 
+    /// Takes back a node that is still given up for a removal or replacement which never began; nil for other requests.
+    private func revokeLoss(_ request: HTTPRequest) throws(AdminFailure) -> Operation? {
+        let (parts, metadata): (any MembershipParts, ClusterMetadata) = try source.current()
+        // During other changes, its removal may still be waiting on another node.
+        guard request.parameter("kind") == "remove", request.parameter("node") != nil, metadata.changes.isEmpty,
+            metadata.queuedReplications.isEmpty, case let node = try node(request), metadata.lostNodes.contains(node)
+        else { return nil }
+        return operations.begin("abort") { _ in
+            guard try await parts.ring.revokeLoss(of: node) else {
+                throw AdminFailure.unavailable(
+                    "The node stays given up, because most metadata voters would be down with it. Start or remove it.")
+            }
+            return .object([])
+        }
+    }
+
+    private static func abort(_ id: UUID, _ ring: RingOperations) async throws {
+        do {
+            try await ring.abort(id)
+        } catch RingChangeRefused.noSuchChange {
+            // It has ended already.
+        }
+    }
+
     /// The change that a request names: by its own id, by its node, or the only one there is.
-    private func chosenChange(_ request: HTTPRequest) throws(AdminFailure) -> RingChange {
+    private func chosenChange(_ request: HTTPRequest, orAmong waiting: [RingChange] = []) throws(AdminFailure)
+        -> RingChange
+    {
         let metadata: ClusterMetadata = try source.current().metadata
         try request.refuseParameters(except: "change", "kind", "node")
-        var found: [RingChange] = metadata.changes
+        var found: [RingChange] = metadata.changes + waiting.filter { metadata.change($0.id) == nil }
         if let text = request.parameter("change") { found = found.filter { $0.id.description == text } }
         if let kind = request.parameter("kind") { found = found.filter { "\($0.kind)" == kind } }
         if request.parameter("node") != nil {

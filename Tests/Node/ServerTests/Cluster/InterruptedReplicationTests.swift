@@ -2,34 +2,56 @@ import AntiEntropy
 import Cluster
 import DataModel
 import Simulation
+import Storage
 import Testing
 
 @testable import NodeCore
 
 /// Writes on pending replicas, when their change is aborted while old replicas are down.
 @Suite struct InterruptedReplicationTests {
-    private func throttle(_ nodes: OperatedCluster, to bytesPerSecond: Int) async throws {
-        for node in nodes.cluster.nodes where node.isUp {
-            try await node.carryOut {
-                await $0.parts.streams.source.setThroughput(
-                    bytesPerSecond: bytesPerSecond, interDatacenter: bytesPerSecond)
-            }
-        }
-    }
-
     /// Begins a change that hands nothing over.
     private func begin(_ replication: String, _ nodes: OperatedCluster) async throws {
         try await nodes.fillLarge()
-        try await throttle(nodes, to: 8_192)
+        try await nodes.throttle(to: 8_192)
         try await nodes.alter(replication)
     }
 
     private func expectAllRows(_ nodes: OperatedCluster) async throws {
-        try await throttle(nodes, to: 0)
+        try await nodes.throttle(to: 0)
         try await nodes.settle()
         try await nodes.letCleanupRun()
         #expect(try await nodes.count(.all) == OperatedCluster.rowCount)
         #expect(nodes[0].running?.parts.metadata.current?.retained.unstreamed(of: "k") == [])
+    }
+
+    @Test func theOnlyNewReplicaHealsBeforeItTakesOver() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
+            try await begin("'b': 1", nodes)
+            try await nodes.fill(.all)
+            try await nodes.kill(0)
+            try await nodes.loseFiles(of: 1)
+            try await nodes.restart(0)
+            try await expectAllRows(nodes)
+        }
+    }
+
+    @Test func theOnlyNewReplicaDoesNotTakeOverIncompleteWhileTheOldOneIsDown() throws {
+        try OperatedCluster.run(["a", "b", "c"], replication: "'a': 1") { nodes in
+            try await begin("'b': 1", nodes)
+            try await nodes.fill(.all)
+            let table = try #require(nodes[0].running?.parts.metadata.current?.schema.table("k", "t")).id
+            // Without self-healing, the range stays incomplete after the stream.
+            try await nodes[1].carryOut { node in
+                await node.parts.mender.stop()
+                try await node.parts.engine.markIncomplete(.all, tables: [table], isGained: false, reason: "a test")
+            }
+            try await nodes.throttle(to: 0)
+            try await nodes.wait(20)
+            try await nodes.kill(0)
+            #expect(nodes[1].running?.parts.metadata.current?.changes.map(\.handedOver.isEmpty) == [true])
+            try await nodes.restart(0, 1)
+            try await expectAllRows(nodes)
+        }
     }
 
     @Test func aPendingReplicaKeepsItsWritesWhenTheOnlyOldOneIsReplaced() throws {
@@ -60,7 +82,7 @@ import Testing
     @Test func aLocalQuorumSurvivesTheDeathOfALeavingNode() throws {
         try OperatedCluster.run(["a", "a", "b", "c"], replication: "'a': 1, 'b': 1") { nodes in
             try await nodes.fillLarge()
-            try await throttle(nodes, to: 8_192)
+            try await nodes.throttle(to: 8_192)
             let change = try await nodes.ring(at: 1) { try await $0.decommission(isForced: false) }
             try await nodes.kill(2)
             try await nodes.fill(.localQuorum)
@@ -132,7 +154,7 @@ import Testing
             try await nodes.fill(.all)
             if wasPending {
                 try await nodes.fillLarge()
-                try await throttle(nodes, to: 8_192)
+                try await nodes.throttle(to: 8_192)
                 let change = try await nodes.ring(at: 1) { try await $0.decommission(isForced: false) }
                 try await nodes.kill(1)
                 try await nodes.ring { ring in
@@ -141,7 +163,7 @@ import Testing
                     _ = try await ring.end(of: change)
                 }
                 try await nodes.restart(1)
-                try await throttle(nodes, to: 0)
+                try await nodes.throttle(to: 0)
             }
             let dead = try nodes.id(2)
             try await nodes.kill(2)

@@ -86,6 +86,16 @@ struct OperatedCluster: Sendable {
         return try await client.query("SELECT id FROM \(table)", options: QueryOptions(consistency: level)).rows.count
     }
 
+    /// Limits the streams of all nodes that are up; 0 lifts the limit.
+    func throttle(to bytesPerSecond: Int) async throws {
+        for node in cluster.nodes where node.isUp {
+            try await node.carryOut {
+                await $0.parts.streams.source.setThroughput(
+                    bytesPerSecond: bytesPerSecond, interDatacenter: bytesPerSecond)
+            }
+        }
+    }
+
     /// Kills nodes and waits until the others have noticed.
     func kill(_ indexes: Int...) async throws {
         for index in indexes { self[index].kill() }
