@@ -147,11 +147,13 @@ package final class RepairSession {
         if extent == .table {
             self.cuts?.note(target.table.id, target.replicas, asOfSeconds: cutSeconds, atNanoseconds: now)
         }
-        // After a reset of the watermarks, a preview would report purged tombstones as differences.
-        let watermark: Int64 = manner.isPreview ? .max : cuts.map { $0.watermarkSeconds ?? .max }.max() ?? .max
+        var purge: TombstonePurge = target.table.purge
+        // A preview spreads nothing, and must not report tombstones that a replica has purged as differences.
+        if manner.isPreview, purge.mode == .repair { purge.mode = .timeout }
+        let watermark: Int64 = cuts.map { $0.watermarkSeconds ?? .max }.max() ?? .max
         frame = HashFrame(
             nowSeconds: frame.nowSeconds,
-            purgeSeconds: target.table.purge.comparisonStart(nowSeconds: frame.nowSeconds, watermark: watermark))
+            purgeSeconds: purge.comparisonStart(nowSeconds: frame.nowSeconds, watermark: watermark))
         var partitionCount: Double = 0
         for (cut, share) in zip(cuts, target.shares) {
             // A node has partitions of all its ranges alike.
