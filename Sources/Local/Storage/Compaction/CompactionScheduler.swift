@@ -126,6 +126,8 @@ package final class CompactionScheduler: @unchecked Sendable {
         guard table.compactionBarrierCount == 0, table.isCompactedByItself, !shard.isClosed, !files.isEmpty else {
             return
         }
+        // Since the wish was made, older rows may have arrived or tombstones may be held back.
+        if wish.kind == .drop, table.expiredFiles(among: files).count < files.count { return table.forgetPlans() }
         do throws(StorageError) {
             switch wish.kind {
             case .drop: try await shard.maintenance.compactor.drop(files, of: table)

@@ -92,7 +92,7 @@ extension TableStore {
     }
 
     /// The files of which nothing is alive, nothing has to be remembered, and that hide nothing in others that stay.
-    private func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
+    func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
         var expired: [LiveSSTable] = files.filter { file in
             let statistics: SSTableStatistics = file.table.statistics
             return file.table.flaw == nil && statistics.isAllMortal && statistics.tombstoneCount > 0
