@@ -154,16 +154,17 @@ def test_a_lost_commit_log_stops_readers(cluster):
     assert_gap_is_reported(cluster, position)
 
 
-def test_a_crash_without_durable_writes_expires_positions(cluster):
+@pytest.mark.parametrize("durable", ["false", "true"])
+def test_changes_without_durable_writes_survive_a_crash(cluster, durable):
     position = unread_changes(cluster.up("--nodes", 1), 1, more="AND durable_writes = false")
-    cluster.run("stop", 1)
-    cluster.run("start", 1)
     with connect(cluster) as session:
-        assert keys(session, position) == KEYS
-        write(session)
-    cluster.run("kill", 1)
-    cluster.run("start", 1)
-    assert_gap_is_reported(cluster, position)
+        session.execute(f"ALTER KEYSPACE k WITH durable_writes = {durable}")
+    for more in ([100], [101]):
+        cluster.run("kill", 1)
+        cluster.run("start", 1)
+        with connect(cluster) as session:
+            write(session, more)
+            assert keys(session, position) == KEYS + list(range(100, more[0] + 1))
 
 
 @pytest.mark.parametrize("factor", [1, 2])
@@ -173,6 +174,12 @@ def test_assassinating_a_node_expires_positions_if_it_was_a_quorum(cluster, fact
     eventually(lambda: nodetool(cluster, "assassinate", "127.0.0.3"))
     if factor == 1:
         assert_gap_is_reported(cluster, position)
+        with connect(cluster) as session:
+            session.execute(
+                f"UPDATE system_distributed.change_consumers SET position = '{position}' "
+                "WHERE keyspace_name = 'k' AND table_name = 't' AND consumer = 'late'"
+            )
+            assert session.execute("SELECT state FROM system_views.change_consumers").one().state == "expired"
     else:
         with connect(cluster) as session:
             assert eventually(lambda: keys(session, position)) == KEYS

@@ -22,7 +22,6 @@ package final class NodeChanges: Sendable {
     private let state: Mutex<State> = Mutex(State())
 
     private static let expiryPeriod: Duration = .seconds(2)
-    private static let clockTimeout: Duration = .seconds(2)
     private static let inheritanceTimeout: Duration = .seconds(10)
 
     /// - Parameter directory: where closed and expired times are stored.
@@ -32,9 +31,7 @@ package final class NodeChanges: Sendable {
     }
 
     /// Called before the node accepts writes.
-    ///
-    /// - Parameter wasInterrupted: whether the last process ended without flushing its memtables.
-    package func start(_ schema: Schema, wasInterrupted: Bool) async throws {
+    package func start(_ schema: Schema) async throws {
         try await ledger.load(logs: Set(schema.changeFeeds.map(\.log.id)))
         for (index, shard) in node.shards.enumerated() {
             try await node.replica.run(on: index) { [self] replica in
@@ -46,13 +43,10 @@ package final class NodeChanges: Sendable {
                 replica.changes?.take(schema)
             }
         }
-        for (base, table) in schema.changeFeeds where schema.keyspace(base.keyspace)?.durableWrites == false {
-            if wasInterrupted { try await recordLoss(in: table.id) }
-        }
         handle(.changeStatus) { await $0.status(try StatusRequest($1)).bytes }
         handle(.changeRead) { try await $0.read(ReadRequest($1)).bytes }
         handle(.changePublish) { try await $0.store(PublishRequest($1)) }
-        node.truncation.beforeEmptying { [weak self] in await self?.placeTruncation(of: $0) }
+        node.truncation.beforeEmptying { [weak self] in await self?.truncations.place(truncationOf: $0) }
         follow(schema)
     }
 
@@ -82,25 +76,8 @@ package final class NodeChanges: Sendable {
     package func inheritTruncations(of schema: Schema) async throws {
         // Other tables can get a feed later.
         let shared: [TableDefinition] = schema.sortedKeyspaces.filter { !$0.isLocal }.flatMap(\.visibleTables)
-        let tables: [UUID] = (shared.filter(\.options.cdc) + shared.filter { !$0.options.cdc }).map(\.id)
-        try await node.replica.run(on: 0) { [node] shard in
-            let view: ClusterView = node.shards[0].view
-            guard view.messages.formats >= .changeFeeds else { return }
-            var members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)
-            for table in tables {
-                // No table has this ID, so the answers move no clock.
-                let body: [UInt8] = StatusRequest(log: UUID(high: 0, low: 0), base: table, time: 0).bytes
-                let answers: [NodeID: FeedStatus] = await Fanout.ask(
-                    .changeStatus, members.map { ($0, body) }, timeout: NodeChanges.clockTimeout, node,
-                    on: shard.store.loop
-                ).compactMapValues { try? FeedStatus($0.get()) }
-                members.removeAll { answers[$0] == nil }
-                guard !answers.values.contains(where: \.isTruncating),
-                    let stamp = answers.values.map(\.truncation).max(), stamp > node.parts.truncations.begun(table)
-                else { continue }
-                try await node.parts.truncations.adopt(stamp, of: table)
-            }
-        }
+        let tables: [TableDefinition] = shared.filter(\.options.cdc) + shared.filter { !$0.options.cdc }
+        try await node.replica.run(on: 0) { [truncations] _ in try await truncations.inherit(of: tables) }
     }
 
     /// Stops answering for the past of a change log that has lost rows. It does nothing for other tables.
@@ -119,27 +96,7 @@ package final class NodeChanges: Sendable {
         }
     }
 
-    /// Gives a truncation a place after all stored changes and before all future ones, whatever their coordinators' clocks.
-    /// Called on loop 0. Every node does this, so one that is silent now moves the clocks when it does its own part.
-    private func placeTruncation(of base: UUID) async {
-        guard let table = node.shards[0].replica.changes?.log(of: base) else { return }
-        let newest: Int64 = await newestChange(StatusRequest(log: table, base: base, time: 0))
-        _ = await newestChange(StatusRequest(log: table, base: base, time: newest))
-        // A truncation has to work on a full disk.
-        try? await ledger.reserve(newest)
-        for shard in node.replica.shards {
-            await shard.store.loop.value { () -> Void in shard.changes?.placeTruncation(of: base, after: newest) }
-        }
-    }
-
-    /// Moves the clocks of all nodes to the request's time, and returns the time of their newest change. On loop 0.
-    private func newestChange(_ request: StatusRequest) async -> Int64 {
-        let members: [NodeID] = node.shards[0].view.topology.members.filter { $0.state != .left }.map(\.id)
-        let answers: [NodeID: Result<[UInt8], MessageFailure>] = await Fanout.ask(
-            .changeStatus, members.map { ($0, request.bytes) }, timeout: NodeChanges.clockTimeout, node,
-            on: node.parts.host.loops[0])
-        return answers.values.compactMap { try? FeedStatus($0.get()).newest }.max() ?? 0
-    }
+    private var truncations: FeedTruncations { FeedTruncations(node: node, ledger: ledger, log: log) }
 
     private func handle(_ verb: Verb, _ body: @escaping @Sendable (ChangeReplica, [UInt8]) async throws -> [UInt8]) {
         node.parts.messages.handle(verb) { [weak self] message in

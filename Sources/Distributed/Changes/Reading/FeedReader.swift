@@ -155,8 +155,21 @@ package struct FeedReader {
         }
     }
 
-    /// Asks all nodes, because any of them can be coordinating a write.
+    /// Returns a status whose `newest` covers all changes from before its truncation.
+    ///
+    /// Nodes answer at different moments. If one reports a new truncation, the others may have answered before a write
+    /// that preceded it, so all are asked again.
     private mutating func probe() async throws -> FeedStatus {
+        while true {
+            var known: Int64 = latestTruncation
+            if case .after(let position) = request.start { known = max(known, position.history.truncation) }
+            let status: FeedStatus = try await askMembers()
+            if status.truncation <= known { return status }
+        }
+    }
+
+    /// Asks all nodes, because any of them can be coordinating a write.
+    private mutating func askMembers() async throws -> FeedStatus {
         try checkCancellation()
         let view: ClusterView = quorum.shard.view
         let members: [NodeID] = view.topology.members.filter { $0.state != .left }.map(\.id)

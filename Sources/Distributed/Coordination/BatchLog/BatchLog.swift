@@ -129,7 +129,7 @@ package final class BatchLog: Sendable {
         if let epoch = batch.schemaEpoch, epoch > node.shards[0].admission.schemaEpoch {
             try await node.run(on: 0) { try await $0.waitForSchema(epoch) }
         }
-        let now: Int64 = clock.next()
+        let now: Int64 = clock.nextDate()
         // A table that is created again after `now` is recognized at the replay, by its time.
         for mutation in batch.mutations {
             guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let known = tables(id) else {
@@ -219,7 +219,7 @@ package final class BatchLog: Sendable {
         }
         guard isFirst else { return }
         defer { shared.withLock { $0.isReplaying = false } }
-        let limit: Int64 = clock.current &- 2 &* options.writeTimeout.microseconds
+        let limit: Int64 = clock.date &- 2 &* options.writeTimeout.microseconds
         let stale: [(UUID, Int64)] = shared.withLock { shared in
             shared.storedAt.filter { $0.value <= limit }.sorted {
                 ($0.value, $0.key.high, $0.key.low) < ($1.value, $1.key.high, $1.key.low)
@@ -292,7 +292,7 @@ package final class BatchLog: Sendable {
     /// The mutations that are still to be written: those of tables that exist, that were not truncated after the batch
     /// was stored, and whose deletions nobody has forgotten yet.
     private func wanted(_ mutations: [[UInt8]], storedAt: Int64) -> [PartitionWrite] {
-        let age: Int64 = max(0, clock.current &- storedAt) / 1_000_000
+        let age: Int64 = max(0, clock.date &- storedAt) / 1_000_000
         let wanted: [PartitionWrite] = mutations.compactMap { mutation in
             guard let id = UUID(mutation.span.bytes), let table = tables(id), age < Int64(table.graceSeconds),
                 storedAt > truncatedAt(id) ?? .min, storedAt >= table.graceFloor

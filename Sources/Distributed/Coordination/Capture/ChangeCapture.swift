@@ -86,16 +86,19 @@ package final class ChangeCapture: @unchecked Sendable {
             if let stamp = try admittedStamp(layout, ticket) {
                 let history: ChangeRecord.History = history(of: table.id, at: stamp.time)
                 let row: [UInt8] = encoder.mutation(change, layout, stamp, history, in: feed.log)
+                var position: LogPosition = .start
                 if writes.reduce(row.count + 32, { $0 + $1.mutation.count + 8 }) <= stamper.mutationLimit {
                     writes.append((row, log))
                 } else {
                     // View updates have filled the record. A crash in between repeats an unacknowledged change at worst.
-                    _ = try store.apply(row.span.bytes, to: log)
+                    position = try store.apply(row.span.bytes, to: log)
                 }
-                let position: LogPosition = try store.apply(together: writes)
+                position = max(position, try store.apply(together: writes))
                 if ticket.origin == .paxos { remember(stamp.id) }
                 return position
             }
+            // If it was acknowledged, a quorum has it in time, and a new stamp would repeat it.
+            if ticket.isCatchUp { return try store.apply(together: writes) }
         } catch { throw .storage(error) }
         throw .lateChange
     }
@@ -103,8 +106,9 @@ package final class ChangeCapture: @unchecked Sendable {
     /// Applies a change that is late, or may become so while it waits for views.
     func apply(_ change: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError) -> LogPosition
     {
-        var pending: PendingChange?
+        var (change, pending): ([UInt8], PendingChange?) = (change, nil)
         defer { pending?.end() }
+        do { change = try await withCounterImage(change, of: table) } catch { throw .storage(error) }
         for _ in 0..<ChangeCapture.attemptLimit {
             let position: LogPosition
             do throws(ReplicaError) {
@@ -152,6 +156,18 @@ package final class ChangeCapture: @unchecked Sendable {
             return []
         }
         do { try await replica.waitUntilDurable(position) } catch { throw .storage(error) }
+    }
+
+    /// Adds the old rows to a counter update whose leader did not know of the feed. It has only that leader's counts.
+    private func withCounterImage(_ change: [UInt8], of table: TableStore) async throws(StorageError) -> [UInt8] {
+        guard table.definition.isCounter, try ChangeStamper.layout(of: change.span.bytes).stamp == nil else {
+            return change
+        }
+        let image: StoredPartition = try await table.image(before: change)
+        let attached: [UInt8]
+        do { attached = try image.attached(to: change) } catch { throw .decoding(error) }
+        let stamp: ChangeStamp = ChangeStamp(id: ChangeStamper.derivedID(of: change))
+        return try ChangeStamper.layout(of: attached.span.bytes).bytes(of: attached.span.bytes, stamped: stamp)
     }
 
     private func applyOnce(_ change: [UInt8], to table: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)

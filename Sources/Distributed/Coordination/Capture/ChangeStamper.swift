@@ -45,9 +45,11 @@ package struct ChangeStamper {
     func restamp(_ change: [UInt8]) throws(StorageError) -> PendingChange {
         let layout: ChangeLayout = try ChangeStamper.layout(of: change.span.bytes)
         var id: UUID = layout.stamp?.id ?? ChangeStamp.noID
-        if id == ChangeStamp.noID { id = UUID(MD5.digest(change).span.bytes) ?? id }
+        if id == ChangeStamp.noID { id = ChangeStamper.derivedID(of: change) }
         return try begin(change.span.bytes, layout, id: id)
     }
+
+    static func derivedID(of change: [UInt8]) -> UUID { UUID(MD5.digest(change).span.bytes) ?? ChangeStamp.noID }
 
     /// The stamp for a change that this node stores at once, as its only replica.
     func localStamp(_ layout: ChangeLayout) throws(StorageError) -> ChangeStamp {

@@ -32,7 +32,9 @@ package final class PendingChange {
             confirmed >> UInt64($0) & 1 != 0 && plan.set.datacenter(at: $0) == datacenter
         }
         var stamp: ChangeStamp = stamp
-        stamp.isPublished = confirmedCount > replicas.natural / 2 + replicas.pending
+        // While the replication changes, the write rule asks for fewer than the count of pending replicas suggests.
+        stamp.isPublished =
+            confirmedCount > replicas.natural / 2 + replicas.pending || plan.writeRule(.eachQuorum).isMet(by: confirmed)
         let bytes: [UInt8] = bytes
         return layout.bytes(of: bytes.span.bytes, stamped: stamp)
     }

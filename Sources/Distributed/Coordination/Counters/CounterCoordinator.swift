@@ -209,14 +209,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     private func beginChange(_ mutation: [UInt8], _ deltas: CounterDeltas, _ table: TableStore)
         async throws(StorageError) -> PendingChange?
     {
-        let rows: [ClusteringSlice]
-        do { rows = try StoredPartition(mutation.span.bytes).sortedRows.map { .row($0.key) } } catch {
-            throw .decoding(error)
-        }
-        let cursor: ReadCursor = table.unmeteredCursor(
-            ReadCommand(partitions: .one(token: deltas.token, key: deltas.key), slices: rows))
-        var image: StoredPartition = StoredPartition()
-        while try !image.take(cursor) { try await cursor.load() }
+        let image: StoredPartition = try await table.image(before: mutation)
         let change: [UInt8]
         do { change = try image.merged(with: deltas.image()).attached(to: mutation) } catch { throw .decoding(error) }
         return try replica.changes?.stamper.begin(change.span.bytes)

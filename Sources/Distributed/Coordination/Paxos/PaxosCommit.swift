@@ -27,7 +27,11 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     /// Set while a decision for a table with a change feed is on its way.
     private var change: PendingChange?
     /// Whether a replica knows of a newer placement.
-    private(set) var isStale = false
+    private var isStale = false
+    /// Whether the caller will commit again if this attempt fails on a stale placement.
+    var mayBeRetried: Bool = false
+    /// Whether it has failed that way. The next attempt then stores the hints, since it knows whether a quorum has the change.
+    private(set) var isToBeRetried: Bool = false
 
     init(
         _ message: PaxosCommitMessage, _ plan: ReplicaPlan, _ level: Consistency, hints: any HintSink, local: NodeID,
@@ -80,11 +84,9 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
                 try await replica.commit(message, plannedAt: plan.placement)
                 trace?.addCommit(message)
                 settle(quorum.replicaConfirmed(position))
-            } catch ReplicaError.unknownTable {
-                refuse(position, local, .incompatibleSchema)
             } catch {
                 if error as? ReplicaError == .otherPlacement { isStale = true }
-                refuse(position, local, .unknown)
+                refuse(position, local, ReplicaError.reason(error))
             }
         }
     }
@@ -115,7 +117,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     }
 
     private func timeIsUp() {
-        if quorum.deadlinePassed() { finish(timeOut) }
+        if quorum.deadlinePassed() { giveUp() }
         var silent: UInt64 = quorum.silent
         while silent != 0 {
             let position: Int = silent.trailingZeroBitCount
@@ -143,7 +145,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         switch change {
         case .undecided: break
         case .succeeded: finish(nil)
-        case .failed where failures.isSilence || isStale: finish(timeOut)
+        case .failed where failures.isSilence || isStale: giveUp()
         case .failed:
             finish(
                 .writeFailed(
@@ -153,8 +155,10 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         if quorum.isOver, quorum.isDecided { close() }
     }
 
-    private var timeOut: CoordinationFailure {
-        .writeTimedOut(.simple, level, received: quorum.rule.received(quorum.confirmed), required: quorum.rule.needed)
+    private func giveUp() {
+        isToBeRetried = mayBeRetried && isStale
+        let received: Int = quorum.rule.received(quorum.confirmed)
+        finish(.writeTimedOut(.simple, level, received: received, required: quorum.rule.needed))
     }
 
     private func close() {
@@ -162,6 +166,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         timer = nil
         guard let change = change.take() else { return }
         change.end()
+        if isToBeRetried { return }
         for node in change.missingReplicas { hint(node, change.hint(for: node, plan, confirmed: quorum.confirmed)) }
     }
 }

@@ -18,7 +18,7 @@ extension PaxosCoordinator {
 
     /// Returns the last decision of a round as participants that lack it may record it; nil when another ballot is needed.
     func catchUp(with decision: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) async throws -> PaxosProposal? {
-        let isOld: Bool = decision.origin.microseconds < view.clock.current &- PaxosCoordinator.commitMicroseconds
+        let isOld: Bool = decision.origin.microseconds < view.clock.date &- PaxosCoordinator.commitMicroseconds
         guard isOld, !decision.isEmpty else { return decision }
         let holders: UInt64 = round.holders(of: decision)
         if run.rule.isMet(by: holders) { return decision.withoutMutation }
@@ -36,6 +36,7 @@ extension PaxosCoordinator {
             let slices = Array(rows.prefix(PaxosCoordinator.copiedRowLimit))
             guard try await copy(slices, of: decision, round, run) else { return nil }
             rows = rows.dropFirst(slices.count)
+            if !rows.isEmpty { run.renewDeadline(host.time) }
         } while !rows.isEmpty
         return decision.withoutMutation
     }
@@ -66,6 +67,7 @@ extension PaxosCoordinator {
             let span = TruncationSpan(pages.map(\.truncation))
             guard await deliver(repairs[0], span, to: answers.promised & ~holders, run) else { return false }
             guard let covered, covered.clustering != nil else { return true }
+            run.renewDeadline(host.time)
             read.command = read.command.after(covered)
         }
     }

@@ -34,7 +34,7 @@ extension PaxosCoordinator {
     private func nextBallot(_ run: PaxosRun) -> Ballot {
         view.clock.observe(run.highest.microseconds)
         return Ballot(
-            microseconds: max(view.clock.next(), run.highest.microseconds &+ 1), tie: host.entropy.next())
+            microseconds: max(view.clock.nextDate(), run.highest.microseconds &+ 1), tie: host.entropy.next())
     }
 
     /// Stays away for a while.
@@ -198,21 +198,21 @@ extension PaxosCoordinator {
     ///
     /// - Throws: `CoordinationFailure`. The decision stands all the same.
     func commit(_ decision: PaxosProposal, _ run: PaxosRun) async throws {
-        var commit: PaxosCommit = startCommit(decision, run)
+        var commit: PaxosCommit = startCommit(decision, run, mayBeRetried: true)
         // Whoever comes next finds the decision at the replicas, or brings it there himself.
         run.leave()
         var pause: Duration = .milliseconds(25)
         while let failure = await commit.wait() {
             // The partition has moved, and the refusals have told this node that it is behind.
-            guard commit.isStale, pause < .milliseconds(500) else { throw failure }
+            guard commit.isToBeRetried else { throw failure }
             try await host.time.sleep(for: pause)
             pause = pause * 4
-            commit = startCommit(decision, run)
+            commit = startCommit(decision, run, mayBeRetried: pause < .milliseconds(500))
         }
     }
 
     @discardableResult
-    func startCommit(_ decision: PaxosProposal, _ run: PaxosRun) -> PaxosCommit {
+    func startCommit(_ decision: PaxosProposal, _ run: PaxosRun, mayBeRetried: Bool = false) -> PaxosCommit {
         // It belongs to those who hold the partition now, also when others have decided.
         let plan: ReplicaPlan = replica.placement?.plan(of: run.request.table, run.request.token) ?? run.plan
         run.trace?.add("Committing proposal with ballot \(decision.ballot.uuid)")
@@ -221,6 +221,7 @@ extension PaxosCoordinator {
         let commit = PaxosCommit(
             message, plan,
             run.request.commit, hints: hints, local: view.local, run.trace)
+        commit.mayBeRetried = mayBeRetried
         commit.start(
             alive: plan.writable(view.liveness), view, replica, host, loop,
             timeoutMilliseconds: run.request.timeouts.write.paxosMilliseconds)

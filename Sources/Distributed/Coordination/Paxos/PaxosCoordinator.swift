@@ -74,8 +74,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         _ request: PaxosRequest, isRead: Bool, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
         let limit: Duration = request.timeouts.contention
-        let deadline: UInt64 =
-            host.time.monotonicNanoseconds &+ UInt64(max(0, min(1e15, limit / .nanoseconds(1))))
+        let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
         let run = PaxosRun(request, isRead: isRead, since: view.clock.next(), deadline: deadline, locks)
         _ = try participants(run)
         guard await run.enter(limit, on: loop) else {
@@ -189,7 +188,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
 
     private static func merge(_ pages: [Int: ReadPage], isReversed: Bool) -> MergedPage {
         let all: [ReadPage] = pages.sorted { $0.key < $1.key }.map(\.value)
-        if let first = all.first, all.allSatisfy({ $0.digest == first.digest && $0.covered == first.covered }) {
+        // Digests omit tombstones that are past their grace period, but a decision has to be later than those too.
+        if let first = all.first, all.allSatisfy({ $0.fragments == first.fragments && $0.covered == first.covered }) {
             return MergedPage(pages: [first], covered: first.covered)
         }
         return MergedPage(pages: all, covered: .earliest(all.map(\.covered), isReversed: isReversed))

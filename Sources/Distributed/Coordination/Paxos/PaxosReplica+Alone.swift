@@ -53,6 +53,11 @@ extension PaxosReplica {
         let decision = PaxosProposal(
             ballot: ballot, ancestors: stored.state.committed?.lineage ?? [.none], mutation: mutation)
         let next: PaxosState = acceptor.commit(decision, stored.state).0
+        // The rows may be stored without the state. A promise to another coordinator, which has read the old rows, must
+        // not outlast them.
+        if stored.state.hasOpenPromise {
+            _ = try await write(acceptor.prepare(ballot, stored.state).0, over: stored, request.table, request.key)
+        }
         do throws(ReplicaError) {
             // After a truncation the condition has to be evaluated again.
             guard try await applyRows(of: decision, to: target, ticket) else {
@@ -91,13 +96,15 @@ extension PaxosReplica {
 
     /// A ballot after all that was answered.
     private func ballot(after state: PaxosState, _ clock: HybridClock) -> Ballot {
-        Ballot(microseconds: max(clock.next(), state.floor.microseconds &+ 1), tie: shard.host.entropy.next())
+        Ballot(microseconds: max(clock.nextDate(), state.floor.microseconds &+ 1), tie: shard.host.entropy.next())
     }
 }
 
 extension PaxosState {
     /// Whether nothing was accepted that is not known to be decided.
     fileprivate var isFinished: Bool { accepted?.isEmpty ?? true }
+    /// Whether a ballot after the last decision may still be proposed.
+    fileprivate var hasOpenPromise: Bool { promised > committed?.ballot ?? .none }
 }
 
 extension PaxosCoordinator {

@@ -19,6 +19,7 @@ package final class PaxosReplica: @unchecked Sendable {
     let acceptor: PaxosAcceptor
     /// Where partitions are; nil in tests of one replica alone.
     let placement: PaxosPlacement?
+    private let lag: MetadataLag?
     let locks = PartitionLocks()
     var courtesy: PromiseCourtesy
     private var scratch = ByteWriter(capacity: 256)
@@ -33,9 +34,10 @@ package final class PaxosReplica: @unchecked Sendable {
     /// - Parameter courtesy: for how long those who began later let somebody finish to whom a promise was made.
     package init(
         shard: ReplicaShard, table: PaxosTable, acceptor: PaxosAcceptor = PaxosAcceptor(),
-        courtesy: Duration = .milliseconds(200), placement: PaxosPlacement? = nil
+        courtesy: Duration = .milliseconds(200), placement: PaxosPlacement? = nil, lag: MetadataLag? = nil
     ) {
         self.placement = placement
+        self.lag = lag
         self.shard = shard
         self.table = table
         self.acceptor = acceptor
@@ -98,7 +100,8 @@ package final class PaxosReplica: @unchecked Sendable {
                 return shard.admission.isPaxosValueOvertaken(request.truncation, in: target)
             }
             if let decision = request.decision, !isOvertaken {
-                let ticket = WriteTicket(.paxos, truncation: request.truncation)
+                var ticket: WriteTicket = WriteTicket(.paxos, truncation: request.truncation)
+                ticket.isCatchUp = true
                 _ = try await apply(decision, &stored, request.table, request.key, ticket, isCatchUp: true)
             }
             // Its condition was evaluated on rows that a TRUNCATE is removing.
@@ -127,6 +130,7 @@ package final class PaxosReplica: @unchecked Sendable {
     package func commit(_ request: PaxosCommitMessage, plannedAt epoch: UInt64? = nil) async throws(ReplicaError) {
         let token: Token = request.token
         if request.decision.isEmpty { return release(request) }
+        if mayLackFeed(for: request), await lag?.catchUp(on: shard.store.loop) != nil { throw .lateChange }
         let position: LogPosition = try await inTurn(token) { () throws(ReplicaError) in
             var stored: PaxosTable.Stored = try await load(request.table, request.key, token)
             courtesy.finished(token, request.decision.ballot)
@@ -134,6 +138,13 @@ package final class PaxosReplica: @unchecked Sendable {
             return try await apply(request.decision, &stored, request.table, request.key, ticket, isCatchUp: false)
         }
         try await waitUntilDurable(position)
+    }
+
+    /// Whether a decision is stamped for a change feed that this node may have yet to hear of, even if it has an earlier one.
+    private func mayLackFeed(for request: PaxosCommitMessage) -> Bool {
+        guard shard.mayBeStale(at: shard.host.time.monotonicNanoseconds) else { return false }
+        let mutation: [UInt8] = request.decision.mutation
+        return (try? ChangeLayout(mutation.span.bytes))?.stamp != nil
     }
 
     /// Shows a ballot no more courtesy, of which nothing more comes.
@@ -149,7 +160,9 @@ package final class PaxosReplica: @unchecked Sendable {
         _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8],
         _ ticket: WriteTicket, isCatchUp: Bool
     ) async throws(ReplicaError) -> LogPosition {
-        let (next, isToApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
+        let (committed, isToApply): (PaxosState, Bool) = acceptor.commit(decision, stored.state)
+        // A late commit must not replace a newer decision that a stream has brought.
+        let next: PaxosState = decision.ballot < stored.withheld ? stored.state : committed
         // A record of the decision that has overtaken its commit may have come without the rows.
         guard isToApply || !isCatchUp else { return shard.store.log.lastPosition }
         guard let target = shard.store.table(table) else { throw .unknownTable(table) }
@@ -159,13 +172,23 @@ package final class PaxosReplica: @unchecked Sendable {
             if try mayUndoDeletion(decision, target, isCatchUp: isCatchUp, isAcceptor: isAcceptor) {
                 let bytes: [UInt8] = decision.mutation
                 shard.missed?.note(bytes.span.bytes)
-            } else {
-                guard try await applyRows(of: decision, to: target, ticket) else { return shard.store.log.lastPosition }
+            } else if try await !applyRows(of: decision, to: target, ticket) {
+                if !isCatchUp, !mayDiscard(ticket, in: target) { throw .lateChange }
+                return shard.store.log.lastPosition
             }
         }
         let position: LogPosition = try await write(next, over: stored, table, key)
         stored = try await read(table, key, Token(ofKey: key.span.bytes))
         return position
+    }
+
+    /// Whether a commit that a truncation has made obsolete here may be confirmed all the same.
+    private func mayDiscard(_ ticket: WriteTicket, in target: TableStore) -> Bool {
+        // Every acknowledged write must be in its feed, and this one would follow the truncation that removed it.
+        if target.capturesChanges { return false }
+        // If its promisers had finished the truncation, it only seems older by this node's clock. A hint will bring it.
+        guard let known = ticket.truncation else { return true }
+        return known < shard.admission.truncations?.announced(target.id) ?? 0
     }
 
     /// Applies the mutation of a decision; false when its table has been truncated since it was read for it.
@@ -258,7 +281,7 @@ package final class PaxosReplica: @unchecked Sendable {
         // Until the table's own rows have come, this node may not know of its truncations. It then counts as a replica that
         // missed the decision, and the replicas that it streams from report it.
         if placement?.plan(of: table, token)?.isLocalReader == false || target.isIncomplete(token) {
-            stored.state.committed = nil
+            (stored.state.committed, stored.withheld) = (nil, decision.ballot)
             return stored
         }
         let madeAt: Int64 = decision.origin.microseconds
@@ -330,6 +353,8 @@ package final class PaxosReplica: @unchecked Sendable {
         // What is stored may not be durable yet, and the answer tells of it.
         if state == stored.state, !renewsReceipt { return shard.store.log.lastPosition }
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
+        // The next truncation must come after this state, even if the ballot's clock is ahead.
+        shard.admission.view?.clock.observe(state.floor.microseconds)
         let grace = Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
         let lifetime = PaxosTable.Lifetime(now: shard.host.time.wallSeconds, graceSeconds: grace)
         let isNew: Bool = renewsReceipt || state.committed != stored.state.committed

@@ -1,5 +1,6 @@
 package import Cluster
 package import DataModel
+import Environment
 package import Primitives
 
 /// How long the parts of a decision may take.
@@ -12,6 +13,11 @@ package struct PaxosTimeouts: Sendable, Hashable {
     package init(contention: Duration = .milliseconds(1_800), write: Duration = .seconds(2)) {
         self.contention = contention
         self.write = write
+    }
+
+    /// When `contention` ends if it begins now, on the monotonic clock.
+    func contentionDeadline(_ time: any TimeSource) -> UInt64 {
+        time.monotonicNanoseconds &+ UInt64(max(0, min(1e15, contention / .nanoseconds(1))))
     }
 }
 

@@ -14,7 +14,7 @@ final class PaxosRun: @unchecked Sendable {
     private(set) var rule: AnswerRule
     /// When it began, in microseconds: who has waited longer goes first.
     let since: Int64
-    let deadlineNanoseconds: UInt64
+    private(set) var deadlineNanoseconds: UInt64
     /// The greatest ballot that anybody has named.
     var highest: Ballot = .none
     var pause = ContentionPause()
@@ -53,6 +53,11 @@ final class PaxosRun: @unchecked Sendable {
     func left(_ time: any TimeSource) -> Duration {
         let now: UInt64 = time.monotonicNanoseconds
         return now >= deadlineNanoseconds ? .zero : .nanoseconds(Int64(clamping: deadlineNanoseconds - now))
+    }
+
+    /// Gives the request its time again while a copy of rows makes progress. The next request would start that copy over.
+    func renewDeadline(_ time: any TimeSource) {
+        deadlineNanoseconds = request.timeouts.contentionDeadline(time)
     }
 
     // MARK: The turn among the requests of this node

@@ -52,6 +52,8 @@ package struct PaxosTable: Sendable {
         fileprivate var acceptedAtSeconds: Int64 = 0
         /// Says which node has recorded the decision: streaming brings the rows of other nodes. Nil from release 1.5.
         package var receipt: UInt32?
+        /// The ballot of a stored decision that `state` omits, because this node may lack its rows.
+        var withheld: Ballot = .none
 
         package init() {}
 

@@ -5,9 +5,9 @@ package import Storage
 /// The greatest timestamps of what was read of a partition, dead or alive: what is written later has to be after them to
 /// win over it.
 package struct StoredTimes: Sendable, Equatable {
-    /// Of deletions of the partition and of ranges in it.
-    private var deletions: Int64 = .min
+    private var partitionDeletion: Int64 = .min
     private var staticRow: Int64 = .min
+    /// Of rows and range deletions.
     private var rows: Int64 = .min
 
     package init() {}
@@ -19,9 +19,11 @@ package struct StoredTimes: Sendable, Equatable {
 
     /// The first time after all of it; `.min` when nothing was there.
     ///
-    /// - Parameter static: whether the static row counts too: it does for who changes it.
-    package func next(static isStatic: Bool) -> Int64 {
-        let latest: Int64 = max(deletions, rows, isStatic ? staticRow : .min)
+    /// - Parameters:
+    ///   - static: whether the write changes the static row.
+    ///   - rows: whether it changes other rows.
+    package func next(static isStatic: Bool, rows hasRows: Bool = true) -> Int64 {
+        let latest: Int64 = max(partitionDeletion, hasRows ? rows : .min, isStatic ? staticRow : .min)
         return latest == .min || latest == .max ? latest : latest + 1
     }
 
@@ -37,10 +39,10 @@ package struct StoredTimes: Sendable, Equatable {
 
     private mutating func add(_ bytes: RawSpan) throws(DecodingError) {
         var mutation = try MutationReader(bytes)
-        deletions = max(deletions, mutation.partitionDeletion.timestamp)
+        partitionDeletion = max(partitionDeletion, mutation.partitionDeletion.timestamp)
         if !mutation.staticRow.isEmpty { staticRow = max(staticRow, try StoredTimes.latest(mutation.staticRow)) }
         while let row = try mutation.nextRow() { rows = max(rows, try StoredTimes.latest(row.body)) }
-        while let range = try mutation.nextRange() { deletions = max(deletions, range.deletion.timestamp) }
+        while let range = try mutation.nextRange() { rows = max(rows, range.deletion.timestamp) }
     }
 
     private static func latest(_ bytes: RawSpan) throws(DecodingError) -> Int64 {

@@ -23,7 +23,8 @@ public enum ReplicaError: Error, Equatable, Sendable {
     case obsolete
     /// The table has or is a materialized view, so the write needs `applyWithPatience`.
     case needsRead
-    /// A reader of the table's change feed has passed the change's time, and no quorum has it under a later one.
+    /// The change has missed its place in the table's feed: a reader has passed its time, and no quorum has it under a later
+    /// one, or it is a Paxos decision that a truncation has overtaken.
     case lateChange
     case storage(StorageError)
 }
@@ -330,7 +331,7 @@ public final class ReplicaShard: @unchecked Sendable {
     /// The time for hints of a mutation that is made of a table's stored rows; to be taken before it is applied. Nil where
     /// the replica runs without a cluster.
     package func dateOfStoredRows(in table: UUID) -> Int64? {
-        guard let now = admission.view?.clock.current else { return nil }
+        guard let now = admission.view?.clock.date else { return nil }
         return admission.truncations?.dateOfStoredRows(in: table, now: now) ?? now
     }
 

@@ -34,6 +34,8 @@ public struct WriteTicket: Hashable, Sendable {
     public var isSoleReplica = false
     /// Whether it restores the rows of an earlier write, so that it is no change for a feed.
     package var isReapplied: Bool = false
+    /// Whether it is a Paxos decision that another replica has committed already. No client waits for this copy.
+    var isCatchUp: Bool = false
 
     static var byteCount: Int { 25 }
 

@@ -267,7 +267,7 @@ package final class TruncationCoordinator: Sendable {
             if let stamp {
                 if let known = try await times.begin(table, stamp: stamp, clock: clock) { return known }
             } else {
-                try await times.note(table, at: clock.next())
+                try await times.note(table, at: clock.nextCutoff())
             }
         } catch { throw .notNoted(error) }
         do throws(StorageError) {

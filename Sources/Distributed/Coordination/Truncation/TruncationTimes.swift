@@ -107,7 +107,7 @@ package final class TruncationTimes: Sendable {
     /// storage has removed the rows of the former table, and before statements see the new one. On loop 0.
     func noteRecreations(_ tables: [TableDefinition], clock: HybridClock) async throws(MetadataError) {
         for table in tables where table.incarnation > 0 && begun(table.id) < table.recreatedAtMicroseconds {
-            _ = try await begin(table.id, stamp: table.recreatedAtMicroseconds, at: clock.next())
+            _ = try await begin(table.id, stamp: table.recreatedAtMicroseconds, at: clock.nextCutoff())
             finish(table.id, stamp: table.recreatedAtMicroseconds)
             noteEmptied(table.id, stamp: table.recreatedAtMicroseconds)
         }
@@ -188,7 +188,7 @@ package final class TruncationTimes: Sendable {
     /// As `begin`, at the present time, which counts from this call on and not only once it is durable. On loop 0.
     func begin(_ table: UUID, stamp: Int64, clock: HybridClock) async throws(MetadataError) -> Int64? {
         let microseconds: Int64 = state.withLock { state in
-            let now: Int64 = clock.next()
+            let now: Int64 = clock.nextCutoff()
             state.announced.append((table, stamp, now))
             return now
         }

@@ -129,20 +129,18 @@ package final class NodeCoordination: Sendable {
         let log = BatchLog(
             table: parts.batches, node: replica, writes: writes, clock: parts.clock, host: host, options: batchOptions,
             tables: { tables.find($0) }, truncatedAt: { truncations.time(of: $0) })
-        self.parts = parts
-        self.replica = replica
-        self.tables = tables
-        self.batchLog = log
-        self.lag = MetadataLag(
+        (self.parts, self.replica, self.tables, self.batchLog) = (parts, replica, tables, log)
+        let lag: MetadataLag = MetadataLag(
             learned: parts.messages.epochReader, applied: parts.applied, time: host.time,
             fences: replicas.map(\.admission.fence))
+        self.lag = lag
         self.truncation = TruncationCoordinator(
             local: parts.local, engine: engine, times: truncations, clock: parts.clock, messenger: parts.messages,
             liveness: parts.liveness, host: host)
         let deciders: [PaxosReplica] = zip(replica.shards, views).map { shard, view in
             let placement = PaxosPlacement(
                 view: view, tables: { tables.find($0) }, applied: parts.applied, loop: shard.store.loop)
-            return PaxosReplica(shard: shard, table: paxos, placement: placement)
+            return PaxosReplica(shard: shard, table: paxos, placement: placement, lag: lag)
         }
         self.shards = zip(writers, deciders).map { writer, decider in
             let loop: any Loop = writer.replica.store.loop

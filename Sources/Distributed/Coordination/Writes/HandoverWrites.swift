@@ -53,14 +53,14 @@ package final class HandoverWrites: @unchecked Sendable {
     func passOn(_ mutation: [UInt8], madeAt: Int64? = nil) {
         for node in gainers(of: mutation) {
             hints.keep(
-                mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.current, graceSeconds: Hint.repairedRows)
+                mutation.span.bytes, for: node, madeAt: madeAt ?? view.clock.date, graceSeconds: Hint.repairedRows)
         }
     }
 
     /// Whether a hint carries rows that were repaired during a ring change that is over.
     func hasOutlivedItsChange(_ hint: Hint) -> Bool {
         guard hint.hasRepairedRows, let set = replicas(of: hint.mutation) else { return false }
-        return hint.isExpired(atMicroseconds: view.clock.current) || set.pending.isEmpty && !set.isHandedOver
+        return hint.isExpired(atMicroseconds: view.clock.date) || set.pending.isEmpty && !set.isHandedOver
     }
 
     private func gainers(of mutation: [UInt8]) -> [NodeID] {

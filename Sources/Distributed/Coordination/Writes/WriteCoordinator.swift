@@ -378,7 +378,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         if Plant.isOn(.forgetHint) { return }
         #endif
         let age: UInt64 = (replica.host.time.monotonicNanoseconds &- operation.startNanoseconds) / 1_000
-        let madeAt: Int64 = operation.ticket.madeAt ?? view.clock.current &- Int64(clamping: age)
+        let madeAt: Int64 = operation.ticket.madeAt ?? view.clock.date &- Int64(clamping: age)
         if operation.ticket.origin == .import {
             return hintTombstones(of: operation.mutation.array(), for: node, madeAt: madeAt)
         }

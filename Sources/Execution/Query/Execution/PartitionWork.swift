@@ -121,6 +121,9 @@ struct PartitionWork: Sendable {
         }
     }
 
+    /// Whether anything but the static row is changed.
+    var changesRows: Bool { deletesRanges || steps.contains { $0.plan.namesRows } }
+
     /// Whether a step deletes a range of rows or the whole partition.
     var deletesRanges: Bool {
         steps.contains { $0.plan.kind == .delete && !$0.plan.namesRows && $0.plan.staticChanges.isEmpty }

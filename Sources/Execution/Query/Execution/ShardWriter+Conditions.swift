@@ -86,7 +86,7 @@ extension ShardWriter {
                 guard decision.isApplied else { return PaxosChoice(mutation: nil, result: decision.rows) }
                 // Later than what it writes over, so that it wins; and no later than that, so that it costs other rows
                 // nothing when somebody's clock was wrong.
-                let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics)
+                let next: Int64 = try StoredTimes(pages).next(static: work.changesStatics, rows: work.changesRows)
                 let time: Int64 = max(dataClock.next(), next, afterRanges)
                 let mutation: [UInt8] = try work.written(
                     at: time, tie: ballot.tie, host.entropy, isDecided: true

@@ -69,6 +69,6 @@ extension ShardWriter {
             command = page.covered.map { wanted.after($0) }
             if command?.slices.isEmpty == true { break }
         }
-        return times.next(static: work.changesStatics)
+        return times.next(static: work.changesStatics, rows: work.changesRows)
     }
 }

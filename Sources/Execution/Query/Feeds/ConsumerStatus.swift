@@ -9,7 +9,7 @@ import Primitives
 package struct ConsumerStatus: Sendable {
     package enum State: String, Sendable {
         case snapshot, following
-        /// This node has deleted changes after the position.
+        /// Changes after the position are lost, or this node has deleted them.
         case expired
         /// The position is malformed or from another feed.
         case invalid
@@ -29,9 +29,11 @@ package struct ConsumerStatus: Sendable {
             let changes = executor.replica.changes, changes.log(of: base.id) == position.log
         else { return }
         state = position.snapshot == nil ? .following : .snapshot
-        if changes.horizon(of: position.log) > position.completeTime { state = .expired }
+        let feed: ChangeFeed? = executor.catalog.schema.table(base.keyspace, base.changeLogName)?.changeFeed
+        let missesEvents: Bool = position.history.eventCount < feed?.expiredEventCount ?? 0
+        if missesEvents || changes.horizon(of: position.log) > position.completeTime { state = .expired }
         // A position from before the first change has the time 0.
-        let start: Int64 = executor.catalog.schema.table(base.keyspace, base.changeLogName)?.changeFeed?.createdAt ?? 0
+        let start: Int64 = feed?.createdAt ?? 0
         lagMilliseconds = Int(max(0, executor.dataClock.current - max(start, position.completeTime)) / 1_000)
     }
 }

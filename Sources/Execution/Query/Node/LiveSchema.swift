@@ -52,7 +52,7 @@ package actor LiveSchema {
             }
             if !unpublished.contains(table.id) { unpublished.append(table.id) }
             try await group.engine.createTable(
-                table, isLogged: schema.keyspaces[table.keyspace]?.durableWrites ?? true)
+                table, isLogged: schema.keyspaces[table.keyspace]?.logsWrites(to: table) ?? true)
         }
         for table in difference.alteredTables { try await group.engine.alterTable(table) }
         try await followDurability(schema)
@@ -92,7 +92,7 @@ package actor LiveSchema {
             guard let before = catalog.schema.keyspaces[keyspace.name], before.durableWrites != keyspace.durableWrites
             else { continue }
             for table in keyspace.sortedTables {
-                try await group.engine.setLogged(keyspace.durableWrites, table: table.id)
+                try await group.engine.setLogged(keyspace.logsWrites(to: table), table: table.id)
             }
         }
     }

@@ -10,4 +10,7 @@ extension TableDefinition {
 extension KeyspaceDefinition {
     /// The tables and views that clients see, in ascending order of name.
     package var visibleTables: [TableDefinition] { sortedTables.filter { !$0.isChangeLog } }
+
+    /// Whether a table's writes go into the commit log. Changes always do, or a crash would leave a gap in their feed.
+    package func logsWrites(to table: TableDefinition) -> Bool { durableWrites || table.isChangeLog }
 }

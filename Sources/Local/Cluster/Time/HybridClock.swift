@@ -13,6 +13,8 @@ public final class HybridClock: Sendable {
     private let time: any TimeSource
     /// The last timestamp that was given or seen, in microseconds since 1970.
     private let last: Atomic<Int64>
+    /// The last result of `nextCutoff`.
+    private let cutoff: Atomic<Int64> = Atomic(0)
     /// How far in the future another node's clock may be before it is not believed.
     private let maximumDrift: Int64
 
@@ -40,6 +42,26 @@ public final class HybridClock: Sendable {
 
     /// What the clock shows, without moving it.
     public var current: Int64 { max(time.wallMicroseconds, last.load(ordering: .relaxed)) }
+
+    /// As `current`, for what is stored and must precede later truncations: hints, batches and ballots. If this clock is
+    /// too far ahead for other nodes to follow, it is their time instead.
+    package var date: Int64 { corrected(current) }
+
+    /// As `next`, with the correction of `date`. Corrected times can repeat.
+    package func nextDate() -> Int64 { corrected(next()) }
+
+    /// As `next`, for a truncation: all later dates are after it.
+    package func nextCutoff() -> Int64 {
+        let now: Int64 = next()
+        cutoff.max(now, ordering: .relaxed)
+        return now
+    }
+
+    private func corrected(_ timestamp: Int64) -> Int64 {
+        let agreed: Int64 = data.agreed
+        guard timestamp &- agreed > maximumDrift else { return timestamp }
+        return max(agreed, cutoff.load(ordering: .relaxed) &+ 1)
+    }
 
     /// Why this clock's times would be in the future for the other nodes, which follow it only so far; nil if they are not.
     package var futureFault: String? {

@@ -115,7 +115,7 @@ package final class RestoreStaging: @unchecked Sendable {
                 for table in keyspace.sortedTables where unloaded.contains(table.id) {
                     try await engine.alterTable(table.forStaging)
                     try await engine.dropTable(id: table.id)
-                    try await engine.createTable(table, isLogged: keyspace.durableWrites)
+                    try await engine.createTable(table, isLogged: keyspace.logsWrites(to: table))
                     try await engine.renewLossSalts(of: [table.id])
                     try await engine.markIncomplete(
                         TokenRanges(owned[keyspace.name]?.ranges ?? []), tables: [table.id], isGained: false,

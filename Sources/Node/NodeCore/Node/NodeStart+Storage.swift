@@ -41,7 +41,7 @@ extension NodeStart {
         for keyspace in schema.sortedKeyspaces where !keyspace.isVirtual {
             for table in keyspace.sortedTables where !SystemTables.isComputed(keyspace.name, table.name) {
                 tables.append(table)
-                if !keyspace.durableWrites { unlogged.append(table.id) }
+                if !keyspace.logsWrites(to: table) { unlogged.append(table.id) }
             }
         }
         var options: StorageOptions = configuration.storage
@@ -160,6 +160,12 @@ extension NodeStart {
             storage.whenLost { parts.mender.begin($0) }
             try await host.time.sleep(for: NodeStart.fillingPatience)
         }
+    }
+
+    /// A range that is to have a single replica is handed over only when that replica is complete.
+    func healWhileJoining(_ parts: Node.Parts) {
+        guard parts.metadata.current?.member(NodeID(parts.local.hostID))?.state.isOwner != true else { return }
+        storage.whenLost { parts.mender.begin($0) }
     }
 
     /// Gives self-healing a moment for the ranges that this node has gained without streaming. A small keyspace is then

@@ -68,7 +68,7 @@ struct NodeStart {
         let (schema, engine, staging) = try await openTables(local, place, repair)
         let catalog = Catalog(schema, localDatacenter: local.dataCenter, functions: configuration.functionCatalog)
         let data = try await coordinate(local, place, engine, repair)
-        try await startFeeds(data.changes, schema, engine)
+        try await startFeeds(data.changes, schema)
         let views: NodeViews = try await startViews(data, schema)
         let streams: NodeStreams = makeStreams(local, place, data, engine, repair)
         let ring = makeRing(local, place, data, streams, repair)
@@ -111,9 +111,9 @@ struct NodeStart {
         return try await serve(parts, place, admin, context, data.changes)
     }
 
-    private func startFeeds(_ changes: NodeChanges, _ schema: Schema, _ engine: StorageEngine) async throws {
+    private func startFeeds(_ changes: NodeChanges, _ schema: Schema) async throws {
         open.add(.changes) { changes.stop() }
-        try await changes.start(schema, wasInterrupted: engine.wasInterrupted)
+        try await changes.start(schema)
     }
 
     /// Takes the node's token ranges, and lets clients in.
@@ -169,6 +169,7 @@ struct NodeStart {
 
     private func takeRanges(_ place: Place, _ parts: Node.Parts, _ changes: NodeChanges) async throws {
         try await waitUntilStaleRowsAreGone(parts)
+        healWhileJoining(parts)
         try await takeTokens(parts.local, place, parts.ring, changes)
         try await fillGainedRanges(parts)
         try await beginViews(parts)

@@ -178,6 +178,40 @@ import Testing
         }
     }
 
+    @Test func theOnlyReplicaEndsAnEarlierPromiseEvenIfItStoresRowsWithoutTheirDecision() throws {
+        try PaxosWorld(seed: 7, nodes: 1, replication: Self.single).run { test in
+            let node = try #require(test.node(0))
+            _ = try await Self.run(test) { try await $0.prepare(Self.prepare(-5)) }
+            await test.replicas.pause(.milliseconds(201))
+            // The rows fit into a commit log record, and the state does not.
+            let limit = try await Self.run(test) { $0.shard.store.log.mutationLimit }
+            let value = String(repeating: "z", count: limit - ReplicaWorld.mutation("a", "", at: 1).count - 32)
+            await #expect(throws: CoordinationFailure.self) {
+                try await test.change("a", through: node) { _, _ in value }
+            }
+            #expect(try await test.look("a", through: node)?.count == value.count)
+            #expect(try await Self.run(test) { try await $0.propose(Self.propose(-5, "y")) } != nil)
+        }
+    }
+
+    @Test func aLateCommitDoesNotReplaceANewerDecisionThatWasStreamed() throws {
+        try PaxosWorld(seed: 8, nodes: 1).run { test in
+            let node = try #require(test.node(0))
+            let table = try #require(PaxosTable(PaxosWorld.definition))
+            let (late, streamed) = (Self.value(1, "x"), Self.value(2, "y"))
+            try await Self.run(test) { replica in
+                // It writes the receipt of another node.
+                let source = PaxosReplica(shard: replica.shard, table: table)
+                try await source.commit(
+                    PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: streamed))
+                node.views[node.shard("a")].take(Topology(members: [], local: ReplicaWorld.id(0)))
+                try await replica.commit(PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: late))
+                #expect(
+                    try await source.prepare(Self.prepare(3)).promise == .promised(accepted: nil, committed: streamed))
+            }
+        }
+    }
+
     @Test func aRefusedProposalStillBringsItsDecision() throws {
         let test = PaxosWorld(seed: 3, nodes: 1)
         try test.run { test in

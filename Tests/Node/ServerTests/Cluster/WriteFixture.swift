@@ -25,6 +25,13 @@ enum WriteFixture {
 }
 
 extension SimulatedCluster {
+    /// Sets the latency of messages from one node to another.
+    func delay(from source: Int, to target: Int, milliseconds: Int) {
+        var link = LinkBehavior()
+        link.latency = SimulatedLatency(minimum: .milliseconds(milliseconds), maximum: .milliseconds(milliseconds))
+        world.network.setLink(from: nodes[source].machine, to: nodes[target].machine, link)
+    }
+
     /// Runs one statement on a connection of its own; returns the first column of its rows.
     @discardableResult
     func execute(_ text: String, at node: Int = 0, _ level: Consistency = .quorum) async throws -> [String] {

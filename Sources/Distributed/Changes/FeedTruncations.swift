@@ -1,0 +1,85 @@
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Logging
+import Primitives
+import Storage
+
+/// Keeps a node's changes on the right side of the truncations of their tables. Used on loop 0.
+struct FeedTruncations: Sendable {
+    let node: NodeCoordination
+    let ledger: ChangeLedger
+    let log: Logger
+
+    private static let timeout: Duration = .seconds(2)
+    /// How often a joining node asks again, over all tables, while a truncation runs or nobody answers.
+    private static let retryLimit: Int = 20
+    private static let pause: Duration = .milliseconds(500)
+
+    private var members: [NodeID] { node.shards[0].view.topology.members.filter { $0.state != .left }.map(\.id) }
+
+    /// Gives a truncation a place after all stored changes and before all future ones, whatever their coordinators' clocks.
+    /// Every node does this, so one that is silent now moves the clocks when it does its own part.
+    func place(truncationOf base: UUID) async {
+        guard let table = node.shards[0].replica.changes?.log(of: base) else { return }
+        let members: [NodeID] = members
+        let first: [NodeID: FeedStatus] = await ask(members, StatusRequest(log: table, base: base, time: 0))
+        let newest: Int64 = first.values.map(\.newest).max() ?? 0
+        let second: [NodeID: FeedStatus] = await ask(members, StatusRequest(log: table, base: base, time: newest))
+        let silentCount: Int = members.count { first[$0] == nil || second[$0] == nil }
+        if silentCount > 0 { warn(of: base, "\(silentCount) of \(members.count) nodes did not answer") }
+        // A truncation has to work on a full disk.
+        do { try await ledger.reserve(newest) } catch { warn(of: base, "\(error)") }
+        for shard in node.replica.shards {
+            await shard.store.loop.value { () -> Void in shard.changes?.placeTruncation(of: base, after: newest) }
+        }
+    }
+
+    /// Learns of earlier truncations, for a node that joins without streaming. Its changes would seem to precede them.
+    func inherit(of tables: [TableDefinition]) async throws {
+        let view: ClusterView = node.shards[0].view
+        guard view.messages.formats >= .changeFeeds else { return }
+        let others: [NodeID] = members.filter { $0 != view.local }
+        var (asked, retryCount): ([NodeID], Int) = (others, 0)
+        var remaining: ArraySlice<TableDefinition> = others.isEmpty ? [] : tables[...]
+        while let table = remaining.first {
+            // No table has this ID, so the answers move no clock.
+            let request: StatusRequest = StatusRequest(log: UUID(high: 0, low: 0), base: table.id, time: 0)
+            let answers: [NodeID: FeedStatus] = await ask(asked, request)
+            // Every member takes part in a truncation, so the silent ones are not needed.
+            asked.removeAll { answers[$0] == nil }
+            let isTruncating: Bool =
+                node.truncation.isTruncating(table.id) || answers.values.contains(where: \.isTruncating)
+            if let stamp = answers.values.map(\.truncation).max(), !isTruncating {
+                let times: TruncationTimes = node.parts.truncations
+                if stamp > times.begun(table.id) { try await times.adopt(stamp, of: table.id) }
+            } else if retryCount < FeedTruncations.retryLimit {
+                retryCount += 1
+                if asked.isEmpty { asked = others }
+                try await node.parts.host.time.sleep(for: FeedTruncations.pause)
+                continue
+            } else if table.options.cdc {
+                warn(of: table.id, isTruncating ? "the table is being truncated" : "no other node answered")
+            }
+            remaining.removeFirst()
+        }
+    }
+
+    /// Moves the clocks of nodes to the request's time, and returns the answers that came.
+    private func ask(_ nodes: [NodeID], _ request: StatusRequest) async -> [NodeID: FeedStatus] {
+        await Fanout.ask(
+            .changeStatus, nodes.map { ($0, request.bytes) }, timeout: FeedTruncations.timeout, node,
+            on: node.parts.host.loops[0]
+        ).compactMapValues { try? FeedStatus($0.get()) }
+    }
+
+    private func warn(of base: UUID, _ reason: String) {
+        let name: String? = node.shards[0].replica.store.table(base).map(\.definition).map {
+            "\($0.keyspace).\($0.name)"
+        }
+        log.warning(
+            "A truncation may be out of order in a change feed; readers that keep a copy should start from 'snapshot'",
+            metadata: ["table.name": "\(name ?? "\(base)")", "reason": "\(reason)"])
+    }
+}
