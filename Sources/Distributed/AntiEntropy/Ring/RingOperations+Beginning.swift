@@ -23,7 +23,6 @@ extension RingOperations {
             requested[request.id] = nil
             withdrawn.remove(request.id)
         }
-        let wasLost: Bool = request.dead.map { parts.log.current?.lostNodes.contains($0) == true } ?? false
         do {
             try await begin(request.id, within: timeout, waitsForTurn: waitsForTurn, yieldsToReplication: true) {
                 before in
@@ -34,7 +33,8 @@ extension RingOperations {
                 (try? make(before))?.change.dead
             }
         } catch RingFailure.withdrawn {
-            if let node = request.dead, !wasLost { try await revokeLoss(of: node) }
+            // A request that still waits on another node gives it up again.
+            if let node = request.dead { try await revokeLoss(of: node) }
             aborted.insert(request.id)
             throw RingFailure.withdrawn
         }

@@ -46,10 +46,11 @@ import Testing
         }
     }
 
-    @Test func anAbortedRemovalNoLongerGivesItsNodeUp() throws {
+    @Test(arguments: [false, true]) func anAbortedRemovalNoLongerGivesItsNodeUp(wasRequestedBefore: Bool) throws {
         try Self.run { nodes in
             let id = try nodes.id(4)
             try await nodes.kill(4)
+            if wasRequestedBefore { _ = try await nodes.ring { try await $0.declareLost(id) } }
             async let failure = Self.failure(at: 0, nodes) { try await $0.remove(id) }
             try await nodes.wait(10)
             #expect(nodes[0].running?.parts.metadata.current?.lostNodes == [id])
