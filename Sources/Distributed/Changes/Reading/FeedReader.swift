@@ -146,7 +146,11 @@ package struct FeedReader {
         while true {
             let settled: Int64 = try await settle(status)
             let later: FeedStatus = try await probe()
-            if !status.isTruncating, !later.isTruncating, later.truncation <= status.truncation { return settled }
+            // An old write in flight can hold the time back before changes that the truncation has removed.
+            let isPast: Bool = status.truncation == 0 || settled >= status.newest
+            if isPast, !status.isTruncating, !later.isTruncating, later.truncation <= status.truncation {
+                return settled
+            }
             guard now < deadline else {
                 throw CoordinationFailure.readTimedOut(request.level, received: 0, required: 1, hasData: false)
             }

@@ -6,6 +6,9 @@ import SimulatedHost
 import Simulation
 import Testing
 
+@testable import Coordination
+@testable import NodeCore
+
 /// Writes to a table with a change feed while it is truncated.
 @Suite struct FeedTruncationTests {
     private static let writes = [
@@ -41,6 +44,20 @@ import Testing
             try await cluster.execute("INSERT INTO k.t (id, v) VALUES (1, 1)", at: 1, .all)
             try await cluster.execute("TRUNCATE k.t", at: 1)
             #expect(try await operations == ["'insert'", "'truncate'", "'progress'"])
+        }
+    }
+
+    @Test func aNewReaderDoesNotStartBeforeATruncationWhileAnOldWriteIsInFlight() throws {
+        try WriteFixture.started(options: " WITH cdc = true").run { cluster in
+            let shard = try #require(cluster.nodes[0].running?.parts.coordination.shards.first)
+            let clock = try #require(shard.replica.changes?.stamper.clock)
+            let held = clock.next(atLeast: cluster.nodes[0].machine.time.wallMicroseconds, isHeld: true)
+            try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 1)")
+            try await cluster.execute("TRUNCATE k.t")
+            async let operations = cluster.execute("SELECT operation FROM changes(k.t) WHERE position = 'snapshot'")
+            try await cluster.clients.sleep(for: .seconds(4))
+            clock.release(held)
+            #expect(try await operations == ["'progress'"])
         }
     }
 
