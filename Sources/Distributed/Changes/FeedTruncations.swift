@@ -79,7 +79,7 @@ struct FeedTruncations: Sendable {
             "\($0.keyspace).\($0.name)"
         }
         log.warning(
-            "A truncation may be out of order in a change feed; readers that keep a copy should start from 'snapshot'",
+            "A truncation may be out of order in a change feed; repeat it if it failed, or start readers from 'snapshot'",
             metadata: ["table.name": "\(name ?? "\(base)")", "reason": "\(reason)"])
     }
 }

@@ -30,6 +30,7 @@ extension PaxosCoordinator {
         if let deletions = outline.deletions {
             guard await deliver([deletions], span, to: round.promised & ~holders, run) else { return nil }
         }
+        run.copiedPageCount = 0
         var rows: ArraySlice<ClusteringSlice> = outline.rows[...]
         // At least once, for the static row.
         repeat {

@@ -76,6 +76,10 @@ package final class PaxosReplica: @unchecked Sendable {
         PaxosPromise, LogPosition
     ) {
         let stored: PaxosTable.Stored = try await load(request.table, request.key, token)
+        // An owner's promise without its last decision would let a proposal be finished which that decision has superseded.
+        if stored.withheld != .none, placement?.plan(of: request.table, token)?.isLocalReader != false {
+            throw .storage(.overloaded)
+        }
         let now: UInt64 = shard.host.time.monotonicNanoseconds
         if courtesy.mustWait(token, since: request.since, now: now) {
             return (.refused(by: stored.state.floor, isCourtesy: true), .start)

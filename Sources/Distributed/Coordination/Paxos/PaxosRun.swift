@@ -25,6 +25,9 @@ final class PaxosRun: @unchecked Sendable {
     var received = 0
     /// See `PaxosPropose.truncation`; of the present ballot.
     var truncation: Int64?
+    /// How many pages the present copy of rows has finished, and the furthest that any copy has come.
+    var copiedPageCount: Int = 0
+    private var furthestPageCount: Int = 0
     private let locks: PartitionLocks
     private var holdsLock = false
 
@@ -57,6 +60,9 @@ final class PaxosRun: @unchecked Sendable {
 
     /// Gives the request its time again while a copy of rows makes progress. The next request would start that copy over.
     func renewDeadline(_ time: any TimeSource) {
+        copiedPageCount += 1
+        guard copiedPageCount > furthestPageCount else { return }
+        furthestPageCount = copiedPageCount
         deadlineNanoseconds = request.timeouts.contentionDeadline(time)
     }
 

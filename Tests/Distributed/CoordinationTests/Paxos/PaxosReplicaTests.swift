@@ -212,6 +212,24 @@ import Testing
         }
     }
 
+    @Test func anIncompleteOwnerDoesNotPromiseWithoutItsLastDecision() throws {
+        try PaxosWorld(seed: 9, nodes: 1).run { test in
+            let node = try #require(test.node(0))
+            try await Self.run(test) { replica in
+                try await replica.commit(
+                    PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: Self.value(1, "x")))
+                // It writes the receipt of another node.
+                let source = PaxosReplica(shard: replica.shard, table: try #require(PaxosTable(PaxosWorld.definition)))
+                try await source.commit(
+                    PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: Self.value(2, "y")))
+            }
+            try await node.engine.markIncomplete(.all, tables: [ReplicaWorld.table], isGained: false, reason: "a test")
+            await #expect(throws: ReplicaError.storage(.overloaded)) {
+                try await Self.run(test) { try await $0.prepare(Self.prepare(3)) }
+            }
+        }
+    }
+
     @Test func aRefusedProposalStillBringsItsDecision() throws {
         let test = PaxosWorld(seed: 3, nodes: 1)
         try test.run { test in
