@@ -74,7 +74,7 @@ spec:
                   matchLabels: {app: martlet}
       containers:
         - name: martlet
-          image: martlet:1.16
+          image: martlet:1.17
           env:
             - {name: MARTLET_CLUSTER_NAME, value: martlet}
             - {name: MARTLET_SEEDS, value: "martlet-0.martlet,martlet-1.martlet,martlet-2.martlet"}
