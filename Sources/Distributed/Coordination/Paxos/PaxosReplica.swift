@@ -76,10 +76,7 @@ package final class PaxosReplica: @unchecked Sendable {
         PaxosPromise, LogPosition
     ) {
         let stored: PaxosTable.Stored = try await load(request.table, request.key, token)
-        // An owner's promise without its last decision would let a proposal be finished which that decision has superseded.
-        if stored.withheld != .none, placement?.plan(of: request.table, token)?.isLocalReader != false {
-            throw .storage(.overloaded)
-        }
+        guard mayPromise(stored, request.table, token) else { throw .storage(.overloaded) }
         let now: UInt64 = shard.host.time.monotonicNanoseconds
         if courtesy.mustWait(token, since: request.since, now: now) {
             return (.refused(by: stored.state.floor, isCourtesy: true), .start)
@@ -88,6 +85,15 @@ package final class PaxosReplica: @unchecked Sendable {
         guard case .promised = promise else { return (promise, .start) }
         courtesy.promised(token, request.ballot, since: request.since, now: now)
         return (promise, try await write(next, over: stored, request.table, request.key))
+    }
+
+    /// An owner's promise without its last decision would let a proposal be finished which that decision has superseded.
+    private func mayPromise(_ stored: PaxosTable.Stored, _ table: UUID, _ token: Token) -> Bool {
+        if stored.withheld == .none { return true }
+        guard let plan = placement?.plan(of: table, token) else { return false }
+        // The only replica knows of all such proposals.
+        return plan.isLocalOnly
+            ? stored.state.accepted.map { $0.ballot > stored.withheld } ?? true : !plan.isLocalReader
     }
 
     /// Accepts a proposal, after it has applied the decision that comes with it.

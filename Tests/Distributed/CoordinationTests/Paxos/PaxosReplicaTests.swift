@@ -212,8 +212,8 @@ import Testing
         }
     }
 
-    @Test func anIncompleteOwnerDoesNotPromiseWithoutItsLastDecision() throws {
-        try PaxosWorld(seed: 9, nodes: 1).run { test in
+    @Test(arguments: [1, 3]) func anIncompleteOwnerPromisesWithoutItsLastDecisionOnlyIfItIsAlone(nodes: Int) throws {
+        try PaxosWorld(seed: 9, nodes: nodes).run { test in
             let node = try #require(test.node(0))
             try await Self.run(test) { replica in
                 try await replica.commit(
@@ -224,9 +224,17 @@ import Testing
                     PaxosCommitMessage(table: ReplicaWorld.table, key: Self.key, decision: Self.value(2, "y")))
             }
             try await node.engine.markIncomplete(.all, tables: [ReplicaWorld.table], isGained: false, reason: "a test")
-            await #expect(throws: ReplicaError.storage(.overloaded)) {
-                try await Self.run(test) { try await $0.prepare(Self.prepare(3)) }
-            }
+            let owners = ReplicaSet(
+                natural: (0..<nodes).map(ReplicaWorld.id), pending: [],
+                datacenters: Array(repeating: "dc1", count: nodes), localDatacenter: "dc1")
+            let request = PaxosPrepare(
+                ballot: Self.ballot(3), since: 0, placement: PlacementStamp(epoch: 0, fingerprint: owners.fingerprint),
+                table: ReplicaWorld.table, key: Self.key, read: nil)
+            var refusal: ReplicaError?
+            do {
+                _ = try await Self.run(test) { try await $0.prepare(request) }
+            } catch let error as ReplicaError { refusal = error }
+            #expect(refusal == (nodes == 1 ? nil : .storage(.overloaded)))
         }
     }
 
