@@ -23,6 +23,8 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     case isHeard(NodeID)
     /// A cleanup has left ranges of these keyspaces, which their new owners may not have.
     case retainsRanges(keyspaces: [String])
+    /// A cleanup has left ranges of these keyspaces, which this node owns again and has yet to repair.
+    case repairsRegained(keyspaces: [String])
     /// A rebuild could not bring the rows that it recovered to the other replicas.
     case unrepaired(table: String, reason: String)
     /// The ring changed during a cleanup.
@@ -42,6 +44,9 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
         case .retainsRanges(let keyspaces):
             "This node holds ranges of \(keyspaces.joined(separator: ", ")) that were never streamed to their new owners. "
                 + "Run 'nodetool rebuild' on the new owners, or 'nodetool cleanup --force' here to delete the ranges anyway"
+        case .repairsRegained(let keyspaces):
+            "This node has regained ranges of \(keyspaces.joined(separator: ", ")) that their other replicas may lack. "
+                + "It repairs them once these are all up, and logs failures. Run 'nodetool cleanup' again later"
         case .unrepaired(let table, let reason):
             "This node has recovered the rows of \(table), but could not repair the other replicas: \(reason). "
                 + "The former owners keep the ranges until you run 'nodetool rebuild' again"

@@ -111,7 +111,7 @@ extension RingOperations {
     /// Removes at once what keyspaces have beyond what this node owns.
     ///
     /// - Parameter isForced: whether that includes ranges which were never streamed to their new owners.
-    /// - Throws: `RingFailure.retainsRanges` when it has left such ranges, after it has removed the others.
+    /// - Throws: `RingFailure` when it has left such ranges, after it has removed the others.
     package func cleanup(
         _ keyspaces: [String]?, isForced: Bool = false, _ tell: @Sendable (String) throws -> Void = { _ in }
     ) async throws {
@@ -128,7 +128,7 @@ extension RingOperations {
         let local: NodeID = self.local
         let names: [String] = (keyspaces ?? metadata.schema.keyspaces.keys.sorted())
         let unstreamed: [String] = names.filter { !metadata.retained[$0, local].unstreamed.isEmpty }
-        guard unstreamed.isEmpty else { throw RingFailure.retainsRanges(keyspaces: unstreamed) }
+        guard unstreamed.isEmpty else { throw failure(retaining: unstreamed, in: metadata) }
         guard names.contains(where: { !metadata.retained[$0, local].isEmpty }) else { return }
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = before

@@ -86,6 +86,16 @@ extension RingOperations {
         }
     }
 
+    /// Says whether the unstreamed ranges of some keyspaces wait for the operator, or only for this node's repair.
+    func failure(retaining keyspaces: [String], in metadata: ClusterMetadata) -> RingFailure {
+        let owned: [RebuildPlan.Recovery] = ownedUnstreamed(in: metadata)
+        let foreign: [String] = keyspaces.filter { name in
+            let ranges: RangeSet = owned.first { $0.keyspace == name }?.ranges ?? RangeSet([])
+            return !metadata.retained[name, local].unstreamed.subtracting(ranges).isEmpty
+        }
+        return foreign.isEmpty ? .repairsRegained(keyspaces: keyspaces) : .retainsRanges(keyspaces: foreign)
+    }
+
     private func releaseRegained() async {
         defer { releasing = nil }
         var pause: Duration = settings.pause

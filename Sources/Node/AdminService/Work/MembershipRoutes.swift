@@ -215,7 +215,11 @@ struct MembershipRoutes: Sendable {
             let id: UUID = try await begin(ring, operation.id)
             operation.whenStopped { try await MembershipRoutes.abort(id, ring) }
             // If the abort is refused, the change goes on and its end is reported.
-            if operation.isStopWanted { try? await MembershipRoutes.abort(id, ring) }
+            if operation.isStopWanted {
+                do { try await MembershipRoutes.abort(id, ring) } catch {
+                    operation.note(MembershipRoutes.withAddresses("Could not stop: \(error)", parts.metadata.current))
+                }
+            }
             let end: RingChangeEnd = try await ring.end(of: id) { progress in
                 operation.note(done: Int(progress.share * 1_000), of: 1_000, unit: "thousandths")
                 if !progress.words.isEmpty {

@@ -31,9 +31,9 @@ final class OperatorConsole: @unchecked Sendable {
     /// The warnings of the last statement that `execute` ran.
     private(set) var lastWarnings: [String] = []
 
-    /// Much longer than any fault lasts and than any retry interval of a node. While hints are paused, each of three
-    /// decommissions waits a minute for them.
-    private static let patienceSeconds: UInt64 = 360
+    /// Longer than any timeout of a node together with the pause before its retry. A repair waits ten minutes for a
+    /// message that is lost on an open connection, and then up to five.
+    private static let patienceSeconds: UInt64 = 960
     /// Longer than the request timeouts of a run.
     static let drainMilliseconds = 3_000
 

@@ -86,7 +86,7 @@ import Testing
             try await nodes.alter("'a': 3, 'old': 1")
             try await nodes.settle()
             if isOneDown {
-                await #expect(throws: RingFailure.retainsRanges(keyspaces: ["k"])) {
+                await #expect(throws: RingFailure.repairsRegained(keyspaces: ["k"])) {
                     try await nodes.ring { try await $0.cleanup(nil) }
                 }
                 try await nodes.restart(3)
