@@ -228,6 +228,28 @@ def test_abandoned_conditional_writes_are_finished_while_a_datacenter_is_down(cl
         assert set(keys(session, position)) == set(KEYS)
 
 
+def test_a_snapshot_has_the_tombstone_of_a_change_that_a_hint_repeats(cluster):
+    cluster.up("--dc", "a:2,b:1")
+    with connect(cluster) as session:
+        session.execute("CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'a': 2, 'b': 1}")
+        session.execute("CREATE TABLE k.t (k int PRIMARY KEY, v int) WITH cdc = true")
+        cluster.run("stop", 3)
+        write(session, [1], "USING TIMESTAMP 5")
+    cluster.run("stop", 1)
+    cluster.run("start", 3)
+    with connect(cluster, 2) as session:
+        eventually(lambda: session.execute("DELETE FROM k.t USING TIMESTAMP 6 WHERE k = 1"))
+        seen = eventually(lambda: rows(session, "snapshot_with_tombstones"))
+        cluster.run("start", 1)
+
+        def repeated():
+            (change,) = [row for row in rows(session, seen[-1].position) if row.key]
+            return change
+
+        changes = [row for row in seen if row.key] + [eventually(repeated)]
+    assert [(row.operation, json.loads(row.details)["timestamp"]) for row in changes] == [("delete", 6), ("insert", 5)]
+
+
 def test_one_wrong_clock_does_not_move_the_feed(cluster, wrong_clock):
     position = unread_changes(cluster.up("--nodes", 3), 3)
     cluster.run("stop", 3)

@@ -137,6 +137,52 @@ def test_a_snapshot_goes_on_with_the_changes(session, new_table, page):
     assert len({change.key for change in changes}) == 11
 
 
+@pytest.mark.parametrize("page", [1, 2, 5000])
+def test_a_snapshot_with_tombstones_has_every_kind_before_the_rows_that_it_covers(session, new_table, page):
+    table = new_table("k int, c int, s int static, v int, w int, PRIMARY KEY (k, c)", CDC)
+    run(
+        session,
+        table,
+        "DELETE FROM @ USING TIMESTAMP 10 WHERE k = 1",
+        "DELETE FROM @ USING TIMESTAMP 20 WHERE k = 1 AND c < 0",
+        "DELETE s FROM @ USING TIMESTAMP 30 WHERE k = 1",
+        "DELETE FROM @ USING TIMESTAMP 40 WHERE k = 1 AND c >= 2 AND c < 4",
+        "DELETE FROM @ USING TIMESTAMP 50 WHERE k = 1 AND c = 2",
+        "INSERT INTO @ (k, c, v, w) VALUES (1, 2, 7, null) USING TIMESTAMP 60",
+        "DELETE v FROM @ USING TIMESTAMP 70 WHERE k = 1 AND c = 5",
+        "DELETE FROM @ USING TIMESTAMP 80 WHERE k = 1 AND c > 8",
+    )
+    changes, _ = read(session, table, "snapshot_with_tombstones", page=page)
+    shown = [
+        (change.operation, key.get("c"), details.get("timestamp"), details.get("snapshot"))
+        + tuple((cell["column"], cell["timestamp"]) for cell in details.get("cells", []) if cell.get("deleted"))
+        for change, key, details in zip(changes, decoded(changes, "key"), decoded(changes, "details"), strict=True)
+    ]
+    assert shown == [
+        ("partition_delete", None, 10, True),
+        ("range_delete", None, 20, True),
+        ("update", None, None, True, ("s", 30)),
+        ("range_delete", None, 40, True),
+        ("delete", 2, 50, True),
+        ("snapshot", 2, 60, None, ("w", 60)),
+        ("update", 5, None, True, ("v", 70)),
+        ("range_delete", None, 80, True),
+    ]
+    (plain,), _ = read(session, table, "snapshot", page=page)
+    assert "deleted" not in plain.details
+
+
+def test_a_snapshot_with_tombstones_shows_no_expired_value(session, new_table):
+    table = new_table("k int PRIMARY KEY, v text", CDC)
+    run(session, table, "INSERT INTO @ (k, v) VALUES (1, 'secret') USING TIMESTAMP 5 AND TTL 1")
+    while session.execute(f"SELECT * FROM {table}").all():
+        time.sleep(0.1)
+    changes, _ = read(session, table, "snapshot_with_tombstones")
+    assert decoded(changes, "data") == [{"v": None}]
+    cell = {"column": "v", "deleted": True, "timestamp": 5}
+    assert decoded(changes, "details") == [{"snapshot": True, "expired": 5, "cells": [cell]}]
+
+
 def test_readers_split_the_work_by_token(session, new_table):
     table = new_table("k int PRIMARY KEY", CDC)
     run(

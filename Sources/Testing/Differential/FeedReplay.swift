@@ -91,7 +91,8 @@ struct FeedReplay {
         switch row.operation {
         case "insert", "update", "snapshot":
             let marker: [ModelFeedChange] = details["timestamp"].isNull ? [] : [.marker(try times(details))]
-            return try marker + details["cells"].elements.map(cell)
+            let expired: [ModelFeedChange] = details["expired"].integer.map { [.marker(($0, 0))] } ?? []
+            return try marker + expired + details["cells"].elements.map(cell)
         case "partition_delete": return [.partitionDeletion(timestamp: try times(details).timestamp)]
         case "range_delete": (start, end) = (try bound(details["start"]), try bound(details["end"]))
         case "delete": break

@@ -38,6 +38,8 @@ final class ScriptRunner: @unchecked Sendable {
     /// Whether hints are delivered and views are built.
     private var isSettled: Bool = true
     private var replay: FeedReplay
+    /// Goes on from the latest snapshot with tombstones. One without them cannot reject later writes with old timestamps.
+    private var snapshotReplay: FeedReplay?
     /// Whether only queries have run since the feed was compared with the table.
     private var isReplayed: Bool = false
 
@@ -97,6 +99,7 @@ final class ScriptRunner: @unchecked Sendable {
             try await settleViews()
             model.advancePeriod()
             replay.advancePeriod()
+            snapshotReplay?.advancePeriod()
             for machine in cluster.nodes.map(\.machine) + [cluster.clients.machine] {
                 machine.time.jump(byMicroseconds: Int64(ReferenceModel.periodSeconds) * 1_000_000)
             }
@@ -148,10 +151,11 @@ final class ScriptRunner: @unchecked Sendable {
         return difference(rows, selectors, from: expected, of: "the model")
     }
 
-    /// At the first query after other statements, compares the table with its replayed feed, and at times with a snapshot.
+    /// At the first query after other statements, compares the table with its feed, replayed from the start and from snapshots.
     private func compareFeed(after statement: ModelStatement, _ route: Script.Route) async throws -> [String]? {
         guard case .select = statement else {
             replay.followSchema(statement)
+            snapshotReplay?.followSchema(statement)
             isReplayed = false
             return nil
         }
@@ -160,11 +164,19 @@ final class ScriptRunner: @unchecked Sendable {
         let connection: CQLConnection = try await connection(to: route.node)
         try await replay.catchUp(on: connection, route)
         var copies: [(String, ReferenceModel)] = [("the replayed feed", replay.copy)]
+        if var following = snapshotReplay {
+            try await following.catchUp(on: connection, route)
+            copies.append(("the feed after a snapshot", following.copy))
+            snapshotReplay = following
+        }
         // The route decides, so that shrinking does not move the snapshots.
         if route.isPrepared {
-            var snapshot: FeedReplay = FeedReplay(like: model, from: "snapshot")
-            try await snapshot.catchUp(on: connection, route)
-            copies.append(("the feed's snapshot", snapshot.copy))
+            for start in ["snapshot", "snapshot_with_tombstones"] {
+                var snapshot: FeedReplay = FeedReplay(like: model, from: start)
+                try await snapshot.catchUp(on: connection, route)
+                copies.append(("the feed's \(start)", snapshot.copy))
+                snapshotReplay = snapshot
+            }
         }
         let scan: ModelQuery = replay.scan
         let rows: [[[UInt8]?]] = try await send(.select(scan), route)

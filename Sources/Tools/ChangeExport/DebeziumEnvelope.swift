@@ -24,7 +24,7 @@ package struct DebeziumEnvelope: Sendable {
         let source: String = jsonObject([
             "version": JSONValue.quoted(Release.name), "connector": "\"martlet\"", "name": names.consumer,
             "ts_ms": "\(change.timeMilliseconds ?? nowMilliseconds)",
-            "snapshot": "\"\(change.operation == .snapshot)\"",
+            "snapshot": "\"\(change.isOfSnapshot)\"",
             "db": names.keyspace, "table": names.table, "id": change.id.map(JSONValue.quoted), "operation": operation,
             "details": change.details,
         ])

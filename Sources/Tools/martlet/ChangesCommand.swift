@@ -22,7 +22,11 @@ struct ChangesCommand: AsyncParsableCommand {
     @Flag(inversion: .prefixedNo, help: "Whether to keep waiting for new changes (default: only with --to).")
     var follow: Bool?
 
-    @Option(help: "Where to start: oldest, now, snapshot, a time or a position. A stored position takes precedence.")
+    @Option(
+        help: """
+            Where to start: oldest, now, snapshot, snapshot_with_tombstones, a time or a position. \
+            A stored position takes precedence.
+            """)
     var from: String = "oldest"
 
     @Option(help: "Store the position in the cluster under this name, and resume from it.")

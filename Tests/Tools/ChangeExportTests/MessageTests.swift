@@ -30,6 +30,13 @@ import Testing
         #expect(envelope.messages(for: change, nowMilliseconds: 1)[0].value?.contains(#""op": "\#(code)""#) == true)
     }
 
+    @Test(arguments: [(#"{"snapshot": true, "timestamp": 1}"#, true), (#"{"timestamp": 1}"#, false)])
+    func aTombstoneOfASnapshotIsMarked(_ details: String, _ isMarked: Bool) {
+        let change: FeedRow = FeedRow(operation: .delete, position: .now, key: "{}", details: details)
+        let value: String? = envelope.messages(for: change, nowMilliseconds: 1)[0].value
+        #expect(value?.contains(#""snapshot": "\#(isMarked)""#) == true)
+    }
+
     @Test(arguments: ["}", #", "c": 3}"#])
     func onlyThePartitionKeyRoutesAMessage(_ rest: String) {
         let start: String = #"{"a": "é,\"}\\", "b": [1, {"x": 1, "y": 2}]"#

@@ -46,6 +46,8 @@ package struct FeedEvent: Sendable {
     /// Where reading goes on after it.
     package let position: FeedPosition
 
+    package var isOfSnapshot: Bool { position.snapshot != nil }
+
     /// The events of a change: its deletions from the widest down, then its rows in clustering order.
     static func contents(of record: ChangeRecord) throws(DecodingError) -> [Content] {
         let (change, layout): ([UInt8], ChangeLayout) = (record.change, record.layout)

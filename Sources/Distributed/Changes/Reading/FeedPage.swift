@@ -56,12 +56,10 @@ package struct FeedPage: Sendable {
         }
     }
 
-    /// Adds a row of the table itself.
-    mutating func addSnapshot(of row: [UInt8], clustering: [UInt8]?, in partition: FeedEvent.Partition, id: UUID) {
-        let key: [UInt8] = partition.key
-        position.snapshot = .after(
-            ReadMark(token: Token(ofKey: key.span.bytes), key: key, clustering: clustering ?? []))
-        append(.snapshot(partition, clustering: clustering, row: row), id: id, index: 0, time: position.time)
+    /// Adds a row or tombstone of the table itself.
+    mutating func add(_ item: SnapshotPartition.Item, id: UUID) {
+        position.snapshot = .after(item.mark, item.stage)
+        append(item.content, id: id, index: 0, time: position.time)
     }
 
     private mutating func append(_ content: FeedEvent.Content, id: UUID, index: UInt32, time: Int64) {

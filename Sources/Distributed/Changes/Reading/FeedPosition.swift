@@ -13,7 +13,8 @@ package struct FeedPosition: Hashable, Sendable {
 
     package enum Snapshot: Hashable, Sendable {
         case from(Token)
-        case after(ReadMark)
+        /// The events of the mark's partition have been read up to this stage at its clustering key.
+        case after(ReadMark, SnapshotStage)
     }
 
     package let log: UUID
@@ -26,8 +27,12 @@ package struct FeedPosition: Hashable, Sendable {
     package internal(set) var datacenter: String?
     /// Set until the table's rows have been read.
     package internal(set) var snapshot: Snapshot?
+    /// Whether the rest of the snapshot includes tombstones.
+    package internal(set) var hasTombstones: Bool = false
 
     private static let version: UInt8 = 1
+    /// Earlier releases refuse this version, where they would otherwise go on without the tombstones.
+    private static let tombstoneVersion: UInt8 = 2
     private static let allTokens: ClosedRange<Token> = Token.minimum...Token.maximum
 
     /// The first time of which changes may be unread.
@@ -44,7 +49,7 @@ package struct FeedPosition: Hashable, Sendable {
 
     package var bytes: [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 96)
-        writer.write(FeedPosition.version)
+        writer.write(hasTombstones ? FeedPosition.tombstoneVersion : FeedPosition.version)
         writer.writeIdentifier(log)
         writer.write(time)
         writer.write(history.truncation)
@@ -62,8 +67,8 @@ package struct FeedPosition: Hashable, Sendable {
         case .from(let token):
             writer.write(UInt8(1))
             writer.write(token.value)
-        case .after(let mark):
-            writer.write(UInt8(2))
+        case .after(let mark, let stage):
+            writer.write(stage.rawValue)
             mark.write(to: &writer)
         }
         let checksum: UInt32 = FeedPosition.checksum(writer.span)
@@ -77,9 +82,12 @@ package struct FeedPosition: Hashable, Sendable {
 extension FeedPosition {
     package init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
-        guard try reader.readUInt8() == FeedPosition.version else {
+        let version: UInt8 = try reader.readUInt8()
+        let hasTombstones: Bool = version == FeedPosition.tombstoneVersion
+        guard hasTombstones || version == FeedPosition.version else {
             throw .invalid(offset: 0, what: "an unknown version")
         }
+        self.hasTombstones = hasTombstones
         (log, time) = (try reader.readIdentifier(), try reader.readTime())
         history = ChangeRecord.History(truncation: try reader.readTime(), eventCount: try reader.readUInt32())
         event = try reader.readFlag() ? Event(id: try reader.readIdentifier(), index: try reader.readUInt32()) : nil
@@ -89,7 +97,11 @@ extension FeedPosition {
         switch try reader.readUInt8() {
         case 0: snapshot = nil
         case 1: snapshot = .from(Token(try reader.readInt64()))
-        default: snapshot = .after(try ReadMark(from: &reader))
+        case let tag:
+            guard let stage = SnapshotStage(rawValue: tag) else {
+                throw .invalid(offset: reader.offset, what: "an unknown stage of a snapshot")
+            }
+            snapshot = .after(try ReadMark(from: &reader), stage)
         }
         let expected: UInt32 = FeedPosition.checksum(bytes.span.bytes.extracting(0..<reader.offset))
         guard try reader.readUInt32() == expected, reader.isAtEnd else {

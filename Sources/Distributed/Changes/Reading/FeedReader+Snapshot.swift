@@ -11,10 +11,10 @@ extension FeedReader {
     func readSnapshot(into empty: FeedPage) async throws -> FeedPage {
         var page: FeedPage = empty
         let position: FeedPosition = page.position
-        var (first, mark): (Token, ReadMark?) = (position.tokens.lowerBound, nil)
+        var (first, resumed): (Token, FeedPosition.Snapshot?) = (position.tokens.lowerBound, nil)
         switch position.snapshot {
         case .from(let token): first = max(first, token)
-        case .after(let last) where last.token >= first: (first, mark) = (last.token, last)
+        case .after(let last, _) where last.token >= first: (first, resumed) = (last.token, position.snapshot)
         default: break
         }
         let closing: FeedQuorum.Outcome = try await quorum.read(
@@ -22,28 +22,32 @@ extension FeedReader {
         try await reachSchema(closing.schemaEpoch)
         let last: Token = position.tokens.upperBound
         for part in first <= last ? try quorum.parts(of: first...last) : [] {
-            if mark == nil { page.position.snapshot = .from(part.tokens.lowerBound) }
+            if resumed == nil { page.position.snapshot = .from(part.tokens.lowerBound) }
             if !page.events.isEmpty { return page }
             let rows: MergedPage
-            do { rows = try await read(part, after: mark, from: closing.nodes) } catch is PlacementMoved { return page }
-            guard try await add(rows, after: mark.take(), to: &page) else { return page }
+            do { rows = try await read(part, after: resumed, from: closing.nodes) } catch is PlacementMoved {
+                return page
+            }
+            guard try await add(rows, after: resumed.take(), to: &page) else { return page }
             if let covered = rows.covered {
-                page.position.snapshot = .after(covered)
+                page.position.snapshot = .after(covered, .row)
                 return page
             }
         }
-        page.position.snapshot = nil
+        (page.position.snapshot, page.position.hasTombstones) = (nil, false)
         return page
     }
 
-    private func read(_ part: FeedQuorum.Part, after mark: ReadMark?, from nodes: Set<NodeID>) async throws
+    private func read(_ part: FeedQuorum.Part, after resumed: FeedPosition.Snapshot?, from nodes: Set<NodeID>)
+        async throws
         -> MergedPage
     {
-        let whole: ReadCommand = ReadCommand(
+        var command: ReadCommand = ReadCommand(
             partitions: .range(start: .before(part.tokens.lowerBound), end: .after(part.tokens.upperBound)))
+        if case .after(let mark, let stage) = resumed { command = command.after(mark, repeatingRow: stage != .row) }
         let seconds: Int64 = time.wallSeconds
         let wanted: PageRequest = PageRequest(
-            table: base.id, command: mark.map(whole.after) ?? whole, nowSeconds: seconds,
+            table: base.id, command: command, nowSeconds: seconds,
             graceStart: seconds - Int64(base.options.gcGraceSeconds), rowLimit: request.limit)
         let policy: ReadPolicy = ReadPolicy(
             speculation: SpeculativeRetry(base.options.speculativeRetry), repairs: false)
@@ -54,27 +58,29 @@ extension FeedReader {
     }
 
     /// Returns false if the page is full first.
-    private func add(_ rows: MergedPage, after mark: ReadMark?, to page: inout FeedPage) async throws -> Bool {
+    private func add(_ rows: MergedPage, after resumed: FeedPosition.Snapshot?, to page: inout FeedPage) async throws
+        -> Bool
+    {
         let cursor: ReadCursor = rows.cursor(isReversed: false)
         let entropy: any Entropy = quorum.node.parts.host.entropy
-        var partition: FeedEvent.Partition = FeedEvent.Partition(key: [])
+        var (partition, items): (SnapshotPartition?, [SnapshotPartition.Item]) = (nil, [])
         while true {
-            let (row, clustering): ([UInt8], [UInt8]?)
-            switch try cursor.step() {
-            case .end: return true
-            case .blocked:
-                try await cursor.load()
-                continue
+            let step: ReadCursor.Step = try cursor.step()
+            switch step {
+            case .blocked: try await cursor.load()
+            case .row: try partition?.addRow([UInt8](cursor.row), at: [UInt8](cursor.clustering), to: &items)
+            case .end: partition?.finish(at: rows.covered, to: &items)
             case .partition:
-                partition = FeedEvent.Partition(key: [UInt8](cursor.key))
-                if cursor.staticRow.isEmpty || partition.key == mark?.key { continue }
-                (row, clustering) = ([UInt8](cursor.staticRow), nil)
-            case .row: (row, clustering) = ([UInt8](cursor.row), [UInt8](cursor.clustering))
+                partition?.finish(at: rows.covered, to: &items)
+                partition = SnapshotPartition(cursor, after: resumed, to: &items)
             }
-            if page.isFull { return false }
-            // A repeated read may find a newer version of the row, which must not look like a duplicate.
-            let id: UUID = UUID(high: entropy.next(), low: entropy.next())
-            page.addSnapshot(of: row, clustering: clustering, in: partition, id: id)
+            for item in items where item.stage == .row || page.position.hasTombstones {
+                if page.isFull { return false }
+                // A repeated read may find a newer version of the row, which must not look like a duplicate.
+                page.add(item, id: UUID(high: entropy.next(), low: entropy.next()))
+            }
+            items.removeAll(keepingCapacity: true)
+            if step == .end { return true }
         }
     }
 }

@@ -8,7 +8,8 @@ import Storage
 /// What one page of a feed is asked for with.
 package struct FeedRequest: Sendable {
     package enum Start: Sendable {
-        case oldest, now, snapshot
+        case oldest, now
+        case snapshot(hasTombstones: Bool)
         case time(Int64)
         case after(FeedPosition)
     }
@@ -228,7 +229,9 @@ package struct FeedReader {
             guard TokenRanges([position.tokens]).contains(tokens) else { throw FeedFailure.widerRange }
             position.tokens = tokens
         }
-        if case .snapshot = request.start { position.snapshot = .from(position.tokens.lowerBound) }
+        if case .snapshot(let hasTombstones) = request.start {
+            (position.snapshot, position.hasTombstones) = (.from(position.tokens.lowerBound), hasTombstones)
+        }
         let datacenter: String? = try quorum.soleDatacenter(of: position.tokens)
         if let bound = position.datacenter, bound != datacenter, try !quorum.isAll(in: bound, position.tokens) {
             throw FeedFailure.otherDatacenter(bound)

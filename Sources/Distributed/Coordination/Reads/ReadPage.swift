@@ -224,7 +224,10 @@ extension ReadMark {
 
 extension ReadCommand {
     /// What is left of a read that has come to `mark`.
-    package func after(_ mark: ReadMark) -> ReadCommand {
+    package func after(_ mark: ReadMark) -> ReadCommand { after(mark, repeatingRow: false) }
+
+    /// - Parameter repeatingRow: whether the mark's own row is read again.
+    package func after(_ mark: ReadMark, repeatingRow: Bool) -> ReadCommand {
         var rest: ReadCommand = self
         guard let clustering = mark.clustering else {
             if case .one = partitions {
@@ -238,8 +241,8 @@ extension ReadCommand {
         }
         let left =
             isReversed
-            ? ClusteringSlice(start: [], end: clustering)
-            : ClusteringSlice(start: clustering + [0], end: ClusteringBound.afterEverything)
+            ? ClusteringSlice(start: [], end: repeatingRow ? clustering + [0] : clustering)
+            : ClusteringSlice(start: repeatingRow ? clustering : clustering + [0], end: ClusteringBound.afterEverything)
         let present: [ClusteringSlice] = mark.key.withUnsafeBytes { self.slices(of: mark.token, $0) }
         let slices: [ClusteringSlice] = ClusteringSlice.intersection(present, left)
         if case .one = partitions {

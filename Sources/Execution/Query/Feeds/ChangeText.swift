@@ -16,11 +16,13 @@ struct ChangeText {
 
     private let values: ChangeValues
 
+    private static let snapshotFlag: (String, String) = ("snapshot", "true")
+
     init(_ values: ChangeValues) {
         self.values = values
     }
 
-    /// Returns false, and writes nothing, for a row of a snapshot that is not live, or one that its own batch deletes.
+    /// Returns false, and writes nothing, for a row of a snapshot that has nothing to show, or one that its own batch deletes.
     func write(_ event: FeedEvent, _ columns: [ChangeColumn], to output: inout ByteWriter) throws -> Bool {
         guard let fields = try fields(of: event, columns) else { return false }
         let id: [UInt8] = event.id.bytes
@@ -84,22 +86,23 @@ struct ChangeText {
             if columns.contains(.data) { fields.data = try values.object(changed.replacedColumns, in: decoded) }
             return try addingImages(to: fields, partition, clustering, at: event.time)
         case .rowDeletion(let partition, let clustering, let deletion):
-            let fields: Fields = try self.deletion("delete", partition, clustering, deletion)
+            let fields: Fields = try self.deletion("delete", partition, clustering, deletion, in: event)
             return try addingImages(to: fields, partition, clustering, at: event.time)
         case .rangeDeletion(let partition, let range):
             let bounds: [(String, String)] = [
                 ("start", try values.bound(range.start, isStart: true)),
                 ("end", try values.bound(range.end, isStart: false)),
             ]
-            return try deletion("range_delete", partition, nil, range.deletion, bounds)
+            return try deletion("range_delete", partition, nil, range.deletion, in: event, bounds)
         case .partitionDeletion(let partition, let deletion):
             guard values.table.clustering.allSatisfy(values.isHidden) else {
-                return try self.deletion("partition_delete", partition, nil, deletion)
+                return try self.deletion("partition_delete", partition, nil, deletion, in: event)
             }
             // The partition is one row, which a compact table stores in static columns.
-            let fields: Fields = try self.deletion("delete", partition, nil, deletion)
+            let fields: Fields = try self.deletion("delete", partition, nil, deletion, in: event)
             return try addingImages(to: fields, partition, values.table.clustering.isEmpty ? [] : nil, at: event.time)
-        case .snapshot(let partition, let clustering, let row): return try snapshot(row, partition, clustering, columns)
+        case .snapshot(let partition, let clustering, let row):
+            return try snapshot(row, partition, clustering, columns, hasTombstones: event.position.hasTombstones)
         case .truncation: return Fields(operation: "truncate")
         case .schema(let statement):
             return Fields(
@@ -108,38 +111,47 @@ struct ChangeText {
     }
 
     private func snapshot(
-        _ row: [UInt8], _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ columns: [ChangeColumn]
+        _ row: [UInt8], _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ columns: [ChangeColumn],
+        hasTombstones: Bool
     )
         throws -> Fields?
     {
         let now: Int64 = values.bindings.nowSeconds
-        let changed: ChangedRow = try ChangedRow(row, isStatic: clustering == nil, liveAt: now, values)
+        let changed: ChangedRow = try ChangedRow(
+            row, isStatic: clustering == nil, liveAt: now, keepsDead: hasTombstones, values)
         if changed.isEmpty { return nil }
         let decoded: CurrentPosition = try values.decoded(row, key: partition.key, clustering: clustering, now: now)
-        var fields: Fields = try cells("snapshot", changed, decoded, columns)
+        var fields: Fields =
+            changed.isLive
+            ? try cells("snapshot", changed, decoded, columns)
+            : try cells("update", changed, decoded, columns, leading: [ChangeText.snapshotFlag])
         if columns.contains(.data) { fields.data = try values.object(valueColumns(clustering), in: decoded) }
         return fields
     }
 
     /// The key and details of a written row.
-    private func cells(_ operation: String, _ changed: ChangedRow, _ row: CurrentPosition, _ columns: [ChangeColumn])
+    private func cells(
+        _ operation: String, _ changed: ChangedRow, _ row: CurrentPosition, _ columns: [ChangeColumn],
+        leading: [(String, String)] = []
+    )
         throws -> Fields
     {
         let written: String = try values.object(values.keyColumns(hasRow: row.hasRow), in: row)
         let hasScale: Bool = row.hasRow && values.table.keepsWrittenKeys
         let key: String = hasScale ? try values.key([UInt8](row.key), [UInt8](row.clustering)) : written
-        return Fields(
-            operation: operation, key: key,
-            details: columns.contains(.details) ? try changed.details(row, key: key == written ? nil : written) : nil)
+        guard columns.contains(.details) else { return Fields(operation: operation, key: key) }
+        let details: String = try changed.details(row, key: key == written ? nil : written, leading: leading)
+        return Fields(operation: operation, key: key, details: details)
     }
 
     private func deletion(
         _ operation: String, _ partition: FeedEvent.Partition, _ clustering: [UInt8]?, _ deletion: Deletion,
-        _ bounds: [(String, String)] = []
+        in event: FeedEvent, _ bounds: [(String, String)] = []
     ) throws -> Fields {
-        Fields(
+        let leading: [(String, String)] = event.isOfSnapshot ? [ChangeText.snapshotFlag] : []
+        return Fields(
             operation: operation, key: try values.key(partition.key, clustering),
-            details: ChangeValues.object([("timestamp", "\(deletion.timestamp)")] + bounds))
+            details: ChangeValues.object(leading + [("timestamp", "\(deletion.timestamp)")] + bounds))
     }
 
     private func addingImages(

@@ -7,14 +7,20 @@ struct ChangedRow {
 
     /// The timestamp and TTL of the row itself; empty unless it is inserted.
     private var marker: [Member] = []
+    /// In a snapshot, the timestamp of an insert that has expired.
+    private var expiredInsert: Int64?
     private let bytes: [UInt8]
     private let values: ChangeValues
     private var cells: [(cell: Cell, column: CompiledColumn)] = []
     /// Map keys with decimals as they were written, by the path of their hidden cell.
     private var writtenKeys: [[UInt8]: [UInt8]] = [:]
 
-    /// - Parameter liveAt: for a snapshot, the second at which cells must be live.
-    init(_ bytes: [UInt8], isStatic: Bool, liveAt: Int64?, _ values: ChangeValues) throws(DecodingError) {
+    /// - Parameters:
+    ///   - liveAt: for a snapshot, the second at which cells must be live.
+    ///   - keepsDead: whether the other cells are kept, as tombstones.
+    init(_ bytes: [UInt8], isStatic: Bool, liveAt: Int64?, keepsDead: Bool = false, _ values: ChangeValues)
+        throws(DecodingError)
+    {
         (self.bytes, self.values) = (bytes, values)
         let table: CompiledTable = values.table
         let (slots, columns): ([Int], [CompiledColumn]) =
@@ -22,13 +28,22 @@ struct ChangedRow {
         var reader: RowReader = try RowReader(bytes.span.bytes)
         if let own = reader.marker, own.expiresSeconds > liveAt ?? .min {
             marker = ChangedRow.times(own.timestamp, own.ttl, own.expiresSeconds)
+        } else if keepsDead {
+            expiredInsert = reader.marker?.timestamp
         }
-        while let cell = try reader.next() {
+        while var cell = try reader.next() {
             if cell.column == HiddenColumn.writtenValues, !cell.isTombstone { writtenKeys[path(cell)] = value(cell) }
-            if let liveAt, !cell.isLive(at: liveAt) { continue }
             guard Int(cell.column) < slots.count, case let slot = slots[Int(cell.column)], slot >= 0,
                 cell.timestamp > columns[slot].droppedAt
             else { continue }
+            if let liveAt, !cell.isLive(at: liveAt) {
+                guard keepsDead else { continue }
+                if values.isHidden(columns[slot]) { expiredInsert = cell.timestamp }
+                // The tombstone of a masked column would be shown as a value.
+                if values.isHidden(columns[slot]) || values.isMasked(columns[slot]) { continue }
+                cell.flags.insert(.tombstone)
+                cell.ttl = 0
+            }
             if values.isHidden(columns[slot]), !cell.isTombstone {
                 // A compact table that has only key columns marks its rows with an empty cell.
                 marker = ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds)
@@ -49,7 +64,8 @@ struct ChangedRow {
         }
     }
 
-    var isEmpty: Bool { marker.isEmpty && cells.isEmpty }
+    var isEmpty: Bool { marker.isEmpty && expiredInsert == nil && cells.isEmpty }
+    var isLive: Bool { isInsert || cells.contains { !$0.cell.isTombstone } }
     var isInsert: Bool { !marker.isEmpty }
 
     /// The columns that get a whole new value.
@@ -60,9 +76,12 @@ struct ChangedRow {
     /// - Parameters:
     ///   - row: supplies the values of single-cell columns, which for counters are totals.
     ///   - key: the primary key as it was written, if that differs from the column `key`.
-    func details(_ row: CurrentPosition, key: String?) throws -> String {
+    ///   - leading: the first members.
+    func details(_ row: CurrentPosition, key: String?, leading: [(String, String)]) throws -> String {
         var text: JSONObjectWriter = JSONObjectWriter()
+        text.add(leading)
         text.add(marker)
+        if let expiredInsert { text.add("expired", "\(expiredInsert)") }
         if let key { text.add("key", key) }
         text.beginArray("cells")
         var lastMasked: CompiledColumn?

@@ -95,7 +95,8 @@ package final class ChangesPlan: Sendable {
         switch text {
         case "oldest": return .oldest
         case "now": return .now
-        case "snapshot": return .snapshot
+        case "snapshot": return .snapshot(hasTombstones: false)
+        case "snapshot_with_tombstones": return .snapshot(hasTombstones: true)
         default: break
         }
         if let bytes = Hexadecimal.bytes(of: text.utf8), let position = try? FeedPosition(bytes) {
@@ -109,7 +110,7 @@ package final class ChangesPlan: Sendable {
         }
         throw .invalid(
             message: "Invalid position. Use one that the feed has returned, 'oldest', 'now', 'snapshot', "
-                + "or a time such as '2026-01-31 12:00:00Z'")
+                + "'snapshot_with_tombstones', or a time such as '2026-01-31 12:00:00Z'")
     }
 
     private static func selected(_ selection: Selection) throws(CQLError) -> [(column: ChangeColumn, name: String)] {

@@ -13,4 +13,6 @@ public struct ChangePosition: RawRepresentable, Hashable, Codable, Sendable {
     public static let now: ChangePosition = ChangePosition(rawValue: "now")
     /// The table's rows, and then its changes without a gap.
     public static let snapshot: ChangePosition = ChangePosition(rawValue: "snapshot")
+    /// The same with the table's tombstones, for a consumer that compares timestamps.
+    public static let snapshotWithTombstones: ChangePosition = ChangePosition(rawValue: "snapshot_with_tombstones")
 }

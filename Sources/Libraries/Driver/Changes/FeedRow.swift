@@ -18,6 +18,8 @@ package struct FeedRow: Equatable, Sendable {
     package var after: String?
     package var timeMilliseconds: Int64?
     package var id: String?
+
+    package var isOfSnapshot: Bool { operation == .snapshot || details?.hasPrefix(#"{"snapshot": true"#) == true }
 }
 
 extension FeedRow {

@@ -92,7 +92,7 @@ package struct FeedSource: Sendable {
             text += " AND wait = \(Int(wait / .milliseconds(1)))ms"
         }
         // Until a position is stored, a restart takes a new snapshot, and misses deletions of the rows delivered so far.
-        let limit: Int32 = position == .snapshot ? 0 : options.pageSize
+        let limit: Int32 = position == .snapshot || position == .snapshotWithTombstones ? 0 : options.pageSize
         let result: QueryResult = try await send(text + " LIMIT ?", values + [limit], at: options.consistency)
         var rows: [FeedRow] = try result.rows.map { try FeedRow($0) }
         guard let progress = rows.popLast(), progress.operation == .progress,

@@ -166,7 +166,8 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
     /// Mostly the same reader; at times its two halves, or a new reader beside it or in its place.
     private func successors(of cursor: FeedCursor, _ generator: inout SeededGenerator) -> [FeedCursor] {
         guard generator.oneIn(12) else { return [cursor] }
-        let fresh: FeedCursor = FeedCursor(cursor.table, from: generator.pick([.now, .snapshot]))
+        let fresh: FeedCursor = FeedCursor(
+            cursor.table, from: generator.pick([.now, .now, .snapshot, .snapshotWithTombstones]))
         guard cursors.count < ChangeWorkload.cursorLimit else { return [cursor.start == .oldest ? cursor : fresh] }
         guard generator.oneIn(2) else { return [cursor, fresh] }
         let middle: Int64 = cursor.tokens.lowerBound / 2 + cursor.tokens.upperBound / 2

@@ -2,6 +2,7 @@
 package struct FeedCursor: Sendable {
     package enum Start: String, Sendable, CaseIterable {
         case oldest, now, snapshot
+        case snapshotWithTombstones = "snapshot_with_tombstones"
     }
 
     let table: FeedTable
@@ -31,7 +32,8 @@ package struct FeedCursor: Sendable {
         return switch start {
         case .oldest: table != .brief
         case .now: false
-        case .snapshot: write.operation != .delete && !snapshot.contains(write.number)
+        // Compaction may have purged a tombstone.
+        case .snapshot, .snapshotWithTombstones: write.operation != .delete && !snapshot.contains(write.number)
         }
     }
 }

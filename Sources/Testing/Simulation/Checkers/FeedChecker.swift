@@ -112,7 +112,7 @@ package struct FeedChecker: Sendable {
         if !cursor.tokens.contains(entry.write.token) {
             report(.feedResumes, cursor.name, "it is outside the token range", lines)
         }
-        if row.operation == "snapshot" {
+        if row.isOfSnapshot {
             if cursor.snapshot.insert(number).inserted { return }
             return report(.feedResumes, cursor.name, "the snapshot repeats a row", lines)
         }
