@@ -18,15 +18,9 @@ struct RingActions {
 
     /// Changes one replication factor, sometimes twice in a row, and sometimes repairs without waiting for the change.
     func changeReplication() async throws {
-        let candidates: [String] = site.datacenters.filter { site.nodes(in: $0).count > 1 }
-        guard !candidates.isEmpty else { return site.skip("no datacenter has two nodes") }
+        guard !resizableDatacenters.isEmpty else { return site.skip("no datacenter has two nodes") }
         try await console.underFaults {
-            for _ in 0..<(site.generator.oneIn(3) ? 2 : 1) {
-                let datacenter: String = site.generator.pick(candidates)
-                let largest: Int = min(RingActions.largestFactor, site.nodes(in: datacenter).count)
-                let factor: Int = site.generator.pick((1...largest).filter { $0 != site.factors[datacenter] })
-                try await setFactor(factor, in: datacenter)
-            }
+            for _ in 0..<(site.generator.oneIn(3) ? 2 : 1) { try await changeOneFactor() }
             if site.generator.oneIn(3) {
                 // A repair that overlaps the change need not cover its result.
                 let wasNeeded: Bool = site.needsRepairBeforeLoss
@@ -34,6 +28,15 @@ struct RingActions {
                 site.needsRepairBeforeLoss = wasNeeded
             }
         }
+    }
+
+    var resizableDatacenters: [String] { site.datacenters.filter { site.nodes(in: $0).count > 1 } }
+
+    func changeOneFactor() async throws {
+        let datacenter: String = site.generator.pick(resizableDatacenters)
+        let largest: Int = min(RingActions.largestFactor, site.nodes(in: datacenter).count)
+        let factor: Int = site.generator.pick((1...largest).filter { $0 != site.factors[datacenter] })
+        try await setFactor(factor, in: datacenter)
     }
 
     func addDatacenter() async throws {

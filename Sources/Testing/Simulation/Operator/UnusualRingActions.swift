@@ -21,7 +21,8 @@ struct UnusualRingActions {
         case 0:
             let tokens: [(String, String)] = (0..<4).map { _ in ("token", "\(Int64(bitPattern: site.generator.next()))")
             }
-            try await abort("/ring/move", tokens, at: node, of: (node, id))
+            let isQueued: Bool = !ring.resizableDatacenters.isEmpty && site.generator.oneIn(2)
+            try await abort("/ring/move", tokens, at: node, of: (node, id), behindReplication: isQueued)
         case 1: try await abort("/ring/decommission", [], at: node, of: (node, id))
         default:
             try await site.prepareForLoss()
@@ -36,9 +37,11 @@ struct UnusualRingActions {
     }
 
     private func abort(
-        _ path: String, _ parameters: [(String, String)], at driver: Int, of subject: (node: Int, id: UUID)
+        _ path: String, _ parameters: [(String, String)], at driver: Int, of subject: (node: Int, id: UUID),
+        behindReplication: Bool = false
     ) async throws {
         try await console.underFaults {
+            if behindReplication { try await ring.changeOneFactor() }
             console.note("\(path) for node\(subject.node + 1): \(await ring.begin(path, parameters, at: driver))")
             await console.rest(milliseconds: site.generator.below(8 << site.generator.below(8)))
             console.note("abort: \(await ring.begin("/ring/abort", [("node", "\(subject.id)")], at: driver))")
