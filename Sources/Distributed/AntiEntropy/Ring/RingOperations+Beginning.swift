@@ -33,9 +33,9 @@ extension RingOperations {
                 (try? make(before))?.change.dead
             }
         } catch RingFailure.withdrawn {
+            aborted.insert(request.id)
             // A request that still waits on another node gives it up again.
             if let node = request.dead { try await revokeLoss(of: node) }
-            aborted.insert(request.id)
             throw RingFailure.withdrawn
         }
     }

@@ -60,7 +60,7 @@ struct MembershipRoutes: Sendable {
     private var changeRoutes: [AdminRoute] {
         [
             .get("/ring/changes") { (_) throws(AdminFailure) in
-                .record(["changes": .array(try await self.ringChanges())])
+                .record(["changes": .array(try await self.ringChanges()), "given_up": .array(try self.givenUpNodes())])
             },
             .work("/ring/resume") { (request) throws(AdminFailure) in
                 let change: RingChange = try self.chosenChange(request)
@@ -84,7 +84,9 @@ struct MembershipRoutes: Sendable {
                     guard try await ring.end(of: change.id) == .aborted else {
                         throw AdminFailure.unavailable("The change ended before it could be aborted.")
                     }
-                    return .record(["change": .string(change.id.description)])
+                    return .record([
+                        "change": .string(change.id.description), "warning": try self.warning(afterAborting: change),
+                    ])
                 }
             },
             .work("/ring/force") { (request) throws(AdminFailure) in
@@ -245,6 +247,22 @@ struct MembershipRoutes: Sendable {
             }
             return .object([])
         }
+    }
+
+    /// The nodes that are given up although no change removes or replaces them.
+    private func givenUpNodes() throws(AdminFailure) -> [JSONValue] {
+        let metadata: ClusterMetadata = try source.current().metadata
+        let nodes: Set<NodeID> = metadata.lostNodes.subtracting(metadata.changes.compactMap(\.dead))
+        return metadata.members.filter { nodes.contains($0.id) }.map {
+            .record(["node": .string($0.id.description), "address": .string($0.internode.hostText)])
+        }
+    }
+
+    private func warning(afterAborting change: RingChange) throws(AdminFailure) -> JSONValue {
+        guard let node = change.dead, try source.current().metadata.lostNodes.contains(node) else { return .null }
+        return .string(
+            "The change was aborted, but node \(node) is still given up, so self-healing and ring changes do not wait for it. "
+                + "Start it, or run 'nodetool abortremovenode \(node)' once no ring change is in progress.")
     }
 
     private static func abort(_ id: UUID, _ ring: RingOperations) async throws {

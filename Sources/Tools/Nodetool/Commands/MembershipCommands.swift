@@ -39,7 +39,7 @@ enum MembershipCommands {
                 let json: JSONValue = try await call.get("/ring/changes")
                 return NodetoolOutput(json, MembershipText.removals(json))
             case "force": return NodetoolOutput(try await call.operate("/ring/force", .given(["kind": "remove"])), "")
-            case "abort": return NodetoolOutput(try await call.operate("/ring/abort", .given(["kind": "remove"])), "")
+            case "abort": return try await operate("/ring/abort", .given(["kind": "remove"]), call)
             default:
                 let force: String? = call.has("-f") ? "true" : nil
                 return NodetoolOutput(
@@ -56,6 +56,15 @@ enum MembershipCommands {
         },
     ]
 
+    /// Runs an operation and prints its warning, if it has one.
+    private static func operate(_ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall)
+        async throws(AdminClientError) -> NodetoolOutput
+    {
+        let operation: JSONValue = try await call.operate(path, query)
+        if case .string(let warning) = operation["result"]["warning"] { call.tell(warning + "\n") }
+        return NodetoolOutput(operation, "")
+    }
+
     /// Taking back what is in progress, by the names that Cassandra has for it.
     private static let aborts: [NodetoolCommand] = [
         ("abortdecommission", "leave", "Abort the decommission of a node"),
@@ -65,7 +74,7 @@ enum MembershipCommands {
         NodetoolCommand(name, summary, operands: "[NODE]", 0...1, options: NodetoolCall.workOptions) {
             (call) throws(AdminClientError) in
             let query: [HTTPRequest.Parameter] = node(call.operands.first) + .given(["kind": kind])
-            return NodetoolOutput(try await call.operate("/ring/abort", query), "")
+            return try await operate("/ring/abort", query, call)
         }
     }
 
@@ -95,12 +104,12 @@ enum MembershipCommands {
             guard let named = call.value("--node") ?? call.value("--ip") else {
                 throw .invalid("Either --node or --ip is required.")
             }
-            return NodetoolOutput(try await call.operate("/ring/abort", node(named)), "")
+            return try await operate("/ring/abort", node(named), call)
         },
         NodetoolCommand("ringchanges", "List the ring changes in progress") {
             (call) throws(AdminClientError) in
             let json: JSONValue = try await call.get("/ring/changes")
-            return NodetoolOutput(json, MembershipText.changes(json))
+            return NodetoolOutput(json, MembershipText.changes(json) + MembershipText.givenUpNodes(json))
         },
     ]
 
@@ -132,10 +141,7 @@ enum MembershipCommands {
                 + NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
             let query: [HTTPRequest.Parameter] = .given(["datacenter": call.operands.first])
-            let operation: JSONValue = try await call.operate(
-                "/ring/rebuild", query + .many("keyspace", call.values("-ks")))
-            if case .string(let warning) = operation["result"]["warning"] { call.tell(warning + "\n") }
-            return NodetoolOutput(operation, "")
+            return try await operate("/ring/rebuild", query + .many("keyspace", call.values("-ks")), call)
         },
         NodetoolCommand(
             "cleanup", "Remove data that this node no longer owns, without waiting for automatic cleanup",
@@ -167,6 +173,13 @@ enum MembershipText {
             let fetching: String = change["fetching"].elements.map(\.plainText).joined(separator: ", ")
             return "RemovalStatus: Removing node (\(change["address"].plainText)). "
                 + "Waiting for replication confirmation from [\(fetching)].\n"
+        }.joined()
+    }
+
+    static func givenUpNodes(_ json: JSONValue) -> String {
+        json["given_up"].elements.map { node in
+            "\(node["address"].plainText) (\(node["node"].plainText)) is given up: self-healing and ring changes do not "
+                + "wait for it. Start, replace or remove it.\n"
         }.joined()
     }
 
