@@ -2,8 +2,11 @@
 
 import os
 import re
+import shutil
+import signal
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -194,3 +197,48 @@ def test_a_range_stays_unstreamed_if_a_down_node_regains_and_loses_it(
     until(lambda: "DN " not in nodetool(cluster, "status"))
     nodetool(cluster, "rebuild", "-ks", "k")
     assert keys(cluster) == ["survivor"]
+
+
+def test_a_forced_removal_streams_from_live_replicas_after_its_coordinator_restarts(cluster: MartletCluster) -> None:
+    start(cluster, 3, 2, "stream_throughput_outbound=1KiB/s")
+    written = sorted(os.urandom(10_000).hex() for _ in range(200))
+    with cluster.session(1, consistency_level=ConsistencyLevel.ALL) as session:
+        for key in written:
+            session.execute("INSERT INTO k.t (id) VALUES (%s)", (key,))
+    cluster.run("stop", 3)
+    until(lambda: "DN " in nodetool(cluster, "status"))
+    nodetool(cluster, "removenode", "--force", "--background", "127.0.0.3")
+    until(lambda: "Receiving" in nodetool(cluster, "netstats"))
+    cluster.run("stop", 1)
+    nodetool(cluster, "setstreamthroughput", 0, number=2)
+    log = cluster.folder / "node1" / "martlet.log"
+    waits = log.read_text().count("A topology change is waiting")
+    cluster.signal(2, signal.SIGSTOP)
+    with ThreadPoolExecutor(1) as pool:
+        starting = pool.submit(cluster.run, "start", 1)
+        try:
+            until(lambda: log.read_text().count("A topology change is waiting") > waits)
+        finally:
+            cluster.signal(2, signal.SIGCONT)
+        starting.result()
+    nodetool(cluster, "setstreamthroughput", 0)
+    until(lambda: "No ring changes" in nodetool(cluster, "ringchanges"))
+    for number, other in ((1, 2), (2, 1)):
+        cluster.run("stop", other)
+        with cluster.session(number) as session:
+            assert len(set(written) - {row.id for row in session.execute("SELECT id FROM k.t")}) == 0
+        cluster.run("start", other)
+
+
+def test_the_replacement_of_a_sole_replica_applies_no_truncated_paxos_decision(cluster: MartletCluster) -> None:
+    start(cluster, 1, 1)
+    cluster.cql(1, "ALTER TABLE k.t WITH gc_grace_seconds = 864000")
+    cluster.cql(1, "".join(f"INSERT INTO k.t (id) VALUES ('{key}') IF NOT EXISTS;" for key in range(40)))
+    cluster.run("add")
+    cluster.run("add")
+    cluster.cql(1, "TRUNCATE k.t")
+    cluster.run("stop", 3)
+    shutil.rmtree(cluster.folder / "node3" / "data")
+    cluster.run("start", 3, "--replace")
+    with cluster.session(3, consistency_level=ConsistencyLevel.SERIAL) as session:
+        assert [key for key in range(40) if session.execute(f"SELECT id FROM k.t WHERE id = '{key}'").all()] == []

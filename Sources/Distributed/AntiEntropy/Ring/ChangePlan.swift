@@ -60,6 +60,8 @@ package struct ChangePlan: Sendable {
         return staying.count(where: isAlive) * 2 <= staying.count
     }
 
+    private func isForced(past node: NodeID) -> Bool { change.isForced && change.maySkip(node) }
+
     /// The nodes that still have to fetch something, ascending, and what. Nodes that are down and are not waited for are
     /// left out.
     package var gains: [(node: NodeID, ranges: RangeSet)] {
@@ -67,7 +69,7 @@ package struct ChangePlan: Sendable {
         for group in groups {
             for move in group.moves {
                 for node in receivers(of: move) where isAwaited(node, in: move) {
-                    guard isAlive(node) || !(group.isExpendable || change.isForced) else { continue }
+                    guard isAlive(node) || !(group.isExpendable || isForced(past: node)) else { continue }
                     gains[node, default: []].append(move.range)
                 }
             }
@@ -170,7 +172,7 @@ package struct ChangePlan: Sendable {
             guard let datacenter = topology.member(node)?.datacenter, target.factor(in: datacenter) == 0 else {
                 return false
             }
-            return !topology.members(in: datacenter).contains { isAlive($0.id) }
+            return !topology.members(in: datacenter).contains { isAlive($0.id) || !change.maySkip($0.id) }
         }
         let all: Set<NodeID> = lost.union(removed)
         return move.before.allSatisfy(all.contains) ? lost : all
@@ -190,7 +192,17 @@ package struct ChangePlan: Sendable {
         if change.kind == .replication {
             // Each replica that goes is read by one that stays, for the writes that only it has.
             assigned = move.losers.indices.filter { move.after[$0 % move.after.count] == receiver }
-                .map { move.losers[$0] }.filter(isAlive)
+                .map { move.losers[$0] }
+            // Its datacenter's other replicas stand in for one that is down, for writes at LOCAL_QUORUM.
+            for node in assigned where !isAlive(node) && !group.isExpendable {
+                guard let datacenter = topology.member(node)?.datacenter, !lost.contains(node),
+                    topology.targetStrategy(of: change)?.factor(in: datacenter) == 0
+                else { continue }
+                let peers: [NodeID] = move.before.filter { topology.member($0)?.datacenter == datacenter }
+                if areMostDown(peers), !change.maySkip(node) { return ([], [node]) }
+                assigned += peers
+            }
+            assigned = assigned.filter(isAlive)
         } else if change.kind == .leave, !move.gainers.contains(receiver) {
             return isAlive(change.node) ? ([change.node], []) : ([], [change.node])
         } else if let predecessor = predecessor(of: receiver, in: move, group.strategy) {
@@ -199,10 +211,11 @@ package struct ChangePlan: Sendable {
         let cover = QuorumCover(
             replicas: move.before, for: receiver, lost: excused(of: move), preferred: assigned,
             strategy: group.strategy, in: topology, isAlive: isAlive)
+        let missing: [NodeID] = cover.missing.filter { !isForced(past: $0) }
         let isEnough: Bool =
-            cover.missing.isEmpty || change.isForced || group.isExpendable
+            missing.isEmpty || group.isExpendable
             || isImpatient && change.dead != nil && cover.coversGlobalQuorums
-        return isEnough ? (Set(cover.sources + assigned).sorted(), []) : ([], cover.missing)
+        return isEnough ? (Set(cover.sources + assigned).sorted(), []) : ([], missing)
     }
 
     /// The replica that gives a range up to a node, if it is up.
@@ -220,12 +233,13 @@ package struct ChangePlan: Sendable {
 
     /// The nodes that are down and without which the change cannot end, ascending.
     package var obstacles: [NodeID] {
-        if change.isForced || change.isWithoutData { return [] }
+        if change.isWithoutData { return [] }
         let alive: Set<NodeID> = Set(topology.members.map(\.id).filter(isAlive))
-        var obstacles: Set<NodeID> = Set(unfenced(despite: alive))
+        var obstacles: Set<NodeID> = change.isForced ? [] : Set(unfenced(despite: alive))
         for group in groups where !group.isExpendable && !change.isAborting {
             for move in group.moves where !change.handedOver.contains(RangeSet([move.range])) {
-                for node in receivers(of: move) where isAwaited(node, in: move) {
+                for node in receivers(of: move)
+                where isAwaited(node, in: move) && (isAlive(node) || !isForced(past: node)) {
                     obstacles.formUnion(isAlive(node) ? sources(of: move, in: group, for: node).missing : [node])
                 }
             }

@@ -10,6 +10,9 @@ extension RingOperations {
     typealias Proposal = @Sendable (ClusterMetadata) throws -> (change: RingChange, begun: ClusterMetadata)
 
     private static let clearTimeout: Duration = .seconds(5)
+    /// How long a queued change of replication keeps its turn without beginning. Its steward may wait for a source that
+    /// this node takes for dead.
+    private static let yieldNanoseconds: UInt64 = 120_000_000_000
 
     /// Begins the change of a node.
     ///
@@ -55,13 +58,17 @@ extension RingOperations {
         var deadline: UInt64 = time.monotonicNanoseconds &+ limit
         var pauseCount = 0
         var hasAsked = false
+        var idleSince: UInt64 = time.monotonicNanoseconds
         await parts.log.refresh()
         while true {
             guard let present = parts.log.current, !isStopped else { throw MetadataFailure.notStarted }
             if let request { try checkStillWanted(request) }
             if present.member(local) == nil { await findReachable(present.members) }
+            if !present.changes.isEmpty { idleSince = time.monotonicNanoseconds }
+            let yields: Bool =
+                yieldsToReplication && time.monotonicNanoseconds - idleSince < RingOperations.yieldNanoseconds
             do {
-                if yieldsToReplication, !replicationsInProgress(in: present).isEmpty {
+                if yields, !replicationsInProgress(in: present).isEmpty {
                     // One of their sources may be incomplete, and be waiting for this node to heal it.
                     if let node = dead(present) { try await declareLost(node) }
                     deadline = time.monotonicNanoseconds &+ limit
@@ -137,8 +144,13 @@ extension RingOperations {
             try await self.lookAround(for: change, since: present)
         }
         if let replaced = change.replaced { try await waitUntilUnheard(replaced) }
+        if change.kind == .remove, await isHeard(change.node) { try await waitUntilUnheard(change.node) }
+        if change.kind == .replication, !change.isForced {
+            try await confirmDeadDatacenters(of: plan(change, in: begun))
+        }
         let uncleared: [NodeID] = try await clearGainers(of: change, in: begun, since: present)
         try checkStillWanted(change.id)
+        let live: Set<NodeID> = change.isForced ? [] : change.target.flatMap { liveSources[$0.keyspace] } ?? []
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == present.placementEpoch, before.formats == present.formats else {
                 throw RingChangeRefused.superseded
@@ -149,6 +161,7 @@ extension RingOperations {
                 !before.retained[key.keyspace, key.node].unstreamed.contains(entry.unstreamed)
             }.map(\.key.node)
             change.uncleared = Set(uncleared + released).sorted()
+            change.absent = before.absentNodes { self.isAlive($0) || live.contains($0) }
             begun.set(change)
             begun.keepLiveVoters(of: before, isAlive: self.isAlive)
             if change.kind == .leave || change.kind == .move || change.kind == .remove && !change.isForced {

@@ -30,6 +30,7 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// The ring changed during a cleanup.
     case interrupted
     case cannotForceDecommission
+    case noNodes
     /// The change was aborted while it waited for its turn.
     case withdrawn
     /// The node died during its decommission.
@@ -59,6 +60,7 @@ package enum RingFailure: Error, Equatable, Sendable, CustomStringConvertible {
         case .isAlive(let node):
             "Node \(node) is alive and owns this ID. Use decommission command to remove it from the ring"
         case .withdrawn: "The topology change was aborted before it began"
+        case .noNodes: "The datacenters of the new replication have no nodes. Add one, or alter the keyspace again"
         case .isSelf: "Cannot remove self"
         case .notMember: "This node is not a member of the ring"
         case .timedOut: "The topology change did not start in time, because others were in progress"
@@ -223,7 +225,8 @@ extension RingOperations {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard let change = before.change(id) else { throw RingChangeRefused.noSuchChange }
             return try before.driving(
-                id, by: isDriven ? change.driver : local, isForced: isForced, isWithoutData: isWithoutData)
+                id, by: isDriven ? change.driver : local, isForced: isForced, isWithoutData: isWithoutData,
+                absent: before.absentNodes(self.isAlive))
         }
     }
 
@@ -232,10 +235,12 @@ extension RingOperations {
         if try await withdraw(id) { return }
         let local: NodeID = self.local
         let isDriven: Bool = parts.log.current?.change(id).map { parts.liveness.isAlive($0.driver) } ?? false
-        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
+        _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive, confidence] before in
             if let change = before.change(id), !change.isAborting {
+                let isSure: Bool = confidence.update(before)
                 let held: [String] = before.keyspacesWithData(
-                    among: ChangePlan(of: change, in: before, isAlive: isAlive).keyspacesHeldBySuccessors)
+                    among: ChangePlan(of: change, in: before, isAlive: { !isSure || isAlive($0) })
+                        .keyspacesHeldBySuccessors)
                 guard held.isEmpty else { throw RingChangeRefused.successorsAreOnlyReplicas(keyspaces: held) }
             }
             return try before.aborting(id, by: isDriven ? nil : local)
@@ -245,6 +250,7 @@ extension RingOperations {
 
     /// Takes a node out at once, without its data.
     package func assassinate(_ node: NodeID) async throws {
+        if await isHeard(node) { try await waitUntilUnheard(node) }
         try await recoverVotersIfNeeded(without: node)
         try await clearWay(forLossOf: node)
         if let present = parts.log.current, let member = present.member(node), member.state == .normal {
@@ -262,9 +268,10 @@ extension RingOperations {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { [isAlive] before in
             var after: ClusterMetadata = try before.assassinating(node) { removal, removing, ranges, result in
                 ChangePlan(of: removal, in: removing, isAlive: isAlive)
-                    .noteFeedLosses(handingOver: ranges, at: now, in: &result)
+                    .noteFeedLosses(handingOver: ranges, streamed: [], at: now, in: &result)
             }
             after.retainRegained(since: before)
+            after.expireFeeds(recoveredSince: before)
             after.keepLiveVoters(of: before, isAlive: isAlive)
             return after
         }

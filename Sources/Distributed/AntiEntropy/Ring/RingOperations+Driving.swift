@@ -30,6 +30,10 @@ extension RingOperations {
     }
 
     private func step(_ change: RingChange, in metadata: ClusterMetadata) async throws {
+        if let words = confidence.wait(in: metadata) {
+            note(change, words)
+            return try await host.time.sleep(for: settings.interval)
+        }
         if change.isAborting { return try await stepBack(change, in: metadata) }
         let remaining: RangeSet = metadata.remaining(of: change)
         let passed: UInt64 = self.passed[change.id] ?? 0
@@ -99,6 +103,8 @@ extension RingOperations {
 
     private func reception(of id: UUID, at node: NodeID, in metadata: ClusterMetadata) async -> RangeReception? {
         if node == local {
+            // Asking the others may have taken long.
+            guard confidence.update(metadata) else { return nil }
             let reception: RangeReception? = await receptions.proceed(with: id, in: metadata)
             await receptions.reportBypassed(in: id) { await self.noteBypassed($0) }
             return reception
@@ -144,7 +150,7 @@ extension RingOperations {
                 after.noteUnstreamed(ranges, of: change, in: before)
             }
             ChangePlan(of: before.change(change.id) ?? change, in: before, isAlive: self.isAlive)
-                .noteFeedLosses(handingOver: ranges, at: now, in: &after)
+                .noteFeedLosses(handingOver: ranges, streamed: streamed ?? [], at: now, in: &after)
             return after
         }
     }
@@ -165,6 +171,7 @@ extension RingOperations {
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             var after: ClusterMetadata = try before.ending(change.id, after: change.stepEpoch, bypassed: bypassed)
             after.retainRegained(since: before, except: repaired)
+            after.expireFeeds(recoveredSince: before)
             after.keepLiveVoters(of: before, isAlive: self.isAlive)
             return after
         }

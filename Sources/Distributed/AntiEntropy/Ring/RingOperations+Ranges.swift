@@ -32,6 +32,7 @@ extension RingOperations {
                 let kept: RangeSet = after.retained[keyspace, node].unstreamed.intersection(ranges)
                 after.retainUnconfirmed(kept, of: keyspace, by: node)
             }
+            after.expireFeeds(recoveredSince: before)
             return after
         }
     }

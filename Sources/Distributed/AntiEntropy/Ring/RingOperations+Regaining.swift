@@ -149,6 +149,7 @@ extension RingOperations {
             else { return nil }
             var after: ClusterMetadata = before
             after.retained[recovery.keyspace, recovery.node].subtract(recovery.ranges)
+            after.expireFeeds(recoveredSince: before)
             return after.retained == before.retained ? nil : after
         }
     }

@@ -33,12 +33,19 @@ extension RingOperations {
     }
 
     private func runSteward() async {
+        // Beginning one change can take hours, and others are queued meanwhile.
+        let watch: any BackgroundWork = host.background.run("watch sources", on: host.loops[0]) { [self] in
+            await watchSources()
+        }
         defer {
+            watch.cancel()
             steward = nil
             stewardFailures = [:]
+            liveSources = [:]
         }
         while !isStopped, let metadata = parts.log.current, !metadata.formerReplications.isEmpty {
-            if stewardMember(in: metadata)?.id == local {
+            if stewardMember(in: metadata)?.id == local, confidence.update(metadata) {
+                await noteLiveSources(in: metadata)
                 for keyspace in metadata.formerReplications.keys.sorted() {
                     do {
                         try await steer(keyspace)
@@ -51,6 +58,42 @@ extension RingOperations {
             }
             do { try await host.time.sleep(for: settings.interval) } catch { return }
         }
+    }
+
+    private func watchSources() async {
+        while !Task.isCancelled, let metadata = parts.log.current {
+            await noteLiveSources(in: metadata)
+            do { try await host.time.sleep(for: settings.interval) } catch { return }
+        }
+    }
+
+    /// A datacenter that answers while its removal is queued is not dead, even if it is down when the change gets its turn.
+    private func noteLiveSources(in metadata: ClusterMetadata) async {
+        liveSources = liveSources.filter { metadata.formerReplications[$0.key] != nil }
+        // This includes a replication that waits for an earlier change of its keyspace.
+        for keyspace in metadata.formerReplications.keys.sorted().compactMap({ metadata.schema.keyspace($0) }) {
+            let target: KeyspaceReplication = KeyspaceReplication(
+                keyspace: keyspace.name, options: keyspace.replication)
+            let change: RingChange = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+            let strategy: ReplicationStrategy? = Topology(metadata, local: local).targetStrategy(of: change)
+            let known: Set<NodeID> = liveSources[target.keyspace] ?? []
+            let unknown: [NodeID] = metadata.members.filter { strategy?.factor(in: $0.datacenter) == 0 }.map(\.id)
+                .filter { $0 != local && isAlive($0) && !known.contains($0) }
+            // Gossip would also vouch for a node that has just died.
+            let found: [NodeID] = unknown.isEmpty ? [] : await answering(among: unknown)
+            if Task.isCancelled { return }
+            liveSources[target.keyspace, default: []].formUnion(found)
+        }
+    }
+
+    /// The change that would put a queued replication into effect.
+    private func change(_ id: UUID, to target: KeyspaceReplication, isForced: Bool = false) -> RingChange {
+        var change: RingChange = RingChange(id: id, to: target, driver: local)
+        change.isForced = isForced
+        if !isForced, let live = liveSources[target.keyspace] {
+            change.absent = parts.log.current?.absentNodes { live.contains($0) }
+        }
+        return change
     }
 
     private func stewardMember(in metadata: ClusterMetadata) -> Member? {
@@ -79,22 +122,29 @@ extension RingOperations {
 
     @discardableResult
     private func begin(_ target: KeyspaceReplication, isForced: Bool) async throws -> UUID {
-        var proposed = RingChange(
-            id: .version4(high: host.entropy.next(), low: host.entropy.next()), to: target, driver: local)
-        proposed.isForced = isForced
-        let change: RingChange = proposed
+        let id: UUID = .version4(high: host.entropy.next(), low: host.entropy.next())
+        let change: RingChange = self.change(id, to: target, isForced: isForced)
         try await begin(within: RingOperations.stewardTimeout, waitsForTurn: false, yieldsToReplication: false) {
             before in
+            if self.lacksNodes(change, in: before) { throw RingFailure.noNodes }
             let begun: ClusterMetadata = try before.beginning(replication: change)
             return (begun.change(change.id) ?? change, begun)
         }
         return change.id
     }
 
-    /// The nodes that are down and that a queued replication needs; nil while other changes have the turn.
+    /// The nodes that are down and that a queued replication needs; nil while other changes have the turn, or it has no nodes.
     private func obstacles(to target: KeyspaceReplication, in metadata: ClusterMetadata) -> [NodeID]? {
-        let change = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+        let change: RingChange = self.change(RingOperations.queuedID, to: target)
+        if lacksNodes(change, in: metadata) { return nil }
         return (try? metadata.beginning(replication: change)).map { plan(change, in: $0).obstacles }
+    }
+
+    /// Whether the last node has left the datacenters of a queued replication. It would hand all ranges to nobody.
+    private nonisolated func lacksNodes(_ change: RingChange, in metadata: ClusterMetadata) -> Bool {
+        guard let strategy = Topology(metadata, local: .none).targetStrategy(of: change), strategy.totalFactor ?? 0 > 0
+        else { return false }
+        return metadata.members.allSatisfy { $0.state == .left || strategy.factor(in: $0.datacenter) == 0 }
     }
 
     /// Stands for the id of a change that has not begun.
@@ -132,12 +182,21 @@ extension RingOperations {
         }
         for target in metadata.queuedReplications {
             let change = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+            let earlier: String? = waitingToBegin.values.compactMap(\.target?.keyspace).filter { $0 != target.keyspace }
+                .min()
+                .map { "Waiting for the change of replication of \($0) to begin" }
             let beginning: String? =
                 waitingToBegin.values.first { $0.target == target }.flatMap { progress[$0.id]?.words }
-                ?? stewardFailures[target.keyspace]
+                ?? stewardFailures[target.keyspace] ?? confidence.wait(in: metadata)
+            let otherWait: String =
+                lacksNodes(change, in: metadata)
+                ? RingFailure.noNodes.description
+                : "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
             let words: String =
-                obstacles(to: target, in: metadata).map { $0.isEmpty ? beginning ?? "" : change.advice(waitingFor: $0) }
-                ?? "Waiting for the end of " + metadata.changes.map(\.words).joined(separator: ", ")
+                obstacles(to: target, in: metadata).map {
+                    $0.isEmpty ? beginning ?? earlier ?? "" : change.advice(waitingFor: $0)
+                }
+                ?? otherWait
             let other: Member? = stewardMember(in: metadata).flatMap { $0.id == local ? nil : $0 }
             reports.append(Report(change: change, isQueued: true, progress: nil, words: words, steward: other))
         }

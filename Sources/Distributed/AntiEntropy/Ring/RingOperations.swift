@@ -96,6 +96,7 @@ package actor RingOperations {
     private let reachable: ReachableNodes
     /// Whether a node is up, as far as this one knows.
     nonisolated let isAlive: @Sendable (NodeID) -> Bool
+    package nonisolated let confidence: LivenessConfidence
     var host: Host { parts.host }
     var local: NodeID { parts.local }
     private(set) var isStopped = false
@@ -125,8 +126,11 @@ package actor RingOperations {
     var steward: (any BackgroundWork)?
     /// Why the last attempt to begin a change of replication failed, by keyspace.
     var stewardFailures: [String: String] = [:]
+    /// The members of removed datacenters that have answered since a replication was altered, by keyspace.
+    var liveSources: [String: Set<NodeID>] = [:]
     /// The changes in the metadata that was followed last.
     private var followedChanges: Set<UUID> = []
+    private var hasFollowed: Bool = false
     private var sealing: (any BackgroundWork)?
     private var goneNodes: Set<NodeID> = []
     private nonisolated let whenGoneBody = Hook<@Sendable () async -> Void>()
@@ -138,6 +142,7 @@ package actor RingOperations {
         let local: NodeID = parts.local
         let isAlive: @Sendable (NodeID) -> Bool = { $0 == local || liveness.isAlive($0) || reachable.contains($0) }
         self.isAlive = isAlive
+        self.confidence = LivenessConfidence(time: parts.host.time, isAlive: isAlive)
         let cleaner = RangeCleaner(
             host: parts.host, local: local, keeper: parts.ranges, delay: settings.cleanupDelay)
         self.cleaner = cleaner
@@ -170,9 +175,13 @@ package actor RingOperations {
         answerWhoIsHeard()
         let log: MetadataLog = parts.log
         let receptions: RingReceptions = self.receptions
-        parts.messenger.handle(.ringPull) { [messenger = parts.messenger] message in
+        parts.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
+        parts.messenger.handle(.ringPull) { [confidence, messenger = parts.messenger] message in
             guard message.body.count == 16, let id = UUID(message.body.span.bytes) else {
                 throw Refusal(code: RingMessages.refusesMalformed, reason: "no id of a change")
+            }
+            if let words = log.current.flatMap(confidence.wait(in:)) {
+                return RingMessages.encode(RangeReception(state: .waiting, held: RangeSet(), words: words))
             }
             guard let metadata = log.current, let reception = await receptions.proceed(with: id, in: metadata) else {
                 throw Refusal(code: RingMessages.refusesUnknown, reason: "The change \(id) is not known here")
@@ -214,6 +223,10 @@ package actor RingOperations {
     /// This node places data by a value now.
     package func follow(_ metadata: ClusterMetadata) async {
         guard !isStopped else { return }
+        confidence.update(metadata)
+        // This process cannot know who has been up since these were altered.
+        if !hasFollowed { liveSources = metadata.formerReplications.mapValues { _ in Set(metadata.members.map(\.id)) } }
+        hasFollowed = true
         aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
         if followedChanges.contains(where: { metadata.change($0) == nil }) { sealLater(metadata.placementEpoch) }
         followedChanges = Set(metadata.changes.map(\.id))
@@ -276,7 +289,11 @@ package actor RingOperations {
     /// Asks who is there, before this node is a member that hears of it.
     func findReachable(_ members: [Member]) async {
         let others: [NodeID] = members.filter { $0.state != .left && $0.id != local }.map(\.id)
-        let found: [NodeID] = await NodePoll(host: host, name: "who is there").agreeing(among: others) { [parts] node in
+        reachable.set(await answering(among: others))
+    }
+
+    func answering(among nodes: [NodeID]) async -> [NodeID] {
+        await NodePoll(host: host, name: "who is there").agreeing(among: nodes) { [parts] node in
             do {
                 _ = try await parts.messenger.request(.ping, [], to: node, timeout: .seconds(2))
                 return true
@@ -285,9 +302,7 @@ package actor RingOperations {
                 return true
             } catch { return false }
         }
-        reachable.set(found)
     }
-
 }
 
 /// Nodes that have answered lately, while gossip does not know of them yet.

@@ -54,9 +54,11 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let exactViewKeys: Formats = Formats(rawValue: 9)
     /// Tables have change logs, and their mutations carry change stamps.
     package static let changeFeeds: Formats = Formats(rawValue: 10)
+    /// A ring change records which nodes it may go on without.
+    package static let absentNodes: Formats = Formats(rawValue: 11)
 
     /// The newest that this release knows.
-    package static let newest: Formats = changeFeeds
+    package static let newest: Formats = absentNodes
 
     package static func needed(for view: ViewDefinition) -> Formats {
         view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views

@@ -243,14 +243,20 @@ extension ClusterMetadata {
         }
     }
 
+    /// The value of `RingChange.absent` for a change that begins or is forced now.
+    package func absentNodes(_ isAlive: (NodeID) -> Bool) -> [NodeID]? {
+        formats < .absentNodes ? nil : members.filter { $0.state != .left && !isAlive($0.id) }.map(\.id).sorted()
+    }
+
     /// Has a change be driven by another node, or with less data; nil when it is.
     package func driving(
-        _ id: UUID, by driver: NodeID, isForced: Bool = false, isWithoutData: Bool = false
+        _ id: UUID, by driver: NodeID, isForced: Bool = false, isWithoutData: Bool = false, absent: [NodeID]? = nil
     ) throws(RingChangeRefused) -> ClusterMetadata? {
         guard var change = change(id) else { throw .noSuchChange }
         let before: RingChange = change
         change.driver = driver
         change.isForced = change.isForced || isForced
+        if isForced { change.absent = absent }
         change.isWithoutData = change.isWithoutData || isWithoutData
         if change == before { return nil }
         var after: ClusterMetadata = self

@@ -54,6 +54,8 @@ package struct RingChange: Hashable, Sendable {
     package var isWithoutData = false
     /// The nodes that gain ranges and have not cleared them yet, so they may still hold rows of an earlier ownership.
     package var uncleared: [NodeID] = []
+    /// The members that were down when it began or was last forced, ascending. Nil before formats 11.
+    package var absent: [NodeID]?
 
     package init(
         id: UUID, kind: Kind, node: NodeID, tokens: [Token], replaced: NodeID? = nil, driver: NodeID,
@@ -78,6 +80,10 @@ package struct RingChange: Hashable, Sendable {
         }
     }
 
+    /// Whether forcing it, or removing a dead datacenter, lets it go on without a node's rows. The operator has not
+    /// agreed to that for a node that went down later, which may only be restarting.
+    package func maySkip(_ node: NodeID) -> Bool { absent?.contains(node) ?? true }
+
     /// The state of the node while the change is under way.
     package var memberState: MemberState {
         switch kind {
@@ -93,7 +99,8 @@ package struct RingChange: Hashable, Sendable {
 ///
 ///     id 16 │ kind 1 │ flags 1 │ node 16 │ replaced 16, zeros for none │ driver 16 │ began 8 │ step 8
 ///     │ tokens: count, 8 each │ handed over: count, (after 8, through 8) each
-///     flags: 1 aborting, 2 forced, 4 without data, 8 ends with the uncleared nodes: count, 16 each
+///     flags: 1 aborting, 2 forced, 4 without data, 8 ends with the uncleared nodes: count, 16 each,
+///            16 the absent nodes follow in the same form
 ///     a change of replication continues: keyspace │ replication options
 enum RingChangeCodec {
     /// Far more than any ring is cut into.
@@ -104,7 +111,7 @@ enum RingChangeCodec {
         writer.write(change.id.bytes)
         writer.write(change.kind.rawValue)
         let flags: UInt8 = (change.isAborting ? 1 : 0) | (change.isForced ? 2 : 0) | (change.isWithoutData ? 4 : 0)
-        writer.write(flags | (change.uncleared.isEmpty ? 0 : 8))
+        writer.write(flags | (change.uncleared.isEmpty ? 0 : 8) | (change.absent == nil ? 0 : 16))
         writer.write(change.node.uuid.bytes)
         writer.write((change.replaced ?? .none).uuid.bytes)
         writer.write(change.driver.uuid.bytes)
@@ -117,8 +124,8 @@ enum RingChangeCodec {
             writer.writeText(target.keyspace)
             writer.write(options: target.options)
         }
-        if !change.uncleared.isEmpty { writer.writeLength(change.uncleared.count) }
-        for node in change.uncleared { writer.write(node.uuid.bytes) }
+        if !change.uncleared.isEmpty { write(change.uncleared, to: &writer) }
+        if let absent = change.absent { write(absent, to: &writer) }
         return writer.array()
     }
 
@@ -130,7 +137,7 @@ enum RingChangeCodec {
             throw .invalid(offset: reader.offset, what: "an unknown kind of change of the ring")
         }
         let flags: UInt8 = try reader.readUInt8()
-        guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
+        guard flags & ~31 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a change") }
         let node = NodeID(try reader.readUUID())
         let replaced = NodeID(try reader.readUUID())
         guard (kind == .replace) == (replaced != .none), kind == .replication ? node == .none : node != replaced else {
@@ -160,13 +167,23 @@ enum RingChangeCodec {
             let keyspace: String = try reader.readText(limit: MetadataEntries.maximumKeyByteCount)
             change.target = KeyspaceReplication(keyspace: keyspace, options: try reader.readOptions())
         }
-        if flags & 8 != 0 {
-            for _ in 0..<(try reader.readCount(ofAtLeast: 16, limit: ClusterMetadata.maximumMemberCount)) {
-                change.uncleared.append(NodeID(try reader.readUUID()))
-            }
-        }
+        if flags & 8 != 0 { change.uncleared = try readNodes(&reader) }
+        if flags & 16 != 0 { change.absent = try readNodes(&reader) }
         try reader.end()
         return change
+    }
+
+    private static func write(_ nodes: [NodeID], to writer: inout ByteWriter) {
+        writer.writeLength(nodes.count)
+        for node in nodes { writer.write(node.uuid.bytes) }
+    }
+
+    private static func readNodes(_ reader: inout ByteReader) throws(DecodingError) -> [NodeID] {
+        var nodes: [NodeID] = []
+        for _ in 0..<(try reader.readCount(ofAtLeast: 16, limit: ClusterMetadata.maximumMemberCount)) {
+            nodes.append(NodeID(try reader.readUUID()))
+        }
+        return nodes
     }
 }
 

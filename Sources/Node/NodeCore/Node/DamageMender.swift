@@ -25,6 +25,8 @@ package final class DamageMender: Sendable {
         let gossip: GossipLoop
         /// The nodes that an operator has declared dead.
         let givenUp: @Sendable () -> Set<NodeID>
+        /// Whether nodes that are silent count as down (`LivenessConfidence`).
+        let knowsWhoIsDown: @Sendable () -> Bool
         /// The nodes that retain unstreamed ranges of a keyspace.
         let keepers: @Sendable (_ keyspace: String) -> [HealingPlan.Holder]
         /// Whether the metadata still lists ranges that this node has missed (`MissedRangeMarker`).
@@ -168,14 +170,14 @@ package final class DamageMender: Sendable {
     }
 
     /// The nodes that are up, each with what it says of its own incomplete data, and those that are given up. This
-    /// node's entry also has the placement epoch.
+    /// node's entry also has the placement epoch, and whether it knows who is down.
     private func others() async -> [NodeID: String] {
         var found: [NodeID: String] = [:]
         for node in parts.givenUp() { found[node] = "given up" }
         for endpoint in await parts.gossip.endpoints() where parts.gossip.liveness.isAlive(endpoint.id) {
             found[endpoint.id] = endpoint[.condition].flatMap { NodeCondition($0)[.data] } ?? ""
         }
-        found[parts.local, default: ""] += "\(parts.repair.topology()?.epoch ?? 0)"
+        found[parts.local, default: ""] += "\(parts.repair.topology()?.epoch ?? 0) \(parts.knowsWhoIsDown())"
         return found
     }
 
@@ -401,9 +403,10 @@ package final class DamageMender: Sendable {
         }
         let own: [RepairTable] = tables.filter { $0.id == id && !SystemKeyspaceNames.isSystem($0.keyspace) }
         let keepers: [HealingPlan.Holder] = own.flatMap { parts.keepers($0.keyspace) }
+        let isSure: Bool = parts.knowsWhoIsDown()
         return HealingPlan(
             lost, placements, local: parts.local, givenUp: parts.givenUp(), keepers: keepers, gained: gained,
-            in: topology, isAlive: { parts.gossip.liveness.isAlive($0) })
+            in: topology, isAlive: { !isSure || parts.gossip.liveness.isAlive($0) })
     }
 
     /// The tokens that this node or a source lacks, unless it is known only to have gained them without streaming.

@@ -75,7 +75,12 @@ struct HealingPlan: Sendable {
                 let departing: [NodeID] = set.natural.filter { node in
                     let datacenter: String = topology.member(node)?.datacenter ?? ""
                     return !set.isHandedOver && set.transition?.strategy.factor(in: datacenter) == 0
-                        && !topology.members(in: datacenter).contains { $0.id == local || isAlive($0.id) }
+                        && !topology.members(in: datacenter).contains { member in
+                            member.id == local || isAlive(member.id)
+                                || topology.changes.contains {
+                                    $0.target != nil && $0.target?.keyspace == set.keyspace && !$0.maySkip(member.id)
+                                }
+                        }
                 }
                 let former: [Holder] = keepers.compactMap { node, kept, partial -> Holder? in
                     let common = TokenRanges(tokens.runs.flatMap { kept.clamped(to: $0).runs })

@@ -90,8 +90,13 @@ extension NodeStart {
         let end: RingChangeEnd
         switch known.member(id)?.state {
         case nil:
-            let change: UUID = try await join(local, place, ring, known)
-            if !configuration.boolean("auto_bootstrap") { try await changes.inheritTruncations(of: known.schema) }
+            let replaced: Member? = try await deadNode(known, place, ring, for: id)
+            let streams: Bool = configuration.boolean("auto_bootstrap")
+            // A replacement has no source for a keyspace whose other replicas are lost too, or that has none.
+            if !streams || replaced != nil { try await changes.inheritTruncations(of: known.schema) }
+            let change: UUID = try await join(local, place, ring, known, replacing: replaced)
+            // One may have ended while the node waited for its turn.
+            if !streams { try await changes.inheritTruncations(of: known.schema) }
             end = try await ring.end(of: change)
         case .joining:
             guard let change = known.change(of: id) else { return }
@@ -108,9 +113,9 @@ extension NodeStart {
     }
 
     private func join(
-        _ local: LocalNode, _ place: Place, _ ring: RingOperations, _ known: ClusterMetadata
+        _ local: LocalNode, _ place: Place, _ ring: RingOperations, _ known: ClusterMetadata,
+        replacing replaced: Member?
     ) async throws -> UUID {
-        let replaced: Member? = try await deadNode(known, place, ring, for: NodeID(local.hostID))
         let entry = Member(
             id: NodeID(local.hostID), internode: place.internode, native: place.native,
             datacenter: local.dataCenter, rack: local.rack, tokens: [], state: .joining,

@@ -115,8 +115,10 @@ extension NodeStart {
         for shard in group.executors.indices { try await group.run(on: shard) { $0.replica.watchLog() } }
     }
 
-    func makeMender(_ streams: NodeStreams, _ data: DataParts, _ repair: NodeRepair, _ views: NodeViews) -> DamageMender
-    {
+    func makeMender(
+        _ streams: NodeStreams, _ data: DataParts, _ repair: NodeRepair, _ views: NodeViews,
+        _ confidence: LivenessConfidence
+    ) -> DamageMender {
         let (health, condition): (StorageHealth, ConditionKeeper) = (streams.engine.health, data.condition)
         storage.whenDamageChanges { [weak health, weak views] in
             // Shards report from their own threads: the last one to note must have seen the last change.
@@ -139,6 +141,7 @@ extension NodeStart {
                 host: host, local: streams.local, engine: streams.engine, receiver: streams.receiver, repair: repair,
                 changes: data.changes, gossip: data.gossip,
                 givenUp: { [metadata = streams.metadata] in metadata.current?.givenUpNodes ?? [] },
+                knowsWhoIsDown: { [metadata = streams.metadata] in confidence.update(metadata.current) },
                 keepers: { [metadata = streams.metadata] keyspace in
                     guard let current = metadata.current else { return [] }
                     return current.members.map { member in

@@ -96,7 +96,7 @@ struct NodeStart {
                 access: NodeAccess(authenticator, statements, sessions, on: host), backups: backups,
                 missed: MissedRangeMarker(streams, ring, directory: repair.directory, host: host), repair: repair))
         // Before gossip, so that nobody sees this node up without hearing that it is incomplete.
-        let mender: DamageMender = makeMender(streams, data, repair, views)
+        let mender: DamageMender = makeMender(streams, data, repair, views, ring.confidence)
         await beginGossip(data, place, watch)
         let clocks = try await watchClocks(local, place, data.condition)
         let parts = Node.Parts(

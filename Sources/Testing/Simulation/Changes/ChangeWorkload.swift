@@ -62,6 +62,8 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
 
     func noteQuorumLoss() { checker.lastQuorumLoss = clock.now }
 
+    func expectRecovery() { checker.mayHaveRecovered = checker.lastQuorumLoss != nil }
+
     // MARK: Writers
 
     private func write(_ client: WorkloadClient) async {

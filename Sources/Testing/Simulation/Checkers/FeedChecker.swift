@@ -20,6 +20,8 @@ package struct FeedChecker: Sendable {
     package var isCalm: Bool = true
     /// When a range last changed hands without a quorum of its replicas, which expires all positions.
     var lastQuorumLoss: Moment?
+    /// Whether unstreamed ranges may have been recovered since, which expires positions again.
+    var mayHaveRecovered: Bool = false
     private let hasRightClocks: Bool
     /// Writes with lower numbers were truncated or dropped.
     private let firstNumber: Int
@@ -91,7 +93,7 @@ package struct FeedChecker: Sendable {
         let age: Int64 = wallMilliseconds - cursor.timeMilliseconds
         if !reason.contains("The position has expired") {
             report(.feedResumes, cursor.name, "its position is rejected", [reason])
-        } else if let started = cursor.started, let lastQuorumLoss, started < lastQuorumLoss {
+        } else if let started = cursor.started, let lastQuorumLoss, started < lastQuorumLoss || mayHaveRecovered {
             return true
         } else if cursor.table != .brief || (hasRightClocks && age < FeedTable.briefRetentionSeconds * 1_000) {
             report(.changesAreRetained, cursor.name, "its position is \(age) ms old", [reason])

@@ -78,6 +78,11 @@ final class ClientTraffic: @unchecked Sendable {
         for case let feeds as ChangeWorkload in workloads { feeds.noteQuorumLoss() }
     }
 
+    /// Allows positions to expire again in the feeds that have had a loss.
+    func expectRecovery() {
+        for case let feeds as ChangeWorkload in workloads { feeds.expectRecovery() }
+    }
+
     private func waitUntilIdle() async {
         while busyCount > 0 { try? await cluster.clients.sleep(for: .milliseconds(50)) }
     }

@@ -100,6 +100,7 @@ struct RingActions {
     ///
     /// Reads promise nothing while the node owns tokens, so clients are paused. Afterwards no row may be missing.
     func joinWithoutData() async throws {
+        site.traffic.expectRecovery()
         try await site.traffic.paused {
             let node: Int = try site.startNode(in: site.generator.pick(site.datacenters), bootstraps: false)
             try await console.waitForStableRing()
@@ -129,9 +130,22 @@ struct RingActions {
         guard site.survivesLoss(of: 1) else { return try await checkThatRemovalIsRefused(node) }
         try await site.prepareForLoss()
         let ids: [UUID] = destroy([node])
+        if let id = ids.first, site.generator.oneIn(4) { return try await forceRemoval(of: id) }
         try await console.underFaults(seconds: RingActions.removalSeconds) {
             for id in ids { try await removeNode(id) }
         }
+    }
+
+    /// A forced removal skips replicas that are down, so the only fault is a crash of its coordinator.
+    private func forceRemoval(of id: UUID) async throws {
+        try await site.idle(milliseconds: 20_000)
+        let driver: Int = console.someNode()
+        console.note(
+            "removenode --force: \(await begin("/ring/removenode", [("node", "\(id)"), ("force", "true")], at: driver))"
+        )
+        await console.rest(milliseconds: site.generator.below(8 << site.generator.below(8)))
+        try await site.whileDown([driver]) { await console.rest(milliseconds: 200) }
+        try await removeNode(id)
     }
 
     /// Replaces one dead node, or two at once where every quorum survives that.

@@ -12,6 +12,7 @@ struct UnusualRingActions {
 
     /// Begins a move, a decommission or a removal and aborts it at a random moment, which may be too late.
     func abort() async throws {
+        site.traffic.expectRecovery()
         let variant: Int = site.generator.below(site.survivesLoss(of: 1) ? 3 : 2)
         if variant > 0 { try await ring.makeNodeDispensable() }
         let node: Int = site.generator.pick(variant > 0 ? ring.dispensableNodes() : site.cluster.present)
@@ -65,6 +66,7 @@ struct UnusualRingActions {
     ///
     /// Consistency levels do not hold meanwhile, so clients are paused. Afterwards no row may be missing.
     func skipStreaming() async throws {
+        site.traffic.expectRecovery()
         let assassinates: Bool = site.survivesLoss(of: 1) && site.generator.oneIn(2)
         // A sole replica that joins without its changes expires all positions.
         if site.replicaCount == 1, site.traffic.workloads.contains(where: { $0 is ChangeWorkload }) { return }

@@ -1,0 +1,54 @@
+package import Cluster
+import Environment
+import Synchronization
+
+/// Whether this node may conclude from another one's silence that it is down.
+///
+/// A node that has just started, or is cut off, takes live nodes for dead. Forced ring changes, the removal of a dead
+/// datacenter and self-healing would then go on without rows that they could have fetched.
+package final class LivenessConfidence: Sendable {
+    /// Long enough for gossip to reach all live nodes once it has reached most voters.
+    private static let settleNanoseconds: UInt64 = 10_000_000_000
+
+    private let time: any TimeSource
+    private let isAlive: @Sendable (NodeID) -> Bool
+    /// Nil while most voters are silent.
+    private let confidentFromNanoseconds: Mutex<UInt64?> = Mutex(nil)
+
+    init(time: any TimeSource, isAlive: @escaping @Sendable (NodeID) -> Bool) {
+        (self.time, self.isAlive) = (time, isAlive)
+    }
+
+    /// Looks at who is up. It must also be called whenever that changes.
+    ///
+    /// - Returns: whether nodes that are silent now count as down.
+    @discardableResult
+    package func update(_ metadata: ClusterMetadata?) -> Bool {
+        guard let metadata else { return false }
+        let hearsAll: Bool = silent(in: metadata).isEmpty
+        let hearsMajority: Bool = metadata.voters.count(where: isAlive) >= metadata.majority
+        let now: UInt64 = time.monotonicNanoseconds
+        return confidentFromNanoseconds.withLock { start in
+            if hearsAll {
+                start = 0
+            } else {
+                start = hearsMajority ? start ?? now + LivenessConfidence.settleNanoseconds : nil
+            }
+            return now >= start ?? .max
+        }
+    }
+
+    /// What a ring change waits for on this node, for operators; nil if it may go on.
+    func wait(in metadata: ClusterMetadata) -> String? {
+        if update(metadata) { return nil }
+        let names: String = silent(in: metadata).map(\.description).joined(separator: ", ")
+        return metadata.voters.count(where: isAlive) >= metadata.majority
+            ? "Waiting for \(names) for up to ten seconds, to confirm which nodes are down"
+            : "Waiting for \(names). Start the nodes that are down; if they are permanently lost, run 'nodetool recovervoters'"
+    }
+
+    private func silent(in metadata: ClusterMetadata) -> [NodeID] {
+        let givenUp: Set<NodeID> = metadata.givenUpNodes
+        return metadata.members.filter { $0.state != .left && !givenUp.contains($0.id) && !isAlive($0.id) }.map(\.id)
+    }
+}
