@@ -147,6 +147,9 @@ package final class ContinuousRepair: Sendable {
                 try await parts.host.time.sleep(for: wait)
             } catch { return }
             wait = tick
+            for table in parts.tables() {
+                parts.watermarks.forgetFuture(of: table.id, nowSeconds: parts.host.time.wallSeconds)
+            }
             await save()
             // The topology is read even when disabled: that keeps the watermarks in step with the ring.
             guard let topology = parts.topology(), isEnabled else { continue }

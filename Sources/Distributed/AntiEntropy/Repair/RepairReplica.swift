@@ -325,9 +325,12 @@ package final class RepairReplica: Sendable {
     /// Agrees to a watermark, and then notes it. Once all replicas have agreed they may purge tombstones, so this replica agrees
     /// only if it still has everything that it had or got during the repair, and has it on disk.
     private func mark(_ body: [UInt8], _ coordinator: NodeID) async throws -> MarkAnswer {
-        let mark = try RepairMark(decoding: body.span.bytes).bounded(nowSeconds: host.time.wallSeconds)
+        let asked: RepairMark = try RepairMark(decoding: body.span.bytes)
+        let mark: RepairMark = asked.bounded(nowSeconds: host.time.wallSeconds)
         let place: RepairPlace = mark.place
         guard let repair = open.repair(place, of: coordinator, session: mark.session) else { return .cannotVouch }
+        // The coordinator would note it for itself, and so vouch for deletions that came after the cut.
+        if asked.watermarkSeconds > repair.startedAtSeconds + RepairWatermarks.skewSeconds { return .cannotVouch }
         if !mark.isFinal, repair.hasComparedRows {
             try await engine.makeDurable(table: place.table, tokens: place.tokens)
         }

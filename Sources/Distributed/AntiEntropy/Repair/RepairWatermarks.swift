@@ -23,6 +23,8 @@ package final class RepairWatermarks: Sendable {
     /// The tokens of each table that this node does not replicate.
     private let foreign: Mutex<[UUID: TokenRanges]> = Mutex([:])
 
+    /// By how much a watermark may be ahead of a clock before one of them counts as wrong.
+    static let skewSeconds: Int64 = 2
     private static let magic: UInt32 = 0x4D4C_5257
     private static let cutsMagic: UInt32 = 0x4D4C_5254
     /// Stands in for the watermark from an import until the next repair. It is saved and streamed like one.
@@ -105,6 +107,16 @@ package final class RepairWatermarks: Sendable {
                 known.change(tokens) { $0 == RepairWatermarks.imported ? $0 : TokenSeconds.never }
             }
         }
+    }
+
+    /// Voids the watermarks that were noted while the clock was ahead. They would otherwise count once it has reached them.
+    func forgetFuture(of table: UUID, nowSeconds: Int64) {
+        func erase(_ seconds: inout TokenSeconds) {
+            guard seconds.largest(in: .minimum ... .maximum) > nowSeconds + RepairWatermarks.skewSeconds else { return }
+            seconds.change(.minimum ... .maximum) { $0 > nowSeconds ? TokenSeconds.never : $0 }
+        }
+        known.change(table, erase)
+        noted.withLock { erase(&$0[table, default: TokenSeconds()]) }
     }
 
     /// Names the tokens of a table that this node does not replicate, and drops all that is known of them.

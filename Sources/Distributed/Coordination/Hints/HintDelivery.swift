@@ -45,6 +45,7 @@ package final class HintDelivery: @unchecked Sendable {
     private let truncatedAt: @Sendable (UUID) -> Int64?
     private let ticket: @Sendable (UUID) -> WriteTicket?
     private let missed: MissedWrites?
+    private let clock: DataClock?
 
     private var sessions: [NodeID: any BackgroundWork] = [:]
     private var isRunning = false
@@ -68,8 +69,10 @@ package final class HintDelivery: @unchecked Sendable {
         store: HintStore, host: Host, messenger: any Messenger, liveness: Liveness,
         tableExists: @escaping @Sendable (UUID) -> Bool,
         truncatedAt: @escaping @Sendable (UUID) -> Int64? = { _ in nil },
-        ticket: @escaping @Sendable (UUID) -> WriteTicket? = { _ in nil }, missed: MissedWrites? = nil
+        ticket: @escaping @Sendable (UUID) -> WriteTicket? = { _ in nil }, missed: MissedWrites? = nil,
+        clock: DataClock? = nil
     ) {
+        self.clock = clock
         self.store = store
         self.missed = missed
         self.messenger = messenger
@@ -305,7 +308,7 @@ package final class HintDelivery: @unchecked Sendable {
         var hints: [Hint] = []
         var byteCount = 0
         var place: Int = start
-        let now: Int64 = time.wallMicroseconds
+        let now: Int64 = clock?.replacement ?? time.wallMicroseconds
         while place < entries.count, hints.count < HintBatch.maximumCount {
             let hint: Hint = entries[place].hint
             if byteCount > 0, byteCount + hint.mutation.count > store.options.batchByteCount { break }

@@ -225,7 +225,7 @@ package final class PaxosReplica: @unchecked Sendable {
     {
         let madeAt: Int64 = decision.origin.microseconds
         let margin: Int64 = isAcceptor ? PaxosReplica.requestMicroseconds : PaxosReplica.catchUpMicroseconds
-        let age: Int64 = shard.host.time.wallMicroseconds &- madeAt
+        let age: Int64 = shard.trustedMicroseconds &- madeAt
         // The commit of a value that was proposed only once, or just now, is a new write.
         guard isCatchUp || decision.ballot != decision.origin,
             age > PaxosCoordinator.commitMicroseconds,
@@ -236,7 +236,7 @@ package final class PaxosReplica: @unchecked Sendable {
         if isCatchUp { return age > margin }
         // A value that is being finished: no promiser has applied it. If another replica has, a repair has spread its rows.
         let watermark: Int64 = shard.repairWatermark?(target.id, token) ?? TokenSeconds.never
-        guard madeAt / 1_000_000 < watermark, watermark <= shard.host.time.wallSeconds else { return false }
+        guard madeAt / 1_000_000 < watermark, watermark <= shard.trustedSeconds else { return false }
         guard age > margin else { throw .storage(.overloaded) }
         return true
     }
@@ -320,7 +320,7 @@ package final class PaxosReplica: @unchecked Sendable {
     ) async throws(ReplicaError) -> PaxosTable.Stored {
         var stored: PaxosTable.Stored = try await readRow(table, key, token)
         guard let target = shard.store.table(table) else { return stored }
-        stored.expireAcceptedWrite(target.definition.options, now: shard.host.time.wallSeconds)
+        stored.expireAcceptedWrite(target.definition.options, now: shard.trustedSeconds)
         if let time = shard.admission.truncations?.paxosCutoff(of: target.definition) {
             stored.state = stored.state.truncated(at: time)
         }
@@ -331,7 +331,7 @@ package final class PaxosReplica: @unchecked Sendable {
     {
         guard shard.store.table(table) != nil else { throw .unknownTable(table) }
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
-        let now: Int64 = shard.host.time.wallSeconds
+        let now: Int64 = shard.trustedSeconds
         do {
             let clustering: [UInt8] = try self.table.clustering(of: stateID(of: table))
             let answer: RowAnswer = try store.readRow(
@@ -366,7 +366,7 @@ package final class PaxosReplica: @unchecked Sendable {
         // The next truncation must come after this state, even if the ballot's clock is ahead.
         shard.admission.view?.clock.observe(state.floor.microseconds)
         let grace = Int(shard.store.table(table)?.definition.options.gcGraceSeconds ?? 0)
-        let lifetime = PaxosTable.Lifetime(now: shard.host.time.wallSeconds, graceSeconds: grace)
+        let lifetime = PaxosTable.Lifetime(now: shard.trustedSeconds, graceSeconds: grace)
         let isNew: Bool = renewsReceipt || state.committed != stored.state.committed
         let newReceipt: UInt32? = isNew ? state.committed.map { receipt(for: $0, in: table) } : nil
         do {

@@ -222,7 +222,7 @@ public final class ReplicaShard: @unchecked Sendable {
             // The watermark alone would miss a repair that is running, or whose end this node has not heard of.
             let delay: Int64 = PropagationDelay.seconds(in: table.definition.options.tombstoneGC)
             let watermark: Int64 = repairWatermark?(table.id, late.token) ?? TokenSeconds.never
-            guard late.minTimestamp / 1_000_000 < max(watermark, host.time.wallSeconds - delay) else { return mutation }
+            guard late.minTimestamp / 1_000_000 < max(watermark, trustedSeconds - delay) else { return mutation }
             try await waitUntilDurable(late.readShadows(in: table))
             return try late.unshadowedPart()
         } catch {
@@ -270,6 +270,10 @@ public final class ReplicaShard: @unchecked Sendable {
 
     /// The epoch of the schema that this shard writes by.
     package var schemaEpoch: UInt64 { admission.schemaEpoch }
+
+    /// The wall clock, or the time of most nodes while they outvote it. Stored data is dated and expired by this.
+    package var trustedMicroseconds: Int64 { admission.trustedMicroseconds }
+    package var trustedSeconds: Int64 { trustedMicroseconds / 1_000_000 }
 
     package func waitForSchema(_ epoch: UInt64) async throws(ReplicaError) {
         guard epoch > admission.schemaEpoch else { return }

@@ -38,6 +38,7 @@ final class WriteAdmission {
     }
 
     var schemaEpoch: UInt64 { fence.schemaEpoch.load(ordering: .relaxed) }
+    var trustedMicroseconds: Int64 { view?.clock.data.replacement ?? time.wallMicroseconds }
     var newestTruncation: Int64 { fence.truncation.load(ordering: .relaxed) }
 
     /// Hot: once per write. A ticket that agrees with the fence costs a few comparisons.
@@ -181,7 +182,7 @@ final class WriteAdmission {
     /// Tombstones from before this time may have outlived their grace period, the present one or a former one. In
     /// microseconds since 1970.
     private func graceStart(of table: TableStore) -> Int64 {
-        let (options, now): (TableOptions, Int64) = (table.definition.options, time.wallMicroseconds)
+        let (options, now): (TableOptions, Int64) = (table.definition.options, trustedMicroseconds)
         let floor: Int64 = options.graceFloorMicroseconds
         // A floor in the future comes from a wrong clock.
         return max(now &- Int64(options.gcGraceSeconds) &* 1_000_000, floor > now ? .min : floor)

@@ -39,7 +39,7 @@ struct RowFixer: Sendable {
         let stored: [ReadPage] = try await read(key, .view, on: shard)
         var base: DecodedRow = DecodedRow()
         if let baseKey { base = try await row(baseKey, in: read(baseKey, .base, on: shard)) }
-        let content: VisibleContent = VisibleContent(scope.projection, now: node.parts.host.time.wallSeconds)
+        let content: VisibleContent = VisibleContent(scope.projection, now: shard.replica.trustedSeconds)
         let correction: RowCorrection = try RowCorrection(
             stored: try await row(key, in: stored), at: key, base: base, at: baseKey, content)
         let expected: VisibleContent.Digest? = try content.digest(of: correction.row, at: key, .view)

@@ -148,7 +148,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     }
 
     private func updates(of rows: [BaseChange.Transition], in base: UUID) throws(ReplicaError) -> [ViewRow] {
-        let now: Int64 = replica.host.time.wallSeconds
+        let now: Int64 = replica.trustedSeconds
         var updates: [ViewRow] = []
         for projection in projections[base] ?? [] {
             for row in rows {
@@ -205,7 +205,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
                 route.positions == route.plan.localBit
             else { return nil }
             guard let view = keyedViews[table.id] else { return table }
-            let stale: StaleValues = StaleValues(view, table: table, now: replica.host.time.wallSeconds)
+            let stale: StaleValues = StaleValues(view, table: table, now: replica.trustedSeconds)
             return try stale.areRuledOut(for: update) ? table : nil
         } catch {
             // The general path meets the same error and reports it.
@@ -236,7 +236,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     {
         guard change.rows.count == 1, let (clustering, body) = change.rows.first else { return [] }
         let key: RowKey = RowKey(partition: change.partition, clustering: clustering)
-        let stale: StaleValues = StaleValues(view, table: table, now: replica.host.time.wallSeconds)
+        let stale: StaleValues = StaleValues(view, table: table, now: replica.trustedSeconds)
         do {
             let update: ViewRow = ViewRow(table: table.id, key: key, row: try DecodedRow(body))
             guard let finding = try await stale.find(for: update) else { return [] }

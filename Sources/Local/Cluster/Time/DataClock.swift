@@ -156,6 +156,9 @@ public final class DataClock: Sendable {
         return (own &- expected).magnitude < DataClock.honestMicroseconds.magnitude ? own : expected
     }
 
+    /// Whether this clock is far from those of most members. Hot: once per write.
+    public var isOutvoted: Bool { isRefused.load(ordering: .relaxed) }
+
     private var monotonicMicroseconds: Int64 { Int64(clamping: time.monotonicNanoseconds / 1_000) }
 
     /// Whether a write without a timestamp takes more than `next`: this node may give none, or has given later ones.

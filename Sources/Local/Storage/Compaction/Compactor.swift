@@ -9,6 +9,10 @@ final class Compactor: @unchecked Sendable {
     private unowned let shard: ShardStore
     /// Which tombstones compactions keep, however old they are; nil for the grace alone.
     var purgeRule: PurgeRule?
+    /// Gives the second of a better clock while this node's is known to be wrong.
+    var agreedSeconds: @Sendable () -> Int64? = { nil }
+    /// The second by which compactions expire values. Their tombstones spread to other replicas, so it must not be ahead.
+    var expirySeconds: Int64 { min(shard.host.time.wallSeconds, agreedSeconds() ?? .max) }
     /// Told of every compaction that has ended well.
     var whenCompacted: (@Sendable (CompactionRecord) -> Void)?
 

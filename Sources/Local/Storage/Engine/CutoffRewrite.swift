@@ -23,7 +23,7 @@ struct CutoffRewrite {
             in: shard.directory.folder, disk: shard.host.disk, options: options)
         let description: SSTableDescription?
         do throws(StorageError) {
-            try await copy(to: writer, nowSeconds: shard.host.time.wallSeconds)
+            try await copy(to: writer, nowSeconds: shard.maintenance.compactor.expirySeconds)
             description = try await writer.finish()
         } catch {
             await writer.abort()

@@ -32,7 +32,7 @@ extension TableStore {
 
     var scene: CompactionScene {
         var scene = CompactionScene()
-        scene.nowSeconds = shard.host.time.wallSeconds
+        scene.nowSeconds = shard.maintenance.compactor.expirySeconds
         scene.graceSeconds = Int64(definition.options.gcGraceSeconds)
         scene.shardCount = shard.shardCount
         scene.isQuiet = shard.maintenance.scheduler.isQuiet
@@ -82,7 +82,7 @@ extension TableStore {
 
     /// Tombstones that were made before this second may go, for all of some tokens.
     func purgeStart(of tokens: ClosedRange<Token>) -> Int64 {
-        let now: Int64 = shard.host.time.wallSeconds
+        let now: Int64 = shard.maintenance.compactor.expirySeconds
         // Nobody knows what tables without a schema keep.
         if isOrphan { return .min }
         // The rows that fill an incomplete range may be older than its tombstones.
@@ -154,7 +154,7 @@ extension TableStore {
     }
 
     private func tombstonePurge(compacting inputs: [LiveSSTable]) -> CompactionPurge {
-        let now: Int64 = shard.host.time.wallSeconds
+        let now: Int64 = shard.maintenance.compactor.expirySeconds
         // Nobody knows what tables without a schema keep.
         if isOrphan { return .nothing(nowSeconds: now) }
         let generations: [UInt64] = inputs.map(\.generation)

@@ -53,4 +53,11 @@ extension StorageEngine {
             shard.maintenance.compactor.purgeRule = rule
         }
     }
+
+    /// Keeps compactions from expiring values by a wrong clock. The function returns nil while the clock is right.
+    package func setAgreedSeconds(_ seconds: @escaping @Sendable () -> Int64?) async throws(StorageError) {
+        try await onEachShard("set the clock of compactions") { (shard) throws(StorageError) in
+            shard.maintenance.compactor.agreedSeconds = seconds
+        }
+    }
 }

@@ -123,6 +123,8 @@ struct NodeStart {
         async throws -> Node
     {
         addClosings(of: parts)
+        let clock: DataClock = parts.coordination.parts.clock.data
+        try await parts.engine.setAgreedSeconds { clock.replacement.map { $0 / 1_000_000 } }
         try await parts.audit.take(configuration)
         try await tell(admin, parts, context)
         try await takeRanges(place, parts, changes)
@@ -365,7 +367,8 @@ struct NodeStart {
             tableExists: { table in
                 metadata.current?.schema.sortedKeyspaces.contains { $0.tables.values.contains { $0.id == table } }
                     ?? true
-            }, truncatedAt: { truncations.time(of: $0) }, ticket: coordination.replica.hintTicket, missed: repair.missed
+            }, truncatedAt: { truncations.time(of: $0) }, ticket: coordination.replica.hintTicket,
+            missed: repair.missed, clock: coordination.parts.clock.data
         )
         return DataParts(
             coordination: coordination, gossip: gossip, hints: hints, delivery: delivery,

@@ -72,17 +72,18 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
         let start: UInt64 = operation.invoked.nanoseconds
         let end: UInt64 = operation.returned?.nanoseconds ?? clock.nanoseconds
         guard let shown = clocks[operation.node - 1].seconds(from: start, to: end) else { return nil }
+        let latest: Int64 = clocks.compactMap { $0.seconds(from: 0, to: end)?.upperBound }.max() ?? shown.upperBound
         let action: ExpiringAction
         switch operation.action {
         case .write(let value, let timestamp, let seconds):
+            // A slow clock that is outvoted gives way to the others.
             let expires: ClosedRange<Int64>? = seconds.map {
-                shown.lowerBound + Int64($0)...shown.upperBound + Int64($0)
+                shown.lowerBound + Int64($0)...latest + Int64($0)
             }
             action = .write(value: value, timestamp: timestamp, expires: expires)
         case .delete(let timestamp): action = .delete(timestamp: timestamp)
         case .read:
-            let latest: Int64? = clocks.compactMap { $0.seconds(from: 0, to: end)?.upperBound }.max()
-            action = .read(now: shown, latest: latest ?? shown.upperBound)
+            action = .read(now: shown, latest: latest)
         }
         return Operation(
             number: operation.number, client: operation.client, node: operation.node, action: action,

@@ -82,7 +82,7 @@ enum RepairText {
         let note: String =
             "\(unverified) \(unverified == 1 ? "range was" : "ranges were") repaired but not verified, so "
             + "tombstones are retained: a replica was skipped, restarted, backed up, or received a stream or an "
-            + "import, or the ring is changing. Repair again later.\n"
+            + "import, clocks differ, or the ring is changing. Repair again later.\n"
         return table.text() + (unverified > 0 ? note : "")
             + json["obstacles"].elements.map { obstacle in
                 let count: Int = obstacle["ranges"].integerValue
