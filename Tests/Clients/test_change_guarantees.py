@@ -379,3 +379,105 @@ def test_a_rebuild_does_not_repeat_a_truncation_from_before_the_feed(cluster):
         write(session, moved)
         nodetool(cluster, "rebuild", number=2)
         assert replayed(rows(session, "oldest")) == moved
+
+
+def finish_ring_changes(cluster):
+    def check():
+        assert "No ring changes" in nodetool(cluster, "ringchanges")
+
+    eventually(check)
+
+
+@pytest.mark.parametrize("is_forced", [True, False])
+def test_positions_expire_when_rows_are_left_behind_and_when_they_are_recovered(cluster, is_forced):
+    cluster.up("--dc", "a:2,b:1")
+    replication = "KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', %s}"
+    with connect(cluster) as session:
+        session.execute("CREATE " + replication % "'a': 2")
+        session.execute("CREATE TABLE k.t (k int PRIMARY KEY, v int) WITH cdc = true")
+        position = end(session)
+        write(session)
+        if is_forced:
+            cluster.run("stop", 3)
+            session.execute("ALTER " + replication % "'b': 1")
+            nodetool(cluster, "forceringchange", "k")
+            cluster.run("start", 3)
+        else:
+            session.execute("ALTER KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 0}")
+            finish_ring_changes(cluster)
+            session.execute("ALTER " + replication % "'b': 1")
+        finish_ring_changes(cluster)
+    with connect(cluster, 3) as session:
+        restart = eventually(lambda: end(session, "snapshot"))
+        with pytest.raises(InvalidRequest, match="The position has expired"):
+            rows(session, position)
+        nodetool(cluster, "rebuild", "-ks", "k", number=3)
+
+        def check_restart():
+            with contextlib.suppress(InvalidRequest):
+                raise AssertionError(rows(session, restart))
+
+        eventually(check_restart)
+        assert keys(session, "snapshot") == KEYS
+
+
+def test_a_snapshot_completes_a_range_tombstone_that_other_replicas_have_split(cluster):
+    cluster.up("--nodes", 3, "--set", "hinted_handoff_enabled=false", "--set", "continuous_repair=false")
+    cluster.cql(
+        1,
+        "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3};"
+        "CREATE TABLE k.t (k int, c int, PRIMARY KEY (k, c)) WITH cdc = true;"
+        "CONSISTENCY ALL; DELETE FROM k.t USING TIMESTAMP 10 WHERE k = 1 AND c >= 0 AND c < 100",
+    )
+    cluster.run("stop", 2, 3)
+    cluster.cql(1, "CONSISTENCY ONE; DELETE FROM k.t USING TIMESTAMP 20 WHERE k = 1 AND c >= 20 AND c < 30")
+    cluster.run("start", 2)
+    with connect(cluster) as session:
+        query = "SELECT * FROM changes(k.t) WHERE position = 'snapshot_with_tombstones' LIMIT 1"
+        seen = eventually(lambda: list(session.execute(query)))
+    cluster.run("start", 3)
+    cluster.run("stop", 1)
+    with connect(cluster, 2) as session:
+        seen += eventually(lambda: rows(session, seen[-1].position))
+    assert [json.loads(row.details)["end"]["key"]["c"] for row in seen if row.key] == [20, 100]
+
+
+def test_images_keep_expiring_rows_while_the_feed_is_ahead_of_the_clocks(cluster, wrong_clock):
+    with wrong_clock():
+        cluster.up("--nodes", 1)
+    with connect(cluster) as session:
+        create(session, 1, "{'postimage': true}")
+        position = end(session)
+    cluster.run("stop", 1)
+    cluster.run("start", 1)
+    with connect(cluster) as session:
+        write(session, [1], "USING TTL 3600")
+        assert json.loads(rows(session, position)[0].after) == {"k": 1, "v": 0}
+
+
+def test_the_images_of_a_repeated_change_include_a_later_deletion(cluster):
+    cluster.up("--dc", "a:2,b:1")
+    nodetool(cluster, "pausehandoff")
+    with connect(cluster) as session:
+        session.execute("CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'a': 2, 'b': 1}")
+        session.execute("CREATE TABLE k.t (k int PRIMARY KEY, v int) WITH cdc = {'postimage': true}")
+        cluster.run("stop", 3)
+        write(session, [1])
+    cluster.run("start", 3)
+    with connect(cluster, level=ConsistencyLevel.ALL) as session:
+        eventually(lambda: session.execute("DELETE FROM k.t WHERE k = 1"))
+        position = end(session, "oldest")
+        nodetool(cluster, "resumehandoff")
+        repeated = eventually(lambda: next(row for row in rows(session, position) if row.operation == "insert"))
+    assert (repeated.before, repeated.after) == ("null", "null")
+
+
+def test_a_start_before_an_expired_schema_event_is_refused(cluster):
+    with connect(cluster.up("--nodes", 1)) as session:
+        create(session, 1, "{'ttl': 1}")
+        start = rows(session, "now")[-1].time.isoformat(" ", "milliseconds") + "Z"
+        session.execute("ALTER TABLE k.t DROP v")
+        time.sleep(1.2)
+        session.execute("ALTER TABLE k.t ADD w int")
+        with pytest.raises(InvalidRequest, match="The position has expired"):
+            rows(session, start)

@@ -179,6 +179,7 @@ def test_a_snapshot_with_tombstones_shows_no_expired_value(session, new_table):
         time.sleep(0.1)
     changes, _ = read(session, table, "snapshot_with_tombstones")
     assert decoded(changes, "data") == [{"v": None}]
+    assert changes[0].after == "null"
     cell = {"column": "v", "deleted": True, "timestamp": 5}
     assert decoded(changes, "details") == [{"snapshot": True, "expired": 5, "cells": [cell]}]
 
@@ -333,3 +334,12 @@ def test_drivers_see_which_tables_have_a_feed(session, new_table):
     for options, expected in ((CDC, True), ("", None)):
         table = new_table("k int PRIMARY KEY", options)
         assert session.execute(select, [session.keyspace, table]).one().cdc is expected
+
+
+def test_an_ipv4_mapped_address_has_a_key_of_its_own(session, new_table):
+    table = new_table("k inet PRIMARY KEY", CDC)
+    addresses = ["::ffff:1.2.3.4", "1.2.3.4"]
+    for address in addresses:
+        session.execute(session.prepare(f"INSERT INTO {table} (k) VALUES (?)"), [address])
+    changes, _ = read(session, table, "oldest")
+    assert [key["k"] for key in decoded(changes, "key")] == addresses

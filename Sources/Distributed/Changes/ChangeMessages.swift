@@ -8,12 +8,18 @@ struct StatusRequest: Sendable {
     let log: UUID
     let base: UUID
     let time: Int64
+    /// Closes or opens the table's `FeedWriteGate`. After closing, `settled` is 0 if writes are still in flight.
+    var gate: (lease: UInt64, isClosed: Bool)?
 
     var bytes: [UInt8] {
-        var writer: ByteWriter = ByteWriter(capacity: 40)
+        var writer: ByteWriter = ByteWriter(capacity: 49)
         writer.writeIdentifier(log)
         writer.writeIdentifier(base)
         writer.write(time)
+        if let gate {
+            writer.write(gate.lease)
+            writer.writeFlag(gate.isClosed)
+        }
         return writer.array()
     }
 }
@@ -110,6 +116,7 @@ extension StatusRequest {
     init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader: ByteReader = ByteReader(bytes.span.bytes)
         self.init(log: try reader.readIdentifier(), base: try reader.readIdentifier(), time: try reader.readTime())
+        if !reader.isAtEnd { gate = (try reader.readUInt64(), try reader.readFlag()) }
     }
 }
 

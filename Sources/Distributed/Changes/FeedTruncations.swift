@@ -19,6 +19,51 @@ struct FeedTruncations: Sendable {
 
     private var members: [NodeID] { node.shards[0].view.topology.members.filter { $0.state != .left }.map(\.id) }
 
+    /// Has all nodes hold back writes to a table with a feed, and waits for those in flight.
+    ///
+    /// - Returns: what lets writes go on, on any loop.
+    /// - Throws: `TruncationFailure` if a node goes down or still has writes in flight at the deadline.
+    func pauseWrites(to base: UUID, until deadline: UInt64) async throws -> (@Sendable () async -> Void)? {
+        guard let table = node.shards[0].replica.changes?.log(of: base) else { return nil }
+        let (host, members): (Host, [NodeID]) = (node.parts.host, members)
+        let (lease, time): (UInt64, Int64) = (host.entropy.next(), node.parts.clock.data.agreed)
+        let closing: StatusRequest = StatusRequest(log: table, base: base, time: time, gate: (lease, true))
+        let opening: StatusRequest = StatusRequest(log: table, base: base, time: time, gate: (lease, false))
+        do {
+            // Twice, because a statement on one node can start a write on another, such as a counter's leader.
+            for _ in 0..<2 { try await drain(members, closing, until: deadline) }
+        } catch {
+            _ = await ask(members.filter(node.shards[0].view.responds), opening)
+            throw error
+        }
+        let renewal: any BackgroundWork = host.background.run("hold back writes", on: host.loops[0]) {
+            while host.time.monotonicNanoseconds < deadline {
+                do { try await host.time.sleep(for: FeedTruncations.pause) } catch { return }
+                _ = await ask(members, closing)
+            }
+        }
+        return {
+            renewal.cancel()
+            await renewal.wait()
+            // The lease runs out on a node that misses this.
+            _ = try? await node.replica.run(on: 0) { _ in await ask(members, opening) }
+        }
+    }
+
+    private func drain(_ members: [NodeID], _ closing: StatusRequest, until deadline: UInt64) async throws {
+        let time: any TimeSource = node.parts.host.time
+        while case let drainedCount = await ask(members, closing).values.count(where: { $0.settled > 0 }),
+            drainedCount < members.count
+        {
+            let aliveCount: Int = members.count(where: node.shards[0].view.liveness.isAlive)
+            guard aliveCount == members.count else {
+                throw TruncationFailure.unavailable(required: members.count, alive: aliveCount)
+            }
+            guard time.monotonicNanoseconds < deadline else { throw TruncationFailure.timedOut(received: drainedCount) }
+            try await time.sleep(for: .milliseconds(50))
+        }
+    }
+
     /// Gives a truncation a place after all stored changes and before all future ones, whatever their coordinators' clocks.
     /// Every node does this, so one that is silent now moves the clocks when it does its own part.
     func place(truncationOf base: UUID) async {

@@ -33,9 +33,10 @@ package final class NodeChanges: Sendable {
     /// Called before the node accepts writes.
     package func start(_ schema: Schema) async throws {
         try await ledger.load(logs: Set(schema.changeFeeds.map(\.log.id)))
+        let tables: TableLookup = { [tables = node.tables] in tables.find($0) }
         for (index, shard) in node.shards.enumerated() {
             try await node.replica.run(on: index) { [self] replica in
-                replica.changes = ChangeCapture(shard, clock: ledger.clock) { [weak self] record, log in
+                replica.changes = ChangeCapture(shard, clock: ledger.clock, tables: tables) { [weak self] record, log in
                     guard let self else { return nil }
                     return await ChangePublisher(node: node, shard: node.shards[index], clock: ledger.clock)
                         .publish(record, to: log)
@@ -47,6 +48,12 @@ package final class NodeChanges: Sendable {
         handle(.changeRead) { try await $0.read(ReadRequest($1)).bytes }
         handle(.changePublish) { try await $0.store(PublishRequest($1)) }
         node.truncation.beforeEmptying { [weak self] in await self?.truncations.place(truncationOf: $0) }
+        node.truncation.pauseWrites { [weak self] base, deadline in
+            guard let self, state.withLock({ $0.feeds.contains { $0.base.id == base } }) else { return nil }
+            return try await node.replica.run(on: 0) { [truncations] _ in
+                try await truncations.pauseWrites(to: base, until: deadline)
+            }
+        }
         follow(schema)
     }
 
@@ -72,7 +79,8 @@ package final class NodeChanges: Sendable {
         try await ledger.expire(table, through: status.horizon)
     }
 
-    /// Learns of earlier truncations, for a node that joins without streaming. Its changes would seem to precede them.
+    /// Learns of earlier truncations, for a node that joins without streaming some keyspaces. Its changes would seem to
+    /// precede them, and Paxos state that comes with other keyspaces would bring truncated rows back.
     package func inheritTruncations(of schema: Schema) async throws {
         // Other tables can get a feed later.
         let shared: [TableDefinition] = schema.sortedKeyspaces.filter { !$0.isLocal }.flatMap(\.visibleTables)

@@ -38,6 +38,11 @@ package struct DebeziumEnvelope: Sendable {
             "ts_ms": "\(nowMilliseconds)", "transaction": "null", "message": message,
         ])
         let routing: Int = partitionKeyByteCount(of: key)
+        if code == "m", change.key != nil {
+            // In a compacted topic, it must replace neither the partition's static row nor another deletion.
+            let suffix: String = ", \"$change\": \(JSONValue.quoted(change.id ?? ""))}"
+            return [("\(Substring(key.utf8.dropLast()))\(suffix)", value, routing)]
+        }
         return code == "d" ? [(key, value, routing), (key, nil, routing)] : [(key, value, routing)]
     }
 

@@ -30,6 +30,15 @@ import Testing
         #expect(envelope.messages(for: change, nowMilliseconds: 1)[0].value?.contains(#""op": "\#(code)""#) == true)
     }
 
+    @Test(arguments: [ChangeOperation.rangeDelete, .partitionDelete])
+    func aWideDeletionIsRoutedLikeTheStaticRowUnderAnotherKey(_ operation: ChangeOperation) {
+        let messages = [operation, .update].map {
+            envelope.messages(for: FeedRow(operation: $0, position: .now, key: #"{"a": 1}"#), nowMilliseconds: 1)[0]
+        }
+        #expect(messages[0].key == #"{"a": 1, "$change": ""}"#)
+        #expect(messages[0].2 == messages[1].2)
+    }
+
     @Test(arguments: [(#"{"snapshot": true, "timestamp": 1}"#, true), (#"{"timestamp": 1}"#, false)])
     func aTombstoneOfASnapshotIsMarked(_ details: String, _ isMarked: Bool) {
         let change: FeedRow = FeedRow(operation: .delete, position: .now, key: "{}", details: details)

@@ -21,8 +21,14 @@ package struct FeedEvent: Sendable {
         package let key: [UInt8]
         package let written: StoredPartition
         package let before: StoredPartition?
+        /// The rows when the change entered the feed, if that was late.
+        package let later: StoredPartition?
 
-        init(key: [UInt8], written: StoredPartition = StoredPartition(), before: StoredPartition? = nil) {
+        init(
+            key: [UInt8], written: StoredPartition = StoredPartition(), before: StoredPartition? = nil,
+            later: StoredPartition? = nil
+        ) {
+            self.later = later
             (self.key, self.written, self.before) = (key, written, before)
         }
     }
@@ -54,7 +60,11 @@ package struct FeedEvent: Sendable {
         let written: StoredPartition = try StoredPartition(change.span.bytes)
         var before: StoredPartition?
         if !layout.image.isEmpty { before = try StoredPartition(change.span.bytes.extracting(layout.image)) }
-        let partition: Partition = Partition(key: [UInt8](change[layout.key]), written: written, before: before)
+        var later: StoredPartition?
+        let laterImage: Range<Int> = try layout.laterImage(in: change)
+        if !laterImage.isEmpty { later = try StoredPartition(change.span.bytes.extracting(laterImage)) }
+        let partition: Partition = Partition(
+            key: [UInt8](change[layout.key]), written: written, before: before, later: later)
         var contents: [Content] = written.deletion.isNone ? [] : [.partitionDeletion(partition, written.deletion)]
         for range in written.ranges { contents.append(.rangeDeletion(partition, range)) }
         if !written.staticRow.isEmpty { contents.append(.write(partition, clustering: nil, row: written.staticRow)) }

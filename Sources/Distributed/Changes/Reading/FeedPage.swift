@@ -58,7 +58,7 @@ package struct FeedPage: Sendable {
 
     /// Adds a row or tombstone of the table itself.
     mutating func add(_ item: SnapshotPartition.Item, id: UUID) {
-        position.snapshot = .after(item.mark, item.stage)
+        position.snapshot = item.position
         append(item.content, id: id, index: 0, time: position.time)
     }
 

@@ -13,8 +13,13 @@ package struct FeedPosition: Hashable, Sendable {
 
     package enum Snapshot: Hashable, Sendable {
         case from(Token)
-        /// The events of the mark's partition have been read up to this stage at its clustering key.
-        case after(ReadMark, SnapshotStage)
+        /// The events of the mark's partition have been read up to this stage at its clustering key. Its range
+        /// deletions among them reach up to `rangeEnd`.
+        case after(ReadMark, SnapshotStage, rangeEnd: [UInt8])
+
+        func rangeEnd(in key: [UInt8]) -> [UInt8] {
+            if case .after(let mark, _, let end) = self, mark.key == key { end } else { [] }
+        }
     }
 
     package let log: UUID
@@ -67,9 +72,10 @@ package struct FeedPosition: Hashable, Sendable {
         case .from(let token):
             writer.write(UInt8(1))
             writer.write(token.value)
-        case .after(let mark, let stage):
+        case .after(let mark, let stage, let rangeEnd):
             writer.write(stage.rawValue)
             mark.write(to: &writer)
+            if hasTombstones { writer.writeSized(rangeEnd) }
         }
         let checksum: UInt32 = FeedPosition.checksum(writer.span)
         writer.write(checksum)
@@ -101,7 +107,7 @@ extension FeedPosition {
             guard let stage = SnapshotStage(rawValue: tag) else {
                 throw .invalid(offset: reader.offset, what: "an unknown stage of a snapshot")
             }
-            snapshot = .after(try ReadMark(from: &reader), stage)
+            snapshot = .after(try ReadMark(from: &reader), stage, rangeEnd: hasTombstones ? try reader.readSized() : [])
         }
         let expected: UInt32 = FeedPosition.checksum(bytes.span.bytes.extracting(0..<reader.offset))
         guard try reader.readUInt32() == expected, reader.isAtEnd else {

@@ -14,7 +14,7 @@ extension FeedReader {
         var (first, resumed): (Token, FeedPosition.Snapshot?) = (position.tokens.lowerBound, nil)
         switch position.snapshot {
         case .from(let token): first = max(first, token)
-        case .after(let last, _) where last.token >= first: (first, resumed) = (last.token, position.snapshot)
+        case .after(let last, _, _) where last.token >= first: (first, resumed) = (last.token, position.snapshot)
         default: break
         }
         let closing: FeedQuorum.Outcome = try await quorum.read(
@@ -30,7 +30,8 @@ extension FeedReader {
             }
             guard try await add(rows, after: resumed.take(), to: &page) else { return page }
             if let covered = rows.covered {
-                page.position.snapshot = .after(covered, .row)
+                let rangeEnd: [UInt8] = page.position.snapshot?.rangeEnd(in: covered.key) ?? []
+                page.position.snapshot = .after(covered, .row, rangeEnd: rangeEnd)
                 return page
             }
         }
@@ -44,8 +45,8 @@ extension FeedReader {
     {
         var command: ReadCommand = ReadCommand(
             partitions: .range(start: .before(part.tokens.lowerBound), end: .after(part.tokens.upperBound)))
-        if case .after(let mark, let stage) = resumed { command = command.after(mark, repeatingRow: stage != .row) }
-        let seconds: Int64 = time.wallSeconds
+        if case .after(let mark, let stage, _) = resumed { command = command.after(mark, repeatingRow: stage != .row) }
+        let seconds: Int64 = quorum.shard.replica.trustedSeconds
         let wanted: PageRequest = PageRequest(
             table: base.id, command: command, nowSeconds: seconds,
             graceStart: seconds - Int64(base.options.gcGraceSeconds), rowLimit: request.limit)
@@ -74,7 +75,7 @@ extension FeedReader {
                 partition?.finish(at: rows.covered, to: &items)
                 partition = SnapshotPartition(cursor, after: resumed, to: &items)
             }
-            for item in items where item.stage == .row || page.position.hasTombstones {
+            for item in items where item.isRow || page.position.hasTombstones {
                 if page.isFull { return false }
                 // A repeated read may find a newer version of the row, which must not look like a duplicate.
                 page.add(item, id: UUID(high: entropy.next(), low: entropy.next()))

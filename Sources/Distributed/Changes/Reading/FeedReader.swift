@@ -74,9 +74,11 @@ package struct FeedReader {
         var pause: Duration = .milliseconds(5)
         while true {
             if stopsWaiting() { deadline = now }
+            let (seen, next): (ChangeRecord.History, Int64) = (page.position.history, page.position.nextTime)
+            // Nodes that have yet to truncate still add old hints to the feed, and these belong before the truncation.
+            if status.truncation > seen.truncation, try await !outlastTruncation(&status) { return page }
             let history: ChangeRecord.History = ChangeRecord.History(
                 truncation: status.truncation, eventCount: eventCount)
-            let (seen, next): (ChangeRecord.History, Int64) = (page.position.history, page.position.nextTime)
             if max(status.newest, status.horizon) >= next || seen.merged(with: history) != seen || now >= deadline {
                 try await fill(&page, status, history)
                 if !page.events.isEmpty || !page.isCaughtUp || now >= deadline { return page }
@@ -138,6 +140,18 @@ package struct FeedReader {
             settled = try await probe().settled
         }
         return settled
+    }
+
+    /// Waits for a status from after the end of its truncation. Returns false if that takes too long.
+    private mutating func outlastTruncation(_ status: inout FeedStatus) async throws -> Bool {
+        let deadline: Duration = now + min(FeedReader.settleWait, request.timeout)
+        repeat {
+            let earlier: FeedStatus = status
+            if earlier.isTruncating { try await time.sleep(for: FeedReader.longestPause) }
+            status = try await probe()
+            if !earlier.isTruncating, status.truncation <= earlier.truncation { return true }
+        } while now < deadline
+        return false
     }
 
     /// Returns a settled time at which the status's truncation had ended everywhere and no other had begun. A new reader
@@ -214,6 +228,11 @@ package struct FeedReader {
         case .oldest: position = self.position(at: status.horizon, in: feed, status)
         case .time(let time):
             if feed.lostAt > 0, time <= feed.lostAt { throw FeedFailure.expired }
+            // Each schema event removes those that are a retention older.
+            let retention: Int64 = Int64(base.options.changes.retentionSeconds) * 1_000_000
+            if feed.expiredEventCount > 0, let last = feed.events.last, time < last.time - retention {
+                throw FeedFailure.expired
+            }
             position = self.position(at: max(0, time - 1), in: feed, status)
         case .now, .snapshot:
             let settled: Int64 = try await settleBetweenTruncations(&status)

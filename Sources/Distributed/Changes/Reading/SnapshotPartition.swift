@@ -18,9 +18,10 @@ package enum SnapshotStage: UInt8, Sendable {
 /// Tombstones matter to a consumer because an older write can still follow in the feed. Each precedes the rows that it covers.
 struct SnapshotPartition {
     struct Item {
-        let mark: ReadMark
-        let stage: SnapshotStage
+        let position: FeedPosition.Snapshot
         let content: FeedEvent.Content
+
+        var isRow: Bool { if case .snapshot = content { true } else { false } }
     }
 
     private let partition: FeedEvent.Partition
@@ -28,12 +29,15 @@ struct SnapshotPartition {
     /// How far earlier pages have read this partition.
     private var passed: (clustering: [UInt8], stage: SnapshotStage)?
     private var ranges: ArraySlice<RangeDeletion>
+    /// How far the range deletions reach that have been returned.
+    private var rangeEnd: [UInt8]
 
     /// Starts the cursor's current partition, and appends the events that precede its rows.
     init(_ cursor: ReadCursor, after position: FeedPosition.Snapshot?, to items: inout [Item]) {
         (partition, token) = (FeedEvent.Partition(key: [UInt8](cursor.key)), cursor.token)
         ranges = cursor.rangeDeletions[...]
-        if case .after(let mark, let stage) = position, mark.key == partition.key, let clustering = mark.clustering {
+        rangeEnd = position?.rangeEnd(in: [UInt8](cursor.key)) ?? []
+        if case .after(let mark, let stage, _) = position, mark.key == partition.key, let clustering = mark.clustering {
             passed = (clustering, stage)
         }
         if !cursor.partitionDeletion.isNone {
@@ -64,18 +68,32 @@ struct SnapshotPartition {
     private mutating func addRanges(through clustering: [UInt8], to items: inout [Item]) {
         while let range = ranges.first, !ByteOrder.precedes(clustering, range.start) {
             ranges.removeFirst()
-            add(.rangeDeletion(partition, range), at: range.start, .rangeDeletion, to: &items)
+            let reachesFurther: Bool = ByteOrder.precedes(rangeEnd, range.end)
+            if reachesFurther { rangeEnd = range.end }
+            let content: FeedEvent.Content = .rangeDeletion(partition, range)
+            if isUnread(range.start, .rangeDeletion) {
+                items.append(item(content, at: range.start, .rangeDeletion))
+            } else if reachesFurther, let passed {
+                // Other replicas may have split it, so that earlier pages had only its beginning.
+                items.append(item(content, at: passed.clustering, passed.stage))
+            }
         }
     }
 
     private func add(
         _ content: FeedEvent.Content, at clustering: [UInt8], _ stage: SnapshotStage, to items: inout [Item]
     ) {
-        if let passed {
-            let order: Int = ByteOrder.compare(clustering, passed.clustering)
-            guard order == 0 ? stage.follows(passed.stage) : order > 0 else { return }
-        }
+        if isUnread(clustering, stage) { items.append(item(content, at: clustering, stage)) }
+    }
+
+    private func isUnread(_ clustering: [UInt8], _ stage: SnapshotStage) -> Bool {
+        guard let passed else { return true }
+        let order: Int = ByteOrder.compare(clustering, passed.clustering)
+        return order == 0 ? stage.follows(passed.stage) : order > 0
+    }
+
+    private func item(_ content: FeedEvent.Content, at clustering: [UInt8], _ stage: SnapshotStage) -> Item {
         let mark: ReadMark = ReadMark(token: token, key: partition.key, clustering: clustering)
-        items.append(Item(mark: mark, stage: stage, content: content))
+        return Item(position: .after(mark, stage, rangeEnd: rangeEnd), content: content)
     }
 }

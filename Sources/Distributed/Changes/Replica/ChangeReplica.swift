@@ -14,8 +14,10 @@ struct ChangeReplica: Sendable {
     /// A shard reads at least this many changes, in case the others have few.
     private static let smallestShare: Int = 256
     private static let rowsPerTurn: Int = 128
+    private static let drainNanoseconds: UInt64 = 1_000_000_000
 
     func status(_ request: StatusRequest) async -> FeedStatus {
+        let isDrained: Bool = await moveGates(request)
         // In this order, every change from before the truncation is at most `newest`.
         let truncation: Int64 = node.parts.truncations.begun(request.base)
         // Deleted changes count too, or a new position could begin before the horizon.
@@ -27,8 +29,39 @@ struct ChangeReplica: Sendable {
         let clock: ChangeClock = ledger.clock
         let (now, settled): (Int64, Int64) = clock.advance(to: max(request.time, newest))
         return FeedStatus(
-            now: now, settled: settled, closed: clock.closed, newest: newest, horizon: clock.horizons[request.log] ?? 0,
+            now: now, settled: isDrained ? settled : 0, closed: clock.closed, newest: newest,
+            horizon: clock.horizons[request.log] ?? 0,
             truncation: truncation, isTruncating: node.truncation.isTruncating(request.base))
+    }
+
+    /// Returns false if writes that had passed a closed gate have yet to reach all their replicas.
+    private func moveGates(_ request: StatusRequest) async -> Bool {
+        guard let (lease, isClosed) = request.gate else { return true }
+        for shard in node.replica.shards {
+            await shard.store.loop.value { () -> Void in
+                guard let gate = shard.changes?.gate else { return }
+                if isClosed { gate.close(request.base, lease: lease) } else { gate.open(lease: lease) }
+            }
+        }
+        guard isClosed else { return true }
+        let time: any TimeSource = node.parts.host.time
+        let deadline: UInt64 = time.monotonicNanoseconds + ChangeReplica.drainNanoseconds
+        var lastStamp: Int64?
+        while time.monotonicNanoseconds < deadline {
+            if lastStamp == nil, await isIdle(request.base) { lastStamp = ledger.clock.advance(to: 0).now }
+            if let lastStamp, ledger.clock.advance(to: 0).settled >= lastStamp { return true }
+            do { try await time.sleep(for: .milliseconds(2)) } catch { break }
+        }
+        return false
+    }
+
+    private func isIdle(_ base: UUID) async -> Bool {
+        for shard in node.replica.shards {
+            guard await shard.store.loop.value({ () -> Bool in shard.changes?.gate.isIdle(base) ?? true }) else {
+                return false
+            }
+        }
+        return true
     }
 
     func store(_ request: PublishRequest) async throws -> [UInt8] {

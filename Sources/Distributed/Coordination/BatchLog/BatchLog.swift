@@ -267,14 +267,33 @@ package final class BatchLog: Sendable {
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
             truncation: truncation(before: kept.storedAt, of: kept.mutations), madeAt: kept.storedAt)
+        guard let prepared = await preparedForFeeds(wanted(kept.mutations, storedAt: kept.storedAt)) else {
+            return false
+        }
+        // Reading images can take long.
         let failures: [CoordinationFailure?] = await self.writes.write(
-            wanted(kept.mutations, storedAt: kept.storedAt), .any, .batch, ticket: ticket,
+            wanted(prepared.map(\.mutation), storedAt: kept.storedAt), .any, .batch, ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         let isDone: Bool = failures.allSatisfy { $0 == nil }
         shared.withLock { shared in
             if isDone { shared.counters.replayed += 1 } else { shared.counters.failedReplays += 1 }
         }
         return isDone
+    }
+
+    /// Nil if the batch has to wait for the next replay (`ChangeReplays`).
+    private func preparedForFeeds(_ writes: [PartitionWrite]) async -> [PartitionWrite]? {
+        try? await node.run(on: 0) { (shard: ReplicaShard) async throws -> [PartitionWrite] in
+            var prepared: [PartitionWrite] = writes
+            for (index, write) in writes.enumerated() {
+                let mutation: [UInt8] = write.mutation
+                guard let id = UUID(mutation.span.bytes), let table = shard.store.table(id), table.capturesChanges,
+                    let change = try await shard.changes?.replays.prepare(mutation, of: table)
+                else { continue }
+                prepared[index] = PartitionWrite(mutation: change, replication: write.replication)
+            }
+            return prepared
+        }
     }
 
     /// The stamp up to which truncations came before a batch. The newest one that this node has heard of may be later, and

@@ -22,6 +22,8 @@ package final class ChangeCapture: @unchecked Sendable {
     }
 
     package let stamper: ChangeStamper
+    package let gate: FeedWriteGate
+    let replays: ChangeReplays
     private unowned let replica: ReplicaShard
     private let publish: Publisher
     /// By the ID of the base table.
@@ -35,11 +37,15 @@ package final class ChangeCapture: @unchecked Sendable {
     private static let decisionLimit: Int = 8_192
     private static let attemptLimit: Int = 8
 
-    package init(_ shard: ShardCoordination, clock: ChangeClock, publish: @escaping Publisher) {
+    package init(
+        _ shard: ShardCoordination, clock: ChangeClock, tables: @escaping TableLookup, publish: @escaping Publisher
+    ) {
         (self.replica, self.publish) = (shard.replica, publish)
         stamper = ChangeStamper(
             clock: clock, wall: shard.view.clock.data, entropy: shard.replica.host.entropy,
             mutationLimit: shard.replica.admission.byteLimit)
+        gate = FeedWriteGate(time: shard.replica.host.time)
+        replays = ChangeReplays(shard, tables: tables, stamper: stamper)
     }
 
     package func take(_ schema: Schema) {
@@ -59,6 +65,8 @@ package final class ChangeCapture: @unchecked Sendable {
     package func placeTruncation(of base: UUID, after time: Int64) {
         truncationBounds[base] = (time, replica.admission.truncationStamp(of: base))
     }
+
+    package var hasFeeds: Bool { !feeds.isEmpty }
 
     /// The change log into which writes to a table go.
     package func log(of base: UUID) -> UUID? { feeds[base]?.log }
@@ -117,7 +125,7 @@ package final class ChangeCapture: @unchecked Sendable {
                 guard error == .lateChange || error == .needsRead else { throw error }
                 if error == .needsRead { continue }
                 pending?.end()
-                do { pending = try stamper.restamp(change) } catch { throw .storage(error) }
+                do { pending = try await restamp(change, of: table, ticket) } catch { throw .storage(error) }
                 continue
             }
             if let pending { try await publish(pending.bytes, of: table, ticket) }
@@ -136,8 +144,9 @@ package final class ChangeCapture: @unchecked Sendable {
         } catch {
             guard error == .lateChange else { throw error }
             let pending: PendingChange
-            do { pending = try stamper.restamp(change) } catch { throw .storage(error) }
+            do { pending = try await restamp(change, of: table, ticket) } catch { throw .storage(error) }
             defer { pending.end() }
+            try replica.admission.check(change.span.bytes, table, ticket)
             try await publish(pending.bytes, of: table, ticket)
         }
     }
@@ -156,6 +165,21 @@ package final class ChangeCapture: @unchecked Sendable {
             return []
         }
         do { try await replica.waitUntilDurable(position) } catch { throw .storage(error) }
+    }
+
+    /// Gives a late change a new time.
+    private func restamp(_ change: [UInt8], of table: TableStore, _ ticket: WriteTicket) async throws(StorageError)
+        -> PendingChange
+    {
+        // The time comes first, so that writes which a new image has missed follow it.
+        let pending: PendingChange = try stamper.restamp(change)
+        defer { pending.end() }
+        let prepared: [UInt8] =
+            ticket.origin == .hint
+            ? try await replays.prepare(pending.bytes, of: table)
+            : try await replays.renewingImage(of: pending.bytes, table.definition)
+        if let resumed = stamper.resume(prepared) { return resumed }
+        return try stamper.restamp(prepared)
     }
 
     /// Adds the old rows to a counter update whose leader did not know of the feed. It has only that leader's counts.

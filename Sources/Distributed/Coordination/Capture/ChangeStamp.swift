@@ -3,7 +3,7 @@ package import Primitives
 
 /// Identifies a change and places it in its feed. It follows the mutation, so hints, batches and Paxos carry it along.
 ///
-///     change := mutation · [ID (16) · time i64 · is published u8 · [image]]
+///     change := mutation · [ID (16) · time i64 · is published u8 · [image · [later image]]]
 package struct ChangeStamp: Hashable, Sendable {
     package var id: UUID
     /// Microseconds on the `ChangeClock`; 0 until the change is sent to its replicas.
@@ -31,7 +31,7 @@ package struct ChangeLayout: Sendable {
     package let mutation: Range<Int>
     package let key: Range<Int>
     package let stamp: ChangeStamp?
-    /// A mutation with the rows as they were before; empty if the change has none.
+    /// A mutation with the rows as they were before, and any later image; empty if the change has none.
     package let image: Range<Int>
 
     package init(_ change: RawSpan) throws(DecodingError) {
@@ -48,6 +48,15 @@ package struct ChangeLayout: Sendable {
         stamp.isPublished = try reader.readFlag()
         self.stamp = stamp
         image = end + ChangeStamp.byteCount..<change.byteCount
+    }
+
+    /// A mutation with the rows as they were when the change got a later time; empty if it has none.
+    package func laterImage(in change: [UInt8]) throws(DecodingError) -> Range<Int> {
+        if image.isEmpty { return image }
+        let bytes: RawSpan = change.span.bytes.extracting(image)
+        var first: MutationReader = try MutationReader(bytes)
+        let byteCount: Int = try first.skipToEnd()
+        return (image.lowerBound + byteCount)..<image.upperBound
     }
 
     /// Appends the same change with another stamp.

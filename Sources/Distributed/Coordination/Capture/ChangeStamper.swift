@@ -78,9 +78,13 @@ package struct ChangeStamper {
         return layout
     }
 
+    func fits(_ layout: ChangeLayout) -> Bool { byteCount(of: layout) <= mutationLimit }
+
     private func checkSize(_ layout: ChangeLayout) throws(StorageError) {
-        let byteCount: Int =
-            2 * layout.mutation.count + layout.image.count + layout.key.count + ChangeStamper.overheadByteCount
-        guard byteCount <= mutationLimit else { throw .tooLarge(byteCount: byteCount, limit: mutationLimit) }
+        guard fits(layout) else { throw .tooLarge(byteCount: byteCount(of: layout), limit: mutationLimit) }
+    }
+
+    private func byteCount(of layout: ChangeLayout) -> Int {
+        2 * layout.mutation.count + layout.image.count + layout.key.count + ChangeStamper.overheadByteCount
     }
 }

@@ -36,6 +36,11 @@ package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConverti
 ///
 ///     request := table (16) · stamp i64        answer := nothing | stamp i64, not older and known
 package final class TruncationCoordinator: Sendable {
+    /// Stops the writes to a table if they must not overlap its truncation, and returns what lets them go on before the
+    /// deadline. It throws if they have not ended by then.
+    package typealias WritePause =
+        @Sendable (UUID, _ deadlineNanoseconds: UInt64) async throws -> (@Sendable () async -> Void)?
+
     package static let refusesMalformed: UInt16 = 1
     package static let refusesFailure: UInt16 = 2
     /// How often a stamp may turn out to be older than one of another truncation under way.
@@ -50,6 +55,7 @@ package final class TruncationCoordinator: Sendable {
     private let host: Host
     private let emptied = Hook<@Sendable (UUID) async throws -> Void>()
     private let beginning: Hook<@Sendable (UUID) async -> Void> = Hook()
+    private let pausing: Hook<WritePause> = Hook()
     /// For each table that is being truncated here, its gate and how many truncations hold or await it.
     private let gates: Mutex<[UUID: (gate: SerialGate, count: Int)]> = Mutex([:])
     /// For each table, how many truncations this node is coordinating.
@@ -102,6 +108,9 @@ package final class TruncationCoordinator: Sendable {
     /// Sets what runs before this node's part of each truncation. Called once, at start.
     package func beforeEmptying(_ body: @escaping @Sendable (UUID) async -> Void) { beginning.set(body) }
 
+    /// Sets what runs before each truncation that this node coordinates. Called once, at start.
+    package func pauseWrites(with body: @escaping WritePause) { pausing.set(body) }
+
     /// Empties a table of this node alone, for a node that has given rows of it to this one and has emptied it. A table
     /// that is not here is empty.
     package func truncateForSource(_ table: UUID) async throws {
@@ -124,10 +133,12 @@ package final class TruncationCoordinator: Sendable {
         }
     }
 
-    /// Empties a table on all members that have not left.
+    /// Empties a table, and then its views, on all members that have not left.
     ///
     /// - Throws: `TruncationFailure`.
-    package func truncate(_ table: UUID, members: [Member], timeout: Duration) async throws(TruncationFailure) {
+    package func truncate(_ table: UUID, views: [UUID] = [], members: [Member], timeout: Duration)
+        async throws(TruncationFailure)
+    {
         let members: [Member] = members.filter { $0.state != .left }
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
@@ -135,18 +146,39 @@ package final class TruncationCoordinator: Sendable {
         if members.count > 1, let fault = clock.futureFault, let own = members.first(where: { $0.id == local }) {
             throw .failed(at: own.internode, reason: fault)
         }
+        let start: UInt64 = host.time.monotonicNanoseconds
+        let resume: (@Sendable () async -> Void)?
+        do {
+            resume = try await pausing.function?(
+                table, UInt64(clamping: Int128(start) + timeout.attoseconds / 1_000_000_000))
+        } catch {
+            throw error as? TruncationFailure ?? .timedOut(received: 0)
+        }
+        var failure: TruncationFailure?
+        do throws(TruncationFailure) {
+            try await truncate(table, on: members, since: start, timeout: timeout)
+            for view in views {
+                try await truncate(view, on: members, since: host.time.monotonicNanoseconds, timeout: timeout)
+            }
+        } catch { failure = error }
+        await resume?()
+        if let failure { throw failure }
+    }
+
+    private func truncate(_ table: UUID, on members: [Member], since start: UInt64, timeout: Duration)
+        async throws(TruncationFailure)
+    {
         countCoordinated(table, by: 1)
         defer { countCoordinated(table, by: -1) }
         // Newer than those of all tables, because a write names only the newest stamp that its coordinator knows.
         var newest: Int64 = times.newest
-        let start: UInt64 = host.time.monotonicNanoseconds
         for _ in 0..<TruncationCoordinator.attemptLimit {
+            // After the timeout, the client may have truncated again and written new rows.
+            guard Duration.nanoseconds(host.time.monotonicNanoseconds &- start) < timeout else { break }
             let (next, isTooLarge) = newest.addingReportingOverflow(1)
             let stamp: Int64 = max(clock.next(), isTooLarge ? newest : next)
             newest = try await truncate(table, stamp: stamp, members: members, timeout: timeout)
             if newest < stamp { return }
-            // After the timeout, the client may have truncated again and written new rows.
-            guard Duration.nanoseconds(host.time.monotonicNanoseconds &- start) < timeout else { break }
         }
         throw .timedOut(received: 0)
     }

@@ -14,13 +14,14 @@ extension ShardWriter {
         }
         let coordinator: TruncationCoordinator = group.coordination.truncation
         let members: [Member] = coordination.view.topology.members
-        let ids: [UUID] = [table.definition.id] + table.views.dependents.map(\.id)
+        let views: [UUID] = table.views.dependents.map(\.id)
         // The others have a little less, so that it is known who has not answered.
         let answerLimit: Duration = limit - min(limit / 10, .milliseconds(250))
         let done: Bool?
         do {
             done = try await host.within(limit, on: loop, "truncate") {
-                for id in ids { try await coordinator.truncate(id, members: members, timeout: answerLimit) }
+                try await coordinator.truncate(
+                    table.definition.id, views: views, members: members, timeout: answerLimit)
                 return true
             }
         } catch {

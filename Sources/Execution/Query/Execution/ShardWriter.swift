@@ -66,6 +66,10 @@ final class ShardWriter: @unchecked Sendable {
             let plan: ModificationPlan = statement.plan
             try ConsistencyCheck.validateWrite(context.consistency, plan.table, isConditional: isConditional)
             var bindings: Bindings = context.bindings(statement.values, host.time, identifiers)
+            // A slow clock would shorten TTLs, and date tombstones before a repair that has not seen them.
+            if dataClock.isOutvoted, context.nowSeconds == nil {
+                bindings.nowMicroseconds = max(bindings.nowMicroseconds, dataClock.agreed)
+            }
             if let meter { bindings.work = meter } else { meter = bindings.work }
             let times = try WriteTimes(plan, bindings, defaultTimestamp: timestamp)
             let isOwn: Bool = context.timestamp == nil && times.isStandard
@@ -141,8 +145,14 @@ final class ShardWriter: @unchecked Sendable {
     }
 
     private func dispatch(
-        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext
+        _ works: [PartitionWork], _ kind: BatchStatement.Kind?, isConditional: Bool, _ context: RequestContext,
+        hasPassedGate: Bool = false
     ) async throws -> QueryResult {
+        if !hasPassedGate, writesToFeed(works) {
+            return try await betweenTruncations(of: works, context) {
+                try await dispatch(works, kind, isConditional: isConditional, context, hasPassedGate: true)
+            }
+        }
         if isConditional { return try await modifyConditionally(works, isBatch: kind != nil, context) }
         var works: [PartitionWork] = works
         if context.timestamp == nil { works = try await writtenOver(works, context) }

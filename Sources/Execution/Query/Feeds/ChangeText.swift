@@ -126,6 +126,8 @@ struct ChangeText {
             ? try cells("snapshot", changed, decoded, columns)
             : try cells("update", changed, decoded, columns, leading: [ChangeText.snapshotFlag])
         if columns.contains(.data) { fields.data = try values.object(valueColumns(clustering), in: decoded) }
+        // Consumers that go by images must not create the row.
+        if !changed.isLive { (fields.before, fields.after) = ("null", "null") }
         return fields
     }
 
@@ -160,9 +162,11 @@ struct ChangeText {
         throws -> Fields
     {
         guard let before = partition.before else { return fields }
+        // The times of a feed stay ahead after wrong clocks have been corrected.
+        let seconds: Int64 = min(time / 1_000_000, values.bindings.nowSeconds)
         func image(_ row: [UInt8]) throws -> String {
             let decoded: CurrentPosition = try values.decoded(
-                row, key: partition.key, clustering: clustering, now: time / 1_000_000)
+                row, key: partition.key, clustering: clustering, now: seconds)
             guard clustering == nil ? decoded.statics.isLive : decoded.regulars.isLive else { return "null" }
             return try values.object(
                 values.keyColumns(hasRow: clustering != nil) + valueColumns(clustering), in: decoded)
@@ -174,7 +178,7 @@ struct ChangeText {
 
     /// The row once the whole change is applied.
     private func merged(_ partition: FeedEvent.Partition, _ clustering: [UInt8]?) throws -> [UInt8] {
-        try partition.written.mergedRow(clustering, with: partition.before ?? StoredPartition())
+        try partition.written.mergedRow(clustering, with: partition.later ?? partition.before ?? StoredPartition())
     }
 
     private func valueColumns(_ clustering: [UInt8]?) -> [CompiledColumn] {

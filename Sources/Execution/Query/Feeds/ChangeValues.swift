@@ -16,6 +16,10 @@ struct ChangeValues {
 
     static func json(_ bytes: [UInt8]?, as type: CQLType) -> String {
         guard let bytes else { return "null" }
+        // `toJson` shows an IPv4-mapped address like the IPv4 address, which is another key.
+        if case .inet = type, bytes.count == 16, bytes.starts(with: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF]) {
+            return "\"::ffff:\(bytes[12]).\(bytes[13]).\(bytes[14]).\(bytes[15])\""
+        }
         // An error would stop every reader at this change.
         let isAffordable: Bool = bytes.count <= type.jsonByteLimit && WorkMeter.canPrint(bytes.span.bytes, as: type)
         return (isAffordable ? type : CQLType.blob).json(of: bytes.span.bytes, isLossless: true)

@@ -38,7 +38,10 @@ struct ChangesRun {
         else { throw refusal(.otherFeed) }
         let rights: MaskRights = try renewedContext().maskRights(on: table)
         try checkMaskedKeys(of: table, rights, request, page.position)
-        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: rights != .clear, bindings: bindings))
+        // Values may have expired during the wait. Those that a wrong clock left out of a snapshot would never come.
+        var present: Bindings = bindings
+        if context.nowSeconds == nil { present.nowMicroseconds = executor.replica.trustedMicroseconds }
+        let text: ChangeText = ChangeText(ChangeValues(table: table, showsMasks: rights != .clear, bindings: present))
         return QueryResult(.rows(try await rows(of: page, text, remaining: remaining)))
     }
 

@@ -25,6 +25,7 @@ extension ShardExecutor {
         let token = buffers.token
         let shard: Int = slices.shard(of: token)
         if shard != index { return .elsewhere(shard) }
+        if statement.store.capturesChanges, isTruncating(statement) { return .notFast }
         let plan: ReplicaPlan = statement.ring.plan(of: token)
         guard let times = try times(statement, token, request.parameters.timestamp),
             try buffers.encodeMutation(statement, token, times)
@@ -56,6 +57,11 @@ extension ShardExecutor {
     }
 
     @inline(never)
+    private func isTruncating(_ statement: FastStatement) -> Bool {
+        replica.changes?.gate.isClosed(statement.store.id) == true
+    }
+
+    @inline(never)
     private func writeWithOthers(
         _ statement: FastStatement, _ plan: ReplicaPlan, _ level: Consistency, _ observer: any FastObserver,
         _ tag: UInt64
@@ -84,7 +90,7 @@ extension ShardExecutor {
             return nil
         }
         // The clock knows it now, if it was put back.
-        if given == QueryParameters.noTimestamp, dataClock.needsCare { return nil }
+        if given == QueryParameters.noTimestamp ? dataClock.needsCare : dataClock.isOutvoted { return nil }
         return WriteTimes(timestamp: timestamp, timeToLive: timeToLive, nowSeconds: now / 1_000_000)
     }
 }

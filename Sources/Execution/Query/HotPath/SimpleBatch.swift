@@ -107,6 +107,11 @@ extension ShardExecutor {
             try chargeWrites(batch.works, context)
         }
         defer { requests.noteBatch(kind.statisticsPlace, partitions: batch.works.count) }
+        if writer.writesToFeed(batch.works) {
+            return try await writer.betweenTruncations(of: batch.works, context) {
+                try await writer.writeUnconditionally(batch.works, kind, context)
+            }
+        }
         return try await writer.writeUnconditionally(batch.works, kind, context)
     }
 }

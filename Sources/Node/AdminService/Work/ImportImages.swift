@@ -15,8 +15,6 @@ struct ImportImages: Sendable {
     private let parts: any ImportParts
     private let byteLimit: Int
 
-    private static let rowLimit: Int = 5_000
-
     /// Nil if the table's changes have no images.
     ///
     /// - Parameter byteLimit: the size of the largest mutation without an image.
@@ -46,8 +44,9 @@ struct ImportImages: Sendable {
             let mutation: [UInt8] = write.mutation
             let index: Int = parts.group.slices.shard(of: Token(ofMutation: mutation.span.bytes) ?? .minimum)
             return LoopWork<PartitionWrite, any Error>("read images", on: parts.host.loops[index], of: parts.host) {
-                let found: StoredPartition = try await read(
-                    write, parts.coordination.shards[index], timeoutMilliseconds)
+                let found: StoredPartition = try await ImageReader(
+                    parts.coordination.shards[index], table, write.replication, timeoutMilliseconds: timeoutMilliseconds
+                ).image(before: mutation)
                 let change: [UInt8] = try found.attached(to: mutation)
                 // The commit log stores the mutation twice and its image once.
                 guard mutation.count + change.count <= 2 * byteLimit else {
@@ -63,31 +62,5 @@ struct ImportImages: Sendable {
             do { outcomes.append(.success(try await work.value())) } catch { outcomes.append(.failure(error)) }
         }
         return try outcomes.map { try $0.get() }
-    }
-
-    private func read(_ write: PartitionWrite, _ shard: ShardCoordination, _ timeoutMilliseconds: UInt32) async throws
-        -> StoredPartition
-    {
-        let mutation: [UInt8] = write.mutation
-        let key: [UInt8] = [UInt8](mutation[try ChangeLayout(mutation.span.bytes).key])
-        let token: Token = Token(ofKey: key.span.bytes)
-        let slices: [ClusteringSlice] = try StoredPartition(mutation.span.bytes).sortedRows.map { .row($0.key) }
-        let policy: ReadPolicy = ReadPolicy(
-            speculation: SpeculativeRetry(table.options.speculativeRetry), repairs: false)
-        let now: Int64 = parts.host.time.wallSeconds
-        var command: ReadCommand = ReadCommand(partitions: .one(token: token, key: key), slices: slices)
-        var found: StoredPartition = StoredPartition()
-        repeat {
-            let request: PageRequest = PageRequest(
-                table: table.id, command: command, nowSeconds: now,
-                graceStart: now - Int64(table.options.gcGraceSeconds), rowLimit: ImportImages.rowLimit)
-            let page: MergedPage = try await shard.reads.page(
-                request, try shard.view.plan(for: write.replication, token), .quorum, policy,
-                timeoutMilliseconds: timeoutMilliseconds)
-            _ = try found.take(page.cursor(isReversed: false))
-            guard let covered = page.covered else { break }
-            command = command.after(covered)
-        } while !command.slices.isEmpty
-        return found
     }
 }

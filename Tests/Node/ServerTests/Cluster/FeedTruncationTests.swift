@@ -51,9 +51,10 @@ import Testing
         try WriteFixture.started(options: " WITH cdc = true").run { cluster in
             let shard = try #require(cluster.nodes[0].running?.parts.coordination.shards.first)
             let clock = try #require(shard.replica.changes?.stamper.clock)
-            let held = clock.next(atLeast: cluster.nodes[0].machine.time.wallMicroseconds, isHeld: true)
+            let held = clock.next(atLeast: cluster.nodes[0].machine.time.wallMicroseconds, isHeld: false)
             try await cluster.execute("INSERT INTO k.t (id, c) VALUES (1, 1)")
             try await cluster.execute("TRUNCATE k.t")
+            clock.hold(held)
             async let operations = cluster.execute("SELECT operation FROM changes(k.t) WHERE position = 'snapshot'")
             try await cluster.clients.sleep(for: .seconds(4))
             clock.release(held)
@@ -61,7 +62,22 @@ import Testing
         }
     }
 
-    @Test(arguments: writes) func everyAcknowledgedWriteIsInTheFeed(text: String) throws {
+    @Test func writesGoOnAfterTheCoordinatorOfATruncationHasDied() throws {
+        try WriteFixture.started(options: " WITH cdc = true").run { cluster in
+            let insert = "INSERT INTO k.t (id, c) VALUES (1, 1)"
+            cluster.delay(from: 0, to: 2, milliseconds: 500)
+            async let truncated = try? cluster.execute("TRUNCATE k.t")
+            try await cluster.clients.sleep(for: .milliseconds(100))
+            cluster.nodes[0].kill()
+            let refusal = try await AccessFixture.refusal { try await cluster.execute(insert, at: 1) }
+            #expect(String(describing: refusal).contains("is being truncated"))
+            try await cluster.clients.sleep(for: .seconds(4))
+            try await cluster.execute(insert, at: 1)
+            #expect(await truncated == nil)
+        }
+    }
+
+    @Test(arguments: writes) func theFeedHasEveryWriteAndReplaysToTheTable(text: String) throws {
         try WriteFixture.started(options: " WITH cdc = true").run { cluster in
             if text.hasPrefix("UPDATE") {
                 try await cluster.execute("DROP TABLE k.t")
@@ -80,12 +96,19 @@ import Testing
                     let keys = client * 20..<(client + 1) * 20
                     group.addTask { try await Self.write(text, keys: keys, at: client % 3, cluster) }
                 }
-                for round in 0..<8 { try await cluster.execute("TRUNCATE k.t", at: round % 3) }
+                for round in 0..<3 {
+                    try await cluster.clients.sleep(for: .milliseconds(60))
+                    try await cluster.execute("TRUNCATE k.t", at: round % 3)
+                }
                 return try await group.reduce([], +)
             }
             let feed = try await cluster.execute("SELECT key FROM changes(k.t)")
             #expect(acknowledged.count > 90)
             #expect(acknowledged.filter { !feed.contains("'{\"id\": \($0), \"c\": 0}'") } == [])
+            // Only truncations and the progress row have no key.
+            let replayed = feed.dropLast().reversed().prefix { $0.contains("id") }.filter { !$0.contains("-1") }
+            let stored = try await cluster.execute("SELECT id FROM k.t", .all).filter { $0 != "-1" }
+            #expect(!stored.isEmpty && Set(replayed) == Set(stored.map { "'{\"id\": \($0), \"c\": 0}'" }))
         }
     }
 }

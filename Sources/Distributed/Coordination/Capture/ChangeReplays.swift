@@ -1,0 +1,48 @@
+import DataModel
+import Primitives
+import Storage
+
+/// Prepares changes that enter a feed long after their write, and so behind newer ones.
+///
+/// Confined to its loop.
+struct ChangeReplays {
+    private weak var shard: ShardCoordination?
+    private let tables: TableLookup
+    private let stamper: ChangeStamper
+
+    /// Leaves a hint time to be applied before its sender gives up.
+    private static let readMilliseconds: UInt32 = 1_000
+
+    init(_ shard: ShardCoordination, tables: @escaping TableLookup, stamper: ChangeStamper) {
+        (self.shard, self.tables, self.stamper) = (shard, tables, stamper)
+    }
+
+    /// Renews the image of a hint or a replayed batch.
+    ///
+    /// - Throws: `.overloaded` during a truncation, which it could follow in the feed although its rows are removed.
+    func prepare(_ change: [UInt8], of table: TableStore) async throws(StorageError) -> [UInt8] {
+        guard let shard else { throw .closed }
+        let truncation: Int64 = shard.replica.admission.truncationStamp(of: table.id)
+        let prepared: [UInt8] = try await renewingImage(of: change, table.definition)
+        guard truncation == shard.replica.admission.truncationStamp(of: table.id) else { throw .overloaded }
+        if shard.replica.changes?.gate.isClosed(table.id) == true { throw .overloaded }
+        return prepared
+    }
+
+    /// Adds the present rows to a change that has an image.
+    func renewingImage(of change: [UInt8], _ table: TableDefinition)
+        async throws(StorageError) -> [UInt8]
+    {
+        let layout: ChangeLayout = try ChangeStamper.layout(of: change.span.bytes)
+        guard !layout.image.isEmpty, let shard, let replication = tables(table.id) else { return change }
+        let reader: ImageReader = ImageReader(
+            shard, table, replication, timeoutMilliseconds: ChangeReplays.readMilliseconds)
+        do {
+            let renewed: [UInt8] = try await reader.renewingImage(of: change, layout)
+            return stamper.fits(try ChangeLayout(renewed.span.bytes)) ? renewed : change
+        } catch {
+            // Waiting for a quorum would hold up the write itself, and the hints of other tables.
+            return change
+        }
+    }
+}
