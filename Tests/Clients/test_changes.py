@@ -343,3 +343,11 @@ def test_an_ipv4_mapped_address_has_a_key_of_its_own(session, new_table):
         session.execute(session.prepare(f"INSERT INTO {table} (k) VALUES (?)"), [address])
     changes, _ = read(session, table, "oldest")
     assert [key["k"] for key in decoded(changes, "key")] == addresses
+
+
+def test_a_decimal_partition_key_keeps_a_negative_scale(session, new_table):
+    table = new_table("k decimal PRIMARY KEY", CDC)
+    numbers = ["100", "1E+2", "10E+1"]
+    run(session, table, *[f"INSERT INTO @ (k) VALUES ({number})" for number in numbers])
+    changes, _ = read(session, table, "oldest")
+    assert [change.key for change in changes] == [f'{{"k": {number}}}' for number in numbers]

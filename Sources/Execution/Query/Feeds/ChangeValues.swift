@@ -30,9 +30,22 @@ struct ChangeValues {
     func isMasked(_ column: CompiledColumn) -> Bool { showsMasks && column.mask != nil }
 
     func json(_ bytes: [UInt8]?, of column: CompiledColumn) throws -> String {
-        guard showsMasks, let mask = column.mask else { return ChangeValues.json(bytes, as: column.type) }
+        guard showsMasks, let mask = column.mask else {
+            return ChangeValues.exponential(bytes, of: column) ?? ChangeValues.json(bytes, as: column.type)
+        }
         bindings.work.reset()
         return ChangeValues.json(try mask.call([bytes], bindings), as: column.type)
+    }
+
+    /// Nil except for a decimal partition key with a negative scale: 1E+2 is another partition than 100.
+    private static func exponential(_ bytes: [UInt8]?, of column: CompiledColumn) -> String? {
+        guard case .decimal = column.type, column.definition.kind == .partitionKey, let bytes, bytes.count > 4 else {
+            return nil
+        }
+        let scale: Int32 = bytes[..<4].reduce(0) { $0 << 8 | Int32($1) }
+        guard scale < 0 else { return nil }
+        let digits: String = json([UInt8](bytes[4...]), as: .varint)
+        return digits.hasPrefix("\"") ? nil : "\(digits)E+\(scale.magnitude)"
     }
 
     /// Decodes a row, or for a nil clustering key the static row. Cells that have expired at `now` are null.
