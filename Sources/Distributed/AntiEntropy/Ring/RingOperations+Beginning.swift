@@ -143,14 +143,16 @@ extension RingOperations {
             await self.note(change, "Waiting for \(names) to answer before the change begins")
             try await self.lookAround(for: change, since: present)
         }
-        if let replaced = change.replaced { try await waitUntilUnheard(replaced) }
-        if change.kind == .remove, await isHeard(change.node) { try await waitUntilUnheard(change.node) }
+        if let replaced = change.replaced { try await witness.waitUntilUnheard(replaced) }
+        if change.kind == .remove, await witness.isHeard(change.node) {
+            try await witness.waitUntilUnheard(change.node)
+        }
         if change.kind == .replication, !change.isForced {
-            try await confirmDeadDatacenters(of: plan(change, in: begun))
+            try await witness.confirmDeadDatacenters(of: plan(change, in: begun))
         }
         let uncleared: [NodeID] = try await clearGainers(of: change, in: begun, since: present)
         try checkStillWanted(change.id)
-        let live: Set<NodeID> = change.isForced ? [] : change.target.flatMap { liveSources[$0.keyspace] } ?? []
+        let live: Set<NodeID> = change.isForced ? [] : change.target.map { witness.liveSources(of: $0.keyspace) } ?? []
         _ = try await parts.log.change(timeout: settings.changeTimeout) { before in
             guard before.placementEpoch == present.placementEpoch, before.formats == present.formats else {
                 throw RingChangeRefused.superseded

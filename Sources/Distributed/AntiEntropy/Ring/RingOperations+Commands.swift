@@ -250,7 +250,7 @@ extension RingOperations {
 
     /// Takes a node out at once, without its data.
     package func assassinate(_ node: NodeID) async throws {
-        if await isHeard(node) { try await waitUntilUnheard(node) }
+        if await witness.isHeard(node) { try await witness.waitUntilUnheard(node) }
         try await recoverVotersIfNeeded(without: node)
         try await clearWay(forLossOf: node)
         if let present = parts.log.current, let member = present.member(node), member.state == .normal {

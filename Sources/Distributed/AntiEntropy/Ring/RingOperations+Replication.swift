@@ -35,17 +35,17 @@ extension RingOperations {
     private func runSteward() async {
         // Beginning one change can take hours, and others are queued meanwhile.
         let watch: any BackgroundWork = host.background.run("watch sources", on: host.loops[0]) { [self] in
-            await watchSources()
+            await witness.watchSources(every: settings.interval)
         }
         defer {
             watch.cancel()
             steward = nil
             stewardFailures = [:]
-            liveSources = [:]
+            witness.forgetLiveSources()
         }
         while !isStopped, let metadata = parts.log.current, !metadata.formerReplications.isEmpty {
             if stewardMember(in: metadata)?.id == local, confidence.update(metadata) {
-                await noteLiveSources(in: metadata)
+                await witness.noteLiveSources(in: metadata)
                 for keyspace in metadata.formerReplications.keys.sorted() {
                     do {
                         try await steer(keyspace)
@@ -60,37 +60,12 @@ extension RingOperations {
         }
     }
 
-    private func watchSources() async {
-        while !Task.isCancelled, let metadata = parts.log.current {
-            await noteLiveSources(in: metadata)
-            do { try await host.time.sleep(for: settings.interval) } catch { return }
-        }
-    }
-
-    /// A datacenter that answers while its removal is queued is not dead, even if it is down when the change gets its turn.
-    private func noteLiveSources(in metadata: ClusterMetadata) async {
-        liveSources = liveSources.filter { metadata.formerReplications[$0.key] != nil }
-        // This includes a replication that waits for an earlier change of its keyspace.
-        for keyspace in metadata.formerReplications.keys.sorted().compactMap({ metadata.schema.keyspace($0) }) {
-            let target: KeyspaceReplication = KeyspaceReplication(
-                keyspace: keyspace.name, options: keyspace.replication)
-            let change: RingChange = RingChange(id: RingOperations.queuedID, to: target, driver: local)
-            let strategy: ReplicationStrategy? = Topology(metadata, local: local).targetStrategy(of: change)
-            let known: Set<NodeID> = liveSources[target.keyspace] ?? []
-            let unknown: [NodeID] = metadata.members.filter { strategy?.factor(in: $0.datacenter) == 0 }.map(\.id)
-                .filter { $0 != local && isAlive($0) && !known.contains($0) }
-            // Gossip would also vouch for a node that has just died.
-            let found: [NodeID] = unknown.isEmpty ? [] : await answering(among: unknown)
-            if Task.isCancelled { return }
-            liveSources[target.keyspace, default: []].formUnion(found)
-        }
-    }
-
     /// The change that would put a queued replication into effect.
     private func change(_ id: UUID, to target: KeyspaceReplication, isForced: Bool = false) -> RingChange {
         var change: RingChange = RingChange(id: id, to: target, driver: local)
         change.isForced = isForced
-        if !isForced, let live = liveSources[target.keyspace] {
+        if !isForced {
+            let live: Set<NodeID> = witness.liveSources(of: target.keyspace)
             change.absent = parts.log.current?.absentNodes { live.contains($0) }
         }
         return change
@@ -148,7 +123,7 @@ extension RingOperations {
     }
 
     /// Stands for the id of a change that has not begun.
-    private static let queuedID = UUID(high: 0, low: 0)
+    static let queuedID = UUID(high: 0, low: 0)
 
     /// The keyspaces whose change of replication has the turn and is going to end by itself.
     func replicationsInProgress(in metadata: ClusterMetadata) -> [String] {

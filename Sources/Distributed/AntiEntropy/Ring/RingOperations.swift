@@ -97,6 +97,7 @@ package actor RingOperations {
     /// Whether a node is up, as far as this one knows.
     nonisolated let isAlive: @Sendable (NodeID) -> Bool
     package nonisolated let confidence: LivenessConfidence
+    package nonisolated let witness: NodeWitness
     var host: Host { parts.host }
     var local: NodeID { parts.local }
     private(set) var isStopped = false
@@ -126,8 +127,6 @@ package actor RingOperations {
     var steward: (any BackgroundWork)?
     /// Why the last attempt to begin a change of replication failed, by keyspace.
     var stewardFailures: [String: String] = [:]
-    /// The members of removed datacenters that have answered since a replication was altered, by keyspace.
-    var liveSources: [String: Set<NodeID>] = [:]
     /// The changes in the metadata that was followed last.
     private var followedChanges: Set<UUID> = []
     private var hasFollowed: Bool = false
@@ -142,6 +141,7 @@ package actor RingOperations {
         let local: NodeID = parts.local
         let isAlive: @Sendable (NodeID) -> Bool = { $0 == local || liveness.isAlive($0) || reachable.contains($0) }
         self.isAlive = isAlive
+        self.witness = NodeWitness(parts, isAlive: isAlive)
         self.confidence = LivenessConfidence(time: parts.host.time, isAlive: isAlive)
         let cleaner = RangeCleaner(
             host: parts.host, local: local, keeper: parts.ranges, delay: settings.cleanupDelay)
@@ -172,7 +172,7 @@ package actor RingOperations {
         barrier.register()
         arrivals.register()
         cleaner.register(on: parts.messenger)
-        answerWhoIsHeard()
+        witness.register { [weak self] in await self?.noteBypassed($0) }
         let log: MetadataLog = parts.log
         let receptions: RingReceptions = self.receptions
         parts.liveness.listen { [weak confidence, weak log] _, _ in confidence?.update(log?.current) }
@@ -189,7 +189,7 @@ package actor RingOperations {
             do {
                 try await receptions.reportBypassed(in: id) { [driver = message.sender] node in
                     _ = try await messenger.request(
-                        .hears, node.uuid.bytes, to: driver, timeout: RingOperations.answerTimeout)
+                        .hears, node.uuid.bytes, to: driver, timeout: NodeWitness.answerTimeout)
                 }
             } catch MessageFailure.refused(_, TransportFailure.noHandler, _) {
                 // The driver runs a release without this question.
@@ -225,7 +225,7 @@ package actor RingOperations {
         guard !isStopped else { return }
         confidence.update(metadata)
         // This process cannot know who has been up since these were altered.
-        if !hasFollowed { liveSources = metadata.formerReplications.mapValues { _ in Set(metadata.members.map(\.id)) } }
+        if !hasFollowed { witness.assumeLiveSources(in: metadata) }
         hasFollowed = true
         aborted.formUnion(metadata.changes.filter(\.isAborting).map(\.id))
         if followedChanges.contains(where: { metadata.change($0) == nil }) { sealLater(metadata.placementEpoch) }
@@ -289,19 +289,7 @@ package actor RingOperations {
     /// Asks who is there, before this node is a member that hears of it.
     func findReachable(_ members: [Member]) async {
         let others: [NodeID] = members.filter { $0.state != .left && $0.id != local }.map(\.id)
-        reachable.set(await answering(among: others))
-    }
-
-    func answering(among nodes: [NodeID]) async -> [NodeID] {
-        await NodePoll(host: host, name: "who is there").agreeing(among: nodes) { [parts] node in
-            do {
-                _ = try await parts.messenger.request(.ping, [], to: node, timeout: .seconds(2))
-                return true
-            } catch MessageFailure.refused {
-                // Nobody gossips with a stranger, but who says so is there.
-                return true
-            } catch { return false }
-        }
+        reachable.set(await witness.answering(among: others))
     }
 }
 

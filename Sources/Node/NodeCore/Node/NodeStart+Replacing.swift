@@ -105,7 +105,7 @@ extension NodeStart {
         var silence = 0
         for _ in 0..<NodeStart.patience {
             try await host.time.sleep(for: .seconds(1))
-            let isHeard: Bool = await ring.isHeard(member.id)
+            let isHeard: Bool = await ring.witness.isHeard(member.id)
             if isHeard { silence = 0 } else { silence = await answers(member, place) ? 0 : silence + 1 }
             if silence == NodeStart.silence { return }
         }

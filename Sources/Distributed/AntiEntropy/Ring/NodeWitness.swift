@@ -1,0 +1,140 @@
+package import Cluster
+import DataModel
+import Environment
+import Primitives
+import Synchronization
+
+/// Whether a node is dead, in the eyes of others: one that only this node cannot reach must not lose its place.
+package final class NodeWitness: Sendable {
+    static let answerTimeout: Duration = .seconds(2)
+    private static let silentAnswerCount: Int = 3
+    /// The others may take a node to be up for some seconds after its end.
+    private static let silencePatienceSeconds: Int = 45
+
+    private let parts: RingOperations.Parts
+    private let isAlive: @Sendable (NodeID) -> Bool
+    private let sources: Mutex<[String: Set<NodeID>]> = Mutex([:])
+    private var host: Host { parts.host }
+    private var local: NodeID { parts.local }
+
+    init(_ parts: RingOperations.Parts, isAlive: @escaping @Sendable (NodeID) -> Bool) {
+        (self.parts, self.isAlive) = (parts, isAlive)
+    }
+
+    /// - Parameter bypassed: is told of each node that another one cannot reach.
+    func register(bypassed: @escaping @Sendable (NodeID) async -> Void) {
+        let liveness: Liveness = parts.liveness
+        parts.messenger.handle(.hears) { [weak self] message in
+            guard message.body.count >= 16, let id = UUID(message.body.span.bytes) else {
+                throw Refusal(code: RingMessages.refusesMalformed, reason: "no id of a node")
+            }
+            if message.body.count > 16 {
+                let keyspace: String = String(decoding: message.body[16...], as: UTF8.self)
+                let wasLive: Bool = self?.liveSources(of: keyspace).contains(NodeID(id)) ?? false
+                return [wasLive ? 1 : 0]
+            }
+            // A node asks only about those that it cannot reach, and so cannot stream from.
+            await bypassed(NodeID(id))
+            return [liveness.isAlive(NodeID(id)) ? 1 : 0]
+        }
+    }
+
+    /// Whether any other member hears from a node. Whoever does not answer, or is of a release that cannot, says nothing.
+    package func isHeard(_ node: NodeID) async -> Bool { await isHeard(node, sinceAltering: "") }
+
+    /// - Parameter keyspace: if not empty, asks for its `liveSources` instead of the present. A member that is up
+    ///   and does not answer may be the only witness, so it counts.
+    private func isHeard(_ node: NodeID, sinceAltering keyspace: String) async -> Bool {
+        let others: [NodeID] = (parts.log.current?.members ?? []).filter { $0.state != .left }.map(\.id)
+            .filter { $0 != node && $0 != local }
+        let hearing: [NodeID] = await NodePoll(host: host, name: "who hears a node").agreeing(among: others) {
+            [parts, isAlive] other in
+            do throws(MessageFailure) {
+                let answer: [UInt8] = try await parts.messenger.request(
+                    .hears, node.uuid.bytes + Array(keyspace.utf8), to: other, timeout: NodeWitness.answerTimeout)
+                return answer == [1]
+            } catch { return !keyspace.isEmpty && isAlive(other) }
+        }
+        return !hearing.isEmpty
+    }
+
+    /// Throws if another node hears from a datacenter that a change of replication would skip, or has since the ALTER.
+    ///
+    /// This node may have missed the ALTER, but the voters that decided it overlap with those that begin the change.
+    func confirmDeadDatacenters(of plan: ChangePlan) async throws {
+        let skipped: [NodeID] = Set(plan.groups.flatMap(\.moves).flatMap(plan.excused)).subtracting(plan.lost).sorted()
+        guard let keyspace = plan.change.target?.keyspace, !skipped.isEmpty else { return }
+        let poll: NodePoll = NodePoll(host: host, name: "who hears a datacenter")
+        let heard: [NodeID] = await poll.agreeing(among: skipped) { await self.isHeard($0) }
+        if let node = heard.first { throw RingFailure.isHeard(node) }
+        guard parts.log.current?.formats ?? .first >= .absentNodes else { return }
+        let live: [NodeID] = await poll.agreeing(among: skipped) { await self.isHeard($0, sinceAltering: keyspace) }
+        if live.isEmpty { return }
+        sources.withLock { $0[keyspace, default: []].formUnion(live) }
+        throw RingFailure.noBarrier(live)
+    }
+
+    /// Returns once nobody hears from a node that is to be replaced. It may have come back while this one waited.
+    func waitUntilUnheard(_ node: NodeID) async throws {
+        var unheardCount: Int = 0
+        for _ in 0..<NodeWitness.silencePatienceSeconds {
+            unheardCount = await isHeard(node) ? 0 : unheardCount + 1
+            // An answer may be lost, but hardly each time.
+            if unheardCount == NodeWitness.silentAnswerCount { return }
+            try await host.time.sleep(for: .seconds(1))
+        }
+        throw RingFailure.isAlive(node)
+    }
+
+    func answering(among nodes: [NodeID]) async -> [NodeID] {
+        await NodePoll(host: host, name: "who is there").agreeing(among: nodes) { [parts] node in
+            do {
+                _ = try await parts.messenger.request(.ping, [], to: node, timeout: .seconds(2))
+                return true
+            } catch MessageFailure.refused {
+                // Nobody gossips with a stranger, but who says so is there.
+                return true
+            } catch { return false }
+        }
+    }
+
+    // MARK: Datacenters that are being removed
+
+    /// The members of removed datacenters that may have been up since a keyspace's replication was altered. They are not
+    /// dead, even if they are down when the change gets its turn.
+    func liveSources(of keyspace: String) -> Set<NodeID> { sources.withLock { $0[keyspace] ?? [] } }
+
+    /// For the first metadata of a process, which cannot know who has been up before it.
+    func assumeLiveSources(in metadata: ClusterMetadata) {
+        let members: Set<NodeID> = Set(metadata.members.map(\.id))
+        sources.withLock { $0 = metadata.formerReplications.mapValues { _ in members } }
+    }
+
+    func forgetLiveSources() { sources.withLock { $0 = [:] } }
+
+    /// Runs until it is cancelled.
+    func watchSources(every interval: Duration) async {
+        while !Task.isCancelled, let metadata = parts.log.current {
+            await noteLiveSources(in: metadata)
+            do { try await host.time.sleep(for: interval) } catch { return }
+        }
+    }
+
+    func noteLiveSources(in metadata: ClusterMetadata) async {
+        sources.withLock { known in known = known.filter { metadata.formerReplications[$0.key] != nil } }
+        // This includes a replication that waits for an earlier change of its keyspace.
+        for keyspace in metadata.formerReplications.keys.sorted().compactMap({ metadata.schema.keyspace($0) }) {
+            let target: KeyspaceReplication = KeyspaceReplication(
+                keyspace: keyspace.name, options: keyspace.replication)
+            let change: RingChange = RingChange(id: RingOperations.queuedID, to: target, driver: local)
+            let strategy: ReplicationStrategy? = Topology(metadata, local: local).targetStrategy(of: change)
+            let known: Set<NodeID> = liveSources(of: keyspace.name)
+            let unknown: [NodeID] = metadata.members.filter { strategy?.factor(in: $0.datacenter) == 0 }.map(\.id)
+                .filter { $0 != local && isAlive($0) && !known.contains($0) }
+            // Gossip would also vouch for a node that has just died.
+            let found: [NodeID] = unknown.isEmpty ? [] : await answering(among: unknown)
+            if Task.isCancelled { return }
+            sources.withLock { $0[keyspace.name, default: []].formUnion(found) }
+        }
+    }
+}
