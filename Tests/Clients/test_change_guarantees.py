@@ -399,7 +399,8 @@ def test_positions_expire_when_rows_are_left_behind_and_when_they_are_recovered(
         write(session)
         if is_forced:
             cluster.run("stop", 3)
-            session.execute("ALTER " + replication % "'b': 1")
+            # The Python driver would wait for the stopped node's schema.
+            cluster.cql(1, "ALTER " + replication % "'b': 1")
             nodetool(cluster, "forceringchange", "k")
             cluster.run("start", 3)
         else:

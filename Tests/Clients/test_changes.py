@@ -321,7 +321,7 @@ def test_a_time_before_the_feed_began_is_not_a_silent_gap(session, new_table):
 
 def test_a_snapshot_with_a_limit_passes_deleted_rows_in_few_pages(session, new_table):
     table = new_table("k int, c int, v int, PRIMARY KEY (k, c)", CDC)
-    run(session, table, f"DELETE FROM @ WHERE k = 1 AND c IN {tuple(range(100))}")
+    run(session, table, f"DELETE v FROM @ WHERE k = 1 AND c IN {tuple(range(100))}")
     run(session, table, "UPDATE @ SET v = 1 WHERE k = 1 AND c IN (100, 101)")
     result = session.execute(f"SELECT * FROM changes({table}) WHERE position = 'snapshot' LIMIT 1")
     result.fetch_next_page()
