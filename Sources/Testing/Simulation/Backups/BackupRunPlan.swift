@@ -50,6 +50,11 @@ struct BackupRunPlan {
         faults.events.contains { if case .objectStore(.truncatedReads) = $0.fault { true } else { false } }
     }
 
+    /// Whether a restore may stop for lack of space, which it leaves to the writes of clients.
+    var fillsDisk: Bool {
+        faults.events.contains { if case .fullDisk = $0.fault { true } else { false } }
+    }
+
     /// Clocks stay right, because the times of backups and of AS OF are only as exact as they are.
     private static func faults(_ generator: inout SeededGenerator, _ nodeCount: Int, _ length: Int) -> FaultPlan {
         var events: [FaultEvent] = FaultPlan.drawn(&generator, nodeCount: nodeCount, lengthMilliseconds: length).events

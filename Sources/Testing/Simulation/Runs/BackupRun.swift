@@ -240,6 +240,7 @@ package final class BackupRun: @unchecked Sendable {
             if plan.truncatesReads, ["The object", "corrupt"].contains(where: { job.message.contains($0) }) {
                 continue
             }
+            if plan.fillsDisk, job.kind == "restore", job.message.contains("Free disk space") { continue }
             throw session.failure(.backupJobsSucceed, job.kind, job.message)
         }
         copyBucket()
