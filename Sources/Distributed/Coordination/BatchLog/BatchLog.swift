@@ -227,7 +227,10 @@ package final class BatchLog: Sendable {
         }
         for (batch, _) in stale where !Task.isCancelled {
             do throws(CancellationError) {
-                guard try await replay(batch) else { continue }
+                guard try await replay(batch) else {
+                    shared.withLock { if $0.storedAt[batch] != nil { $0.counters.failedReplays += 1 } }
+                    continue
+                }
             } catch { return }
             await remove(batch)
         }
@@ -275,9 +278,7 @@ package final class BatchLog: Sendable {
             wanted(prepared.map(\.mutation), storedAt: kept.storedAt), .any, .batch, ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
         let isDone: Bool = failures.allSatisfy { $0 == nil }
-        shared.withLock { shared in
-            if isDone { shared.counters.replayed += 1 } else { shared.counters.failedReplays += 1 }
-        }
+        if isDone { shared.withLock { $0.counters.replayed += 1 } }
         return isDone
     }
 

@@ -65,6 +65,7 @@ final class MetricsRoutes: Sendable {
         MetricsTables.writeCache(&writer, numbers.work)
         await writeInternode(&writer, parts, metadata)
         await writeHints(&writer, parts)
+        writeBatchLog(&writer, parts)
         writeViews(&writer, await parts.views.statuses(), now: time.wallMicroseconds)
         writeConsumers(&writer, await ConsumerStatus.all(in: parts.group) ?? [])
         try await writeBackups(&writer, parts.backups, now: time.wallMicroseconds)
@@ -236,6 +237,14 @@ final class MetricsRoutes: Sendable {
         writer.sample(.none, delivered.delivered)
         writer.family("martlet_hints_pending_bytes", .gauge, "Bytes of pending hints.")
         writer.sample(.none, backlog.reduce(0) { $0 + $1.byteCount })
+    }
+
+    private func writeBatchLog(_ writer: inout MetricsWriter, _ parts: any MetricsParts) {
+        let counters: BatchLog.Counters = parts.group.coordination.batchLog.counters
+        writer.family("martlet_batchlog_replays_total", .counter, "Logged batches replayed.")
+        writer.sample(.none, counters.replayed)
+        writer.family("martlet_batchlog_failed_replays_total", .counter, "Replays that failed or were postponed.")
+        writer.sample(.none, counters.failedReplays)
     }
 }
 
