@@ -10,16 +10,19 @@ package struct DebeziumEnvelope: Sendable {
     /// The names as JSON strings.
     private let names: (keyspace: String, table: String, consumer: String)
     private let partitionKeyCount: Int
+    /// The member that names a truncation or schema change in its key, which must not be the key of a row.
+    private let eventMember: String
 
-    package init(keyspace: String, table: String, consumer: String, partitionKeyCount: Int) {
+    package init(keyspace: String, table: String, consumer: String, partitionKey: [String]) {
         names = (JSONValue.quoted(keyspace), JSONValue.quoted(table), JSONValue.quoted(consumer))
-        self.partitionKeyCount = partitionKeyCount
+        partitionKeyCount = partitionKey.count
+        eventMember = partitionKey == ["event"] ? "$event" : "event"
     }
 
     package func messages(for change: FeedRow, nowMilliseconds: Int64) -> [Message] {
         let operation: String = JSONValue.quoted(change.operation.rawValue)
         // A compacted topic rejects messages without a key.
-        let key: String = change.key ?? jsonObject(["event": operation])
+        let key: String = change.key ?? jsonObject([eventMember: operation])
         let (code, before, after): (String, String?, String?) = Self.effect(of: change, key: key)
         let source: String = jsonObject([
             "version": JSONValue.quoted(Release.name), "connector": "\"martlet\"", "name": names.consumer,

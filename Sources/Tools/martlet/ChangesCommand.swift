@@ -87,7 +87,7 @@ struct ChangesCommand: AsyncParsableCommand {
             if let destination, let consumer {
                 let envelope: DebeziumEnvelope = DebeziumEnvelope(
                     keyspace: source.keyspace, table: source.table, consumer: consumer,
-                    partitionKeyCount: try await source.partitionKey().count)
+                    partitionKey: try await source.partitionKey())
                 let producer: KafkaProducer = try KafkaProducer(
                     topic: destination.topic, properties: destination.properties)
                 try await producer.connect(timeout: options.connectTimeout + options.requestTimeout)

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct MessageTests {
     private let envelope: DebeziumEnvelope = DebeziumEnvelope(
-        keyspace: "k", table: "t", consumer: "c", partitionKeyCount: 2)
+        keyspace: "k", table: "t", consumer: "c", partitionKey: ["a", "b"])
 
     @Test(arguments: [
         (ChangeOperation.insert, "c"), (.update, "u"), (.snapshot, "r"), (.delete, "d"), (.truncate, "t"),
@@ -28,6 +28,12 @@ import Testing
     func imagesDecideTheCode(_ operation: ChangeOperation, _ before: String, _ after: String, _ code: String) {
         let change: FeedRow = FeedRow(operation: operation, position: .now, key: "{}", before: before, after: after)
         #expect(envelope.messages(for: change, nowMilliseconds: 1)[0].value?.contains(#""op": "\#(code)""#) == true)
+    }
+
+    @Test(arguments: [("id", #"{"event": "truncate"}"#), ("event", #"{"$event": "truncate"}"#)])
+    func aTruncationDoesNotTakeTheKeyOfARow(_ column: String, _ key: String) {
+        let envelope = DebeziumEnvelope(keyspace: "k", table: "t", consumer: "c", partitionKey: [column])
+        #expect(envelope.messages(for: FeedRow(operation: .truncate, position: .now), nowMilliseconds: 1)[0].key == key)
     }
 
     @Test(arguments: [ChangeOperation.rangeDelete, .partitionDelete])
