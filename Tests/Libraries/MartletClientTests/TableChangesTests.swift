@@ -42,8 +42,9 @@ import Testing
             var stops: [[Int?]]
         }
         let schema: [String] = [
-            "CREATE TABLE t (id int PRIMARY KEY, start tuple<int, int, int>, stops list<tuple<int, int, int>>) WITH cdc = true",
-            "INSERT INTO t (id, start, stops) VALUES (1, (1, 2), [(3, 4)])",
+            "CREATE TABLE t (id int PRIMARY KEY, start tuple<int, int, int>, stops list<tuple<int, int, int>>, "
+                + "fares map<tuple<text, int, int>, int>) WITH cdc = true",
+            "INSERT INTO t (id, start, stops, fares) VALUES (1, (1, 2), [(3, 4)], {('a', 6): 5})",
         ]
         let route: Route? = try ClientWorld.run(schema: schema) { session, _ in
             for try await change in session.changes(of: "t", from: .snapshot) where change.operation == .snapshot {

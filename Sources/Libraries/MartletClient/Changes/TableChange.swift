@@ -87,12 +87,34 @@ public struct TableChange: Sendable {
         case (.list(let element, _), .array(let values)), (.set(let element, _), .array(let values)),
             (.vector(let element, _), .array(let values)):
             return .array(values.map { padded($0, as: element) })
-        case (.map(_, let value, _), .object(let members)):
-            return .object(members.map { JSONValue.Member(name: $0.name, value: padded($0.value, as: value)) })
+        case (.map(let key, let value, _), .object(let members)):
+            return .object(
+                members.map {
+                    JSONValue.Member(name: padded(key: $0.name, as: key), value: padded($0.value, as: value))
+                })
         case (.userDefined, .object(let members)) where members.count <= type.parts.count:
             return .object(
                 zip(members, type.parts).map { JSONValue.Member(name: $0.name, value: padded($0.value, as: $1)) })
         default: return json
+        }
+    }
+
+    /// A map key with parts is JSON text itself. The conversion reports one that is malformed.
+    private static func padded(key: String, as type: CQLType) -> String {
+        guard !type.parts.isEmpty, let json = try? JSONValue(parsing: key) else { return key }
+        return text(of: padded(json, as: type))
+    }
+
+    private static func text(of json: JSONValue) -> String {
+        switch json {
+        case .null: return "null"
+        case .boolean(let value): return "\(value)"
+        case .number(let digits): return digits
+        case .string(let value): return JSONValue.quoted(value)
+        case .array(let values): return "[\(values.map { text(of: $0) }.joined(separator: ","))]"
+        case .object(let members):
+            let parts: [String] = members.map { "\(JSONValue.quoted($0.name)):\(text(of: $0.value))" }
+            return "{\(parts.joined(separator: ","))}"
         }
     }
 }
