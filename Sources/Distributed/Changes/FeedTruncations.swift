@@ -37,16 +37,23 @@ struct FeedTruncations: Sendable {
             throw error
         }
         let renewal: any BackgroundWork = host.background.run("hold back writes", on: host.loops[0]) {
+            var hasWarned: Bool = false
             while host.time.monotonicNanoseconds < deadline {
                 do { try await host.time.sleep(for: FeedTruncations.pause) } catch { return }
-                _ = await ask(members, closing)
+                let silentCount: Int = await members.count - ask(members, closing).count
+                guard silentCount > 0, !hasWarned, !Task.isCancelled else { continue }
+                hasWarned = true
+                warn(of: base, "\(silentCount) of \(members.count) nodes did not confirm that writes are still paused")
             }
         }
         return {
             renewal.cancel()
             await renewal.wait()
-            // The lease runs out on a node that misses this.
-            _ = try? await node.replica.run(on: 0) { _ in await ask(members, opening) }
+            let confirmedCount: Int? = try? await node.replica.run(on: 0) { _ in await ask(members, opening).count }
+            guard confirmedCount != members.count else { return }
+            log.info(
+                "Some nodes did not confirm the end of a truncation; they resume writes within five seconds",
+                metadata: ["table.id": "\(base)"])
         }
     }
 

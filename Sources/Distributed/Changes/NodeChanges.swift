@@ -14,6 +14,8 @@ package final class NodeChanges: Sendable {
         /// Runs only while there are feeds.
         var expiry: (any BackgroundWork)?
         var isStopped: Bool = false
+        /// The tables whose stale images have been logged in one minute of the monotonic clock.
+        var staleImages: (minute: UInt64, tables: Set<UUID>) = (0, [])
     }
 
     private let node: NodeCoordination
@@ -34,9 +36,11 @@ package final class NodeChanges: Sendable {
     package func start(_ schema: Schema) async throws {
         try await ledger.load(logs: Set(schema.changeFeeds.map(\.log.id)))
         let tables: TableLookup = { [tables = node.tables] in tables.find($0) }
+        let report: ChangeCapture.StaleImageReporter = { [weak self] in self?.warnOfStaleImage(in: $0, $1) }
         for (index, shard) in node.shards.enumerated() {
             try await node.replica.run(on: index) { [self] replica in
-                replica.changes = ChangeCapture(shard, clock: ledger.clock, tables: tables) { [weak self] record, log in
+                replica.changes = ChangeCapture(shard, clock: ledger.clock, tables: tables, reportStaleImage: report) {
+                    [weak self] record, log in
                     guard let self else { return nil }
                     return await ChangePublisher(node: node, shard: node.shards[index], clock: ledger.clock)
                         .publish(record, to: log)
@@ -105,6 +109,18 @@ package final class NodeChanges: Sendable {
     }
 
     private var truncations: FeedTruncations { FeedTruncations(node: node, ledger: ledger, log: log) }
+
+    private func warnOfStaleImage(in table: TableDefinition, _ reason: String) {
+        let minute: UInt64 = node.parts.host.time.monotonicNanoseconds / 60_000_000_000
+        let isFirst: Bool = state.withLock { state in
+            if state.staleImages.minute != minute { state.staleImages = (minute, []) }
+            return state.staleImages.tables.insert(table.id).inserted
+        }
+        guard isFirst else { return }
+        log.warning(
+            "A late change may keep its old row images; start readers that rely on images from 'snapshot'",
+            metadata: ["table.name": "\(table.keyspace).\(table.name)", "reason": "\(reason)"])
+    }
 
     private func handle(_ verb: Verb, _ body: @escaping @Sendable (ChangeReplica, [UInt8]) async throws -> [UInt8]) {
         node.parts.messages.handle(verb) { [weak self] message in

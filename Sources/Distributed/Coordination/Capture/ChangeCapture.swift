@@ -15,6 +15,8 @@ package final class ChangeCapture: @unchecked Sendable {
     /// Stores a record on a quorum of a change log's replicas, and returns the level that it has met: QUORUM,
     /// LOCAL_QUORUM if too few replicas in other datacenters are reachable, or nil.
     package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID) async -> Consistency?
+    /// Is told when the image of a late change cannot be renewed.
+    package typealias StaleImageReporter = @Sendable (TableDefinition, _ reason: String) -> Void
 
     private struct Feed {
         let log: UUID
@@ -38,14 +40,15 @@ package final class ChangeCapture: @unchecked Sendable {
     private static let attemptLimit: Int = 8
 
     package init(
-        _ shard: ShardCoordination, clock: ChangeClock, tables: @escaping TableLookup, publish: @escaping Publisher
+        _ shard: ShardCoordination, clock: ChangeClock, tables: @escaping TableLookup,
+        reportStaleImage: @escaping StaleImageReporter, publish: @escaping Publisher
     ) {
         (self.replica, self.publish) = (shard.replica, publish)
         stamper = ChangeStamper(
             clock: clock, wall: shard.view.clock.data, entropy: shard.replica.host.entropy,
             mutationLimit: shard.replica.admission.byteLimit)
         gate = FeedWriteGate(time: shard.replica.host.time)
-        replays = ChangeReplays(shard, tables: tables, stamper: stamper)
+        replays = ChangeReplays(shard, tables: tables, stamper: stamper, reportStaleImage: reportStaleImage)
     }
 
     package func take(_ schema: Schema) {

@@ -9,11 +9,16 @@ struct ChangeReplays {
     private weak var shard: ShardCoordination?
     private let tables: TableLookup
     private let stamper: ChangeStamper
+    private let reportStaleImage: ChangeCapture.StaleImageReporter
 
     /// Leaves a hint time to be applied before its sender gives up.
     private static let readMilliseconds: UInt32 = 1_000
 
-    init(_ shard: ShardCoordination, tables: @escaping TableLookup, stamper: ChangeStamper) {
+    init(
+        _ shard: ShardCoordination, tables: @escaping TableLookup, stamper: ChangeStamper,
+        reportStaleImage: @escaping ChangeCapture.StaleImageReporter
+    ) {
+        self.reportStaleImage = reportStaleImage
         (self.shard, self.tables, self.stamper) = (shard, tables, stamper)
     }
 
@@ -39,10 +44,12 @@ struct ChangeReplays {
             shard, table, replication, timeoutMilliseconds: ChangeReplays.readMilliseconds)
         do {
             let renewed: [UInt8] = try await reader.renewingImage(of: change, layout)
-            return stamper.fits(try ChangeLayout(renewed.span.bytes)) ? renewed : change
+            if stamper.fits(try ChangeLayout(renewed.span.bytes)) { return renewed }
+            reportStaleImage(table, "the rows are too large")
         } catch {
             // Waiting for a quorum would hold up the write itself, and the hints of other tables.
-            return change
+            reportStaleImage(table, "the read at QUORUM failed: \(error)")
         }
+        return change
     }
 }
