@@ -100,6 +100,16 @@ def test_a_counter_shows_its_new_value(session, new_table):
     assert decoded(read(session, table)[0], "data") == [{"n": 5}, {"n": 3}]
 
 
+def test_a_counter_has_the_same_shards_in_a_change_and_in_a_snapshot(session, new_table):
+    table = new_table("k int PRIMARY KEY, n counter", CDC)
+    run(session, table, "UPDATE @ SET n = n + 5 WHERE k = 1", "UPDATE @ SET n = n - 7 WHERE k = 1")
+    changes = read(session, table)[0] + read(session, table, "snapshot")[0]
+    (first,), (second,), (stored,) = (details["cells"][0]["shards"] for details in decoded(changes, "details"))
+    assert (first["count"], second["count"]) == (5, -2)
+    assert first["id"] == second["id"] and first["clock"] < second["clock"]
+    assert stored == second
+
+
 def test_a_counter_value_is_never_older_than_the_previous_one(session, new_table, monkeypatch):
     table = new_table("k int PRIMARY KEY, n counter", CDC)
     for timestamp in (20, 10, 30):

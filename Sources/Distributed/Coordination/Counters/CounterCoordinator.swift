@@ -25,10 +25,12 @@ package final class CounterCoordinator: @unchecked Sendable {
     private let locks = PartitionLocks()
     private var scratch = ByteWriter(capacity: 16)
     private var numbers: CountNumbers
+    private var commonLeaders: CommonCounterLeaders
 
     /// - Parameter generation: greater than at any start of this node before.
     package init(view: ClusterView, replica: ReplicaShard, writes: WriteCoordinator, host: Host, generation: Int32) {
         self.numbers = CountNumbers(generation: generation)
+        self.commonLeaders = CommonCounterLeaders(view: view, time: host.time)
         self.view = view
         self.replica = replica
         self.writes = writes
@@ -50,34 +52,46 @@ package final class CounterCoordinator: @unchecked Sendable {
         if let shortage = rule.shortage(alive: alive) {
             throw .unavailable(level, required: shortage.required, alive: shortage.alive)
         }
-        if plan.isLocalReader, !isIncomplete(for: deltas) {
+        let table: TableStore? = UUID(deltas.span.bytes).flatMap { replica.store.table($0) }
+        let canLead: Bool = plan.isLocalReader && !isIncomplete(table, for: deltas)
+        let hasFeed: Bool = table?.capturesChanges == true
+        if canLead, !hasFeed {
             return try await lead(
                 deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, incarnation: incarnation, trace: trace)
         }
         var refusal = CoordinationFailure.unavailable(level, required: rule.needed, alive: 0)
-        let allowed: UInt64 = level.isDatacenterLocal ? rule.members : plan.readers
-        for position in leaders(plan, alive & plan.readers & allowed)
-        where plan.set.node(at: position) != view.local {
-            let leader = AwaitedLeader()
-            let link: PeerLink = view.messages.link(to: plan.set.node(at: position), lane: .data)
-            let outcome: SendOutcome = link.begin(
-                .counterMutation, for: leader, tag: 0, timeoutMilliseconds: timeoutMilliseconds,
-                placement: plan.placement, trace: trace)
-            guard outcome == .ready else {
-                if outcome == .overloaded { refusal = .overloaded }
-                continue
-            }
-            let limit: UInt32 = timeoutMilliseconds - min(timeoutMilliseconds / 10, 250)
-            let request: CounterRequest = CounterRequest(
-                level: level, limitMilliseconds: limit, deltas: deltas,
-                incarnation: view.messages.formats >= .backups ? incarnation : nil)
-            request.write(to: &link.output)
-            link.end()
+        let allowed: UInt64 = alive & plan.readers & (level.isDatacenterLocal ? rule.members : .max)
+        for position in hasFeed ? commonLeaders.order(plan, allowed, level) : leaders(plan, allowed) {
+            let node: NodeID = plan.set.node(at: position)
             do throws(CoordinationFailure) {
-                return try end(await leader.wait(), level, rule, plan.set.node(at: position))
+                if node == view.local {
+                    guard canLead else { continue }
+                    return try await lead(
+                        deltas, plan, level, timeoutMilliseconds: timeoutMilliseconds, incarnation: incarnation,
+                        trace: trace)
+                }
+                let leader = AwaitedLeader()
+                let link: PeerLink = view.messages.link(to: node, lane: .data)
+                let outcome: SendOutcome = link.begin(
+                    .counterMutation, for: leader, tag: 0, timeoutMilliseconds: timeoutMilliseconds,
+                    placement: plan.placement, trace: trace)
+                guard outcome == .ready else {
+                    if outcome == .overloaded { refusal = .overloaded }
+                    continue
+                }
+                let limit: UInt32 = timeoutMilliseconds - min(timeoutMilliseconds / 10, 250)
+                let request: CounterRequest = CounterRequest(
+                    level: level, limitMilliseconds: limit, deltas: deltas,
+                    incarnation: view.messages.formats >= .backups ? incarnation : nil)
+                request.write(to: &link.output)
+                link.end()
+                return try end(await leader.wait(), level, rule, node)
             } catch {
+                guard case .unavailable = error else {
+                    if hasFeed { commonLeaders.noteFailure(of: node) }
+                    throw error
+                }
                 // That replica has counted nothing, so the next one may.
-                guard case .unavailable = error else { throw error }
                 refusal = error
             }
         }
@@ -85,9 +99,9 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 
     /// Whether this replica has lost data of the partition's range.
-    private func isIncomplete(for deltas: [UInt8]) -> Bool {
-        guard let id = UUID(deltas.span.bytes), let token = Token(ofMutation: deltas.span.bytes) else { return false }
-        return replica.store.table(id)?.isIncomplete(token) ?? false
+    private func isIncomplete(_ table: TableStore?, for deltas: [UInt8]) -> Bool {
+        guard let table, let token = Token(ofMutation: deltas.span.bytes) else { return false }
+        return table.isIncomplete(token)
     }
 
     /// Who may lead, in the order in which they are asked: those of this data centre, then the others; among equals by

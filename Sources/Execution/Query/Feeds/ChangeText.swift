@@ -79,7 +79,7 @@ struct ChangeText {
             }
             var changed: ChangedRow = try ChangedRow(row, isStatic: clustering == nil, liveAt: nil, values)
             let source: [UInt8] = values.table.isCounter ? try merged(partition, clustering) : row
-            if values.table.isCounter { try changed.useTimestamps(ofTotals: source) }
+            if values.table.isCounter { try changed.useCounterTotals(of: source) }
             let decoded: CurrentPosition = try values.decoded(
                 source, key: partition.key, clustering: clustering, now: 0)
             var fields: Fields = try cells(changed.isInsert ? "insert" : "update", changed, decoded, columns)

@@ -14,6 +14,8 @@ struct ChangedRow {
     private var cells: [(cell: Cell, column: CompiledColumn)] = []
     /// Map keys with decimals as they were written, by the path of their hidden cell.
     private var writtenKeys: [[UInt8]: [UInt8]] = [:]
+    /// The whole contexts of updated counters, by column. An update itself has only its leader's shard.
+    private var counterContexts: [UInt16: [UInt8]] = [:]
 
     /// - Parameters:
     ///   - liveAt: for a snapshot, the second at which cells must be live.
@@ -54,13 +56,14 @@ struct ChangedRow {
     }
 
     /// An update of a counter counts whatever its timestamp, so its total must not look older than the previous one.
-    mutating func useTimestamps(ofTotals row: [UInt8]) throws(DecodingError) {
+    mutating func useCounterTotals(of row: [UInt8]) throws(DecodingError) {
         if row.isEmpty { return }
         var reader: RowReader = try RowReader(row.span.bytes)
         while let total = try reader.next() {
             if total.isTombstone { continue }
             guard let index = cells.firstIndex(where: { $0.cell.column == total.column }) else { continue }
             cells[index].cell.timestamp = max(cells[index].cell.timestamp, total.timestamp)
+            counterContexts[total.column] = [UInt8](row[total.valueOffset..<total.valueOffset + total.valueByteCount])
         }
     }
 
@@ -102,6 +105,9 @@ struct ChangedRow {
             } else if !cell.isTombstone || values.isMasked(column) {
                 text.add("value", try values.json(row.array(column), of: column))
             }
+            if values.table.isCounter, !cell.isTombstone, !values.isMasked(column), try row.array(column) != nil {
+                try ChangedRow.addShards(of: counterContexts[cell.column] ?? value(cell), to: &text)
+            }
             if cell.isTombstone, !values.isMasked(column) { text.add("deleted", "true") }
             if case let own = (cell.timestamp, cell.ttl, cell.seconds), times.members.isEmpty || times.of != own {
                 times = (own, ChangedRow.times(cell.timestamp, cell.ttl, cell.seconds))
@@ -111,6 +117,23 @@ struct ChangedRow {
         }
         text.endArray()
         return text.finish()
+    }
+
+    /// Clocks are hexadecimal text, because they exceed the integers that many JSON parsers keep exact.
+    private static func addShards(of context: [UInt8], to text: inout JSONObjectWriter) throws(DecodingError) {
+        var reader: ByteReader = ByteReader(context.span.bytes)
+        text.beginArray("shards")
+        while !reader.isAtEnd {
+            let id: [UInt8] = try reader.readArray(16)
+            let clock: [UInt8] = try reader.readArray(8)
+            let count: Int64 = try reader.readInt64()
+            text.beginElement()
+            text.add("id", JSONValue.quoted(id.span.bytes.hexadecimal))
+            text.add("clock", JSONValue.quoted(clock.span.bytes.hexadecimal))
+            text.add("count", "\(count)")
+            text.endElement()
+        }
+        text.endArray()
     }
 
     private static func times(_ timestamp: Int64, _ ttl: UInt32, _ expires: Int64) -> [Member] {

@@ -16,6 +16,8 @@ package struct FeedCursor: Sendable {
     /// The numbers of the writes that it got as changes, and in its snapshot.
     var changes: Set<Int> = []
     var snapshot: Set<Int> = []
+    /// The shards of the counter `total` that it has merged, by clustering key and shard ID.
+    var counterShards: [Int: [String: (clock: String, count: Int64)]] = [:]
     /// A change from before the table was emptied, unless a truncation has followed it.
     var obsolete: ObservedChange?
 

@@ -114,6 +114,7 @@ package struct FeedChecker: Sendable {
         if !cursor.tokens.contains(entry.write.token) {
             report(.feedResumes, cursor.name, "it is outside the token range", lines)
         }
+        if cursor.table == .counters { mergeShards(row, of: entry, &cursor) }
         if row.isOfSnapshot {
             if cursor.snapshot.insert(number).inserted { return }
             return report(.feedResumes, cursor.name, "the snapshot repeats a row", lines)
@@ -142,6 +143,27 @@ package struct FeedChecker: Sendable {
         }
         guard total & required != required || total & ~allowed != 0 else { return }
         report(.feedShowsWrites, entry.write.table.name, "the total is wrong", updates.map(\.line) + [row.description])
+    }
+
+    /// The shards that a reader has merged add up to all acknowledged updates that it has got, whoever led them.
+    private mutating func mergeShards(_ row: ObservedChange, of entry: Entry, _ cursor: inout FeedCursor) {
+        var merged: [String: (clock: String, count: Int64)] = cursor.counterShards[entry.write.clustering] ?? [:]
+        let cell: FeedJSON? = row.details["cells"].elements.first { $0["column"].text == "total" }
+        for shard in cell?["shards"].elements ?? [] {
+            guard let id = shard["id"].text, let clock = shard["clock"].text, let count = shard["count"].integer
+            else { continue }
+            if let known = merged[id], (known.clock, known.count) > (clock, count) { continue }
+            merged[id] = (clock, count)
+        }
+        cursor.counterShards[entry.write.clustering] = merged
+        let total: Int64 = merged.values.reduce(0) { $0 &+ $1.count }
+        for update in entries where update.write.clustering == entry.write.clustering && update.acknowledged != nil {
+            let number: Int = update.write.number
+            guard number == entry.write.number || cursor.changes.contains(number) || cursor.snapshot.contains(number),
+                total & 1 << update.write.slot == 0
+            else { continue }
+            report(.feedShowsWrites, cursor.name, "its counter shards lack an update", [update.line, row.description])
+        }
     }
 
     private mutating func checkCompleteness(_ cursor: FeedCursor, _ progress: ObservedChange, asked: Moment) {

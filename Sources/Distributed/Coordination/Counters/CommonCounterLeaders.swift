@@ -1,0 +1,42 @@
+import Cluster
+import DataModel
+import Environment
+import Primitives
+
+/// Orders the counter leaders for tables with change feeds, so that all coordinators choose the same one while it works.
+/// Two leaders would each publish a value without the other's concurrent update.
+///
+/// Confined to its loop.
+struct CommonCounterLeaders {
+    private let view: ClusterView
+    private let time: any TimeSource
+    /// Until when each node is asked last, in monotonic nanoseconds.
+    private var avoided: [NodeID: UInt64] = [:]
+
+    private static let avoidanceNanoseconds: UInt64 = 30_000_000_000
+
+    init(view: ClusterView, time: any TimeSource) {
+        (self.view, self.time) = (view, time)
+    }
+
+    /// The allowed positions in ring order, with unhealthy nodes last. Levels that need no other datacenter prefer this one.
+    func order(_ plan: ReplicaPlan, _ allowed: UInt64, _ level: Consistency) -> [Int] {
+        let spansDatacenters: Bool = level == .quorum || level == .eachQuorum || level == .all
+        let now: UInt64 = time.monotonicNanoseconds
+        func rank(_ position: Int) -> (UInt64, Int, Int) {
+            let node: NodeID = plan.set.node(at: position)
+            let usableAt: UInt64 = view.messages.isSilent(node) ? UInt64.max : max(now, avoided[node] ?? 0)
+            return (usableAt, spansDatacenters || plan.set.isLocal[position] ? 0 : 1, position)
+        }
+        return (0..<min(plan.set.natural.count, AnswerRule.maximumReplicaCount))
+            .filter { allowed & 1 << UInt64($0) != 0 }
+            .sorted { rank($0) < rank($1) }
+    }
+
+    /// A node that is overloaded or has a stalled disk still answers, so the failure detector does not replace it.
+    mutating func noteFailure(of node: NodeID) {
+        let now: UInt64 = time.monotonicNanoseconds
+        avoided = avoided.filter { $0.value > now }
+        avoided[node] = now + CommonCounterLeaders.avoidanceNanoseconds
+    }
+}
