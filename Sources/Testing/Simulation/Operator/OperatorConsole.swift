@@ -30,6 +30,9 @@ final class OperatorConsole: @unchecked Sendable {
     private(set) var faults: [FaultEvent] = []
     /// The warnings of the last statement that `execute` ran.
     private(set) var lastWarnings: [String] = []
+    /// Whether a change of replication was superseded. If a node counted as down at that time, its pending replicas
+    /// retain ranges (docs/operating/ring.md).
+    var mayRetainRanges: Bool = false
 
     /// Longer than any timeout of a node together with the pause before its retry. A repair waits ten minutes for a
     /// message that is lost on an open connection, and then up to five.
@@ -196,11 +199,21 @@ final class OperatorConsole: @unchecked Sendable {
 
     // MARK: The admin port
 
-    /// Sends one request.
+    /// Sends one request. If ranges that may have been retained prevent it, follows the advice of the error.
     func request(
         _ method: SimulatedNode.AdminMethod, _ path: String, _ parameters: [(String, String)] = [], at node: Int
     ) async throws -> JSONValue {
-        try await cluster.nodes[node].request(method, path, parameters, from: cluster.clients)
+        do {
+            return try await cluster.nodes[node].request(method, path, parameters, from: cluster.clients)
+        } catch let failure as AdminRequestFailure
+            where mayRetainRanges && failure.description.contains("Run 'nodetool rebuild' on the new owners")
+        {
+            note("/ring/rebuild on all nodes, as \(path) asks")
+            for owner in cluster.present {
+                _ = try? await cluster.nodes[owner].request(.work, "/ring/rebuild", [], from: cluster.clients)
+            }
+            throw failure
+        }
     }
 
     /// Runs a command on some nodes, by default on all, one after the other and each until it succeeds.

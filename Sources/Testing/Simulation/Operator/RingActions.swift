@@ -20,7 +20,10 @@ struct RingActions {
     func changeReplication() async throws {
         guard !resizableDatacenters.isEmpty else { return site.skip("no datacenter has two nodes") }
         try await console.underFaults {
-            for _ in 0..<(site.generator.oneIn(3) ? 2 : 1) { try await changeOneFactor() }
+            for earlierCount in 0..<(site.generator.oneIn(3) ? 2 : 1) {
+                if earlierCount > 0 { console.mayRetainRanges = true }
+                try await changeOneFactor()
+            }
             if site.generator.oneIn(3) {
                 // A repair that overlaps the change need not cover its result.
                 let wasNeeded: Bool = site.needsRepairBeforeLoss

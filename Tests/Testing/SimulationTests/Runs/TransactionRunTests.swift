@@ -24,6 +24,14 @@ import Testing
         #expect(report.isGood, "\(report.text)")
     }
 
+    /// A change of replication is undone while the only replica counts as down, and a cleanup follows.
+    @Test func theOperatorRebuildsRetainedRanges() throws {
+        var options = OperatorOptions()
+        options.workloads = [.transactions]
+        let report = try OperatorRun(seed: 99_100_648, options: options).report()
+        #expect(report.isGood, "\(report.text)")
+    }
+
     @Test func transactionsOutlastTheOperator() throws {
         var options = OperatorOptions()
         (options.layout, options.actions, options.workloads) = (
