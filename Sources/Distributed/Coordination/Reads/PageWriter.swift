@@ -319,8 +319,8 @@ package final class PageWriter: @unchecked Sendable {
         if isLeftOut {
             bytes.truncate(to: open.start)
             hasLeftOut = true
-            // What is past its grace is not hashed either.
-            if hashed.count > hashedHeadByteCount || !deadSum.isZero { leftOut.tombstoneCount += max(1, rangeCount) }
+            // What is past its grace is not hashed either. Dead rows were counted when they were left out.
+            if hashed.count > hashedHeadByteCount { leftOut.tombstoneCount += max(1, rangeCount) }
         }
         if !deadSum.isZero {
             hashed.write(deadSum.low)
