@@ -66,8 +66,9 @@ package struct BatchTable: Sendable {
         var row = RowWriter(
             marker: RowMarker(timestamp: timestamp), baseTimestamp: timestamp, deletion: .none, to: &writer)
         if version < mutations { writeVersion(&row, timestamp, &writer) }
+        var path = ByteWriter(capacity: 16)
         for (index, bytes) in batch.mutations.enumerated() {
-            var path = ByteWriter(capacity: 16)
+            path.removeAll()
             path.write((1 << 63) as UInt64 | batch.id.timestamp)
             path.write(UInt64(truncatingIfNeeded: index) << 40 | batch.id.low & 0xFF_FFFF_FFFF)
             row.live(

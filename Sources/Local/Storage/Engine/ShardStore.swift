@@ -366,7 +366,7 @@ public final class ShardStore: @unchecked Sendable {
 
 extension TableStore {
     func makeMemtable() -> Memtable {
-        let made = Memtable(table: id)
+        let made = Memtable(table: id, freesDeletedRows: definition.options.gcGraceSeconds == 0)
         if !indexes.isEmpty { made.indexes = MemtableIndexes(indexes) }
         memtable = made
         firstWriteSeconds = shard.host.time.wallSeconds

@@ -44,8 +44,19 @@ public final class Memtable: @unchecked Sendable {
     private var indexByteCount: Int = 0
     private var indexScratch = ByteWriter(capacity: 16)
 
+    /// Whether a partition deletion frees the large row that it covers. Queues such as the batch log then reuse their
+    /// memory instead of filling memtables.
+    private let freesDeletedRows: Bool
+    /// Whether that has happened. New large rows then go into freed blocks.
+    private var hasFreedRows: Bool = false
+    private static var freedByteCount: Int { internalLimit(256, small: 20) }
+
     public init(table: UUID) {
-        self.table = table
+        (self.table, freesDeletedRows) = (table, false)
+    }
+
+    package init(table: UUID, freesDeletedRows: Bool) {
+        (self.table, self.freesDeletedRows) = (table, freesDeletedRows)
     }
 
     public var isEmpty: Bool { root == nil }
@@ -125,6 +136,7 @@ public final class Memtable: @unchecked Sendable {
         if !mutation.partitionDeletion.isNone {
             let rest: PartitionRest = restForWriting(partition)
             rest.deletion = rest.deletion.merged(with: mutation.partitionDeletion)
+            if freesDeletedRows { try freeOnlyRow(of: partition, under: rest.deletion) }
         }
         if !mutation.staticRow.isEmpty {
             let slot: UnsafeMutableRawPointer = restForWriting(partition).staticSlot
@@ -205,7 +217,10 @@ public final class Memtable: @unchecked Sendable {
     ) throws(DecodingError) {
         if partition.rowCount < 2 {
             guard let only = partition.rows else {
-                let row: MemtableRow = MemtableRow.make(key: clustering, body: body, arena: &arena)
+                let row: MemtableRow =
+                    hasFreedRows && body.count >= Memtable.freedByteCount
+                    ? makeReplaceableRow(clustering, body)
+                    : MemtableRow.make(key: clustering, body: body, arena: &arena)
                 partition.rows = row.address
                 return added(row, to: partition)
             }
@@ -242,6 +257,28 @@ public final class Memtable: @unchecked Sendable {
         partition.rowCount &+= 1
         statistics.rowCount &+= 1
         treeChangeCount &+= 1
+    }
+
+    @inline(never)
+    private func makeReplaceableRow(_ clustering: UnsafeRawBufferPointer, _ body: UnsafeRawBufferPointer) -> MemtableRow
+    {
+        let row: MemtableRow = MemtableRow.make(key: clustering, body: .init(start: nil, count: 0), arena: &arena)
+        put(body, over: nil, at: row.slot)
+        return row
+    }
+
+    /// Keeps the row if the deletion leaves any part of it, or if a cursor or an index may refer to it.
+    private func freeOnlyRow(of partition: MemtablePartition, under deletion: Deletion) throws(DecodingError) {
+        guard firstCursor == nil, indexes.isEmpty, partition.rowCount == 1, let only = partition.rows else { return }
+        let version: RowVersion = MemtableRow(only).newest
+        guard version.older == nil, version.byteCount >= Memtable.freedByteCount else { return }
+        let body: UnsafeRawBufferPointer = version.body
+        defer { scratch.removeAll(keepingAtMost: 64 << 10) }
+        if try RowMerge.apply(deletion, to: body.bytes, writer: &scratch) { return }
+        (partition.rows, partition.rowCount, hasFreedRows) = (nil, 0, true)
+        statistics.rowCount &-= 1
+        treeChangeCount &+= 1
+        release(version)
     }
 
     // MARK: Versions of a row

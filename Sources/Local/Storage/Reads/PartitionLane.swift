@@ -1,3 +1,4 @@
+import CPrefetch
 import DataModel
 
 /// The partitions of a source from the one that it stands on, as far as they are at hand: blocks that are in memory, or
@@ -110,8 +111,12 @@ package struct PartitionLane {
         _ first: UnsafeMutablePointer<RowBatch.Row>
     ) -> (count: Int, position: LogPosition) {
         var (next, position): (UnsafeMutablePointer<RowBatch.Row>, LogPosition) = (first, .start)
-        for address in partitions {
-            let partition = MemtablePartition(address)
+        // Partitions lie in memory in the order in which they were written, so each would be a cache miss.
+        let distance: Int = 8
+        for address in partitions.prefix(distance) { unsafe martlet_prefetch(address) }
+        for index in partitions.indices {
+            if index &+ distance < partitions.count { unsafe martlet_prefetch(partitions[index &+ distance]) }
+            let partition = MemtablePartition(unsafe partitions[index])
             partition.prefetchRow()
             guard partition.rowCount == 1, partition.rest == nil, let only = partition.rows else { break }
             let version: RowVersion = MemtableRow(only).newest
