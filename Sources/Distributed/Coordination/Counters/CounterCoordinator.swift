@@ -197,15 +197,22 @@ package final class CounterCoordinator: @unchecked Sendable {
     ) async throws(CoordinationFailure) -> (
         mutation: [UInt8], position: LogPosition, ticket: WriteTicket, change: PendingChange?
     ) {
-        let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
-        guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.late }
+        if !locks.enterIfFree(deltas.token) {
+            let patience: Duration = .milliseconds(Int64(clamping: milliseconds(until: deadline)))
+            guard await locks.enter(deltas.token, within: patience, on: replica.store.loop) else { throw outcome.late }
+        }
         defer { locks.leave(deltas.token) }
         // The mutation holds the total that is read now, so it cannot be ordered after a truncation that ends later.
         let stamp: Int64? = replica.admission.truncations?.stampOfTotals(
             in: table.id, at: host.time.monotonicNanoseconds)
         let ticket = WriteTicket(.counter, truncation: stamp, madeAt: replica.dateOfStoredRows(in: table.id))
         do throws(StorageError) {
-            var shards: CounterShards = try await stored(deltas, table)
+            var shards: CounterShards
+            if let found = try storedInMemory(deltas, table) {
+                shards = found
+            } else {
+                shards = try await stored(deltas, table)
+            }
             guard host.time.monotonicNanoseconds < deadline else { throw .closed }
             var mutation: [UInt8]
             do throws(DecodingError) {
@@ -239,9 +246,8 @@ package final class CounterCoordinator: @unchecked Sendable {
         return try replica.changes?.stamper.begin(change.span.bytes)
     }
 
-    /// What this node has counted, from memory where that suffices.
+    /// What this node has counted.
     private func stored(_ deltas: CounterDeltas, _ table: TableStore) async throws(StorageError) -> CounterShards {
-        if let found = try storedInMemory(deltas, table) { return found }
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let cursor: ReadCursor = table.cursor(
             ReadCommand(
@@ -256,6 +262,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         }
     }
 
+    /// The same; nil unless memory suffices.
     private func storedInMemory(_ deltas: CounterDeltas, _ table: TableStore) throws(StorageError) -> CounterShards? {
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let key: [UInt8] = deltas.key

@@ -24,11 +24,11 @@ struct CounterDeltas {
         self.token = reader.token
         self.key = [UInt8](copying: reader.key)
         self.countsInStaticRow = reader.staticRow.isEmpty ? false : try CounterDeltas.counts(reader.staticRow)
-        var rows: Set<[UInt8]> = []
+        var rows: [[UInt8]] = []
         while let row = try reader.nextRow() {
-            if try CounterDeltas.counts(row.body) { rows.insert([UInt8](copying: row.clustering)) }
+            if try CounterDeltas.counts(row.body) { rows.append([UInt8](copying: row.clustering)) }
         }
-        self.rows = rows.sorted { ByteOrder.precedes($0, $1) }
+        self.rows = rows.count > 1 ? Set(rows).sorted { ByteOrder.precedes($0, $1) } : rows
         self.mutation = bytes
     }
 
@@ -112,10 +112,20 @@ struct CounterShards {
     }
 
     private let node: UUID
-    private var shards: [Place: CounterContext.Shard] = [:]
+    /// Most updates have one counter, which then needs no dictionary.
+    private var first: (place: Place, shard: CounterContext.Shard)?
+    private var others: [Place: CounterContext.Shard] = [:]
 
     init(node: UUID) {
         self.node = node
+    }
+
+    private func shard(at place: Place) -> CounterContext.Shard? {
+        first?.place == place ? first?.shard : others[place]
+    }
+
+    private mutating func set(_ shard: CounterContext.Shard, at place: Place) {
+        if first == nil || first?.place == place { first = (place, shard) } else { others[place] = shard }
     }
 
     /// Takes note of a row as it is stored.
@@ -127,7 +137,7 @@ struct CounterShards {
             guard cell.flags.contains(.counter), !cell.isTombstone else { continue }
             let context = body.extracting(cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount))
             guard let shard = try CounterContext.shard(of: node, in: context) else { continue }
-            shards[Place(clustering: clustering, column: cell.column)] = shard
+            set(shard, at: Place(clustering: clustering, column: cell.column))
         }
     }
 
@@ -137,10 +147,10 @@ struct CounterShards {
     /// that a loss of power took from this node after others had it. They then take the new count for the newer one, as it
     /// is.
     mutating func count(_ place: Place, by delta: Int64, number: Int64) -> [UInt8] {
-        var shard: CounterContext.Shard = shards[place] ?? CounterContext.Shard(clock: 0, count: 0)
+        var shard: CounterContext.Shard = self.shard(at: place) ?? CounterContext.Shard(clock: 0, count: 0)
         shard.clock = max(number, shard.clock &+ 1)
         shard.count &+= delta
-        shards[place] = shard
+        set(shard, at: place)
         var writer = ByteWriter(capacity: CounterContext.shardByteCount)
         CounterContext.write(shard, of: node, to: &writer)
         return writer.array()

@@ -30,10 +30,7 @@ package final class PartitionLocks {
     ///
     /// - Parameter since: when the request began. A transaction then does not go to the back of each of its queues.
     package func enter(_ token: Token, since: Int64 = .max, within limit: Duration, on loop: any Loop) async -> Bool {
-        guard waiting[token] != nil else {
-            waiting[token] = []
-            return true
-        }
+        if enterIfFree(token) { return true }
         let turn = Turn()
         turn.since = since
         return await withUnsafeContinuation { continuation in
@@ -44,11 +41,18 @@ package final class PartitionLocks {
         }
     }
 
+    /// Takes the lock if nobody holds it.
+    func enterIfFree(_ token: Token) -> Bool {
+        guard waiting[token] == nil else { return false }
+        waiting[token] = []
+        return true
+    }
+
     func isHeld(_ token: Token) -> Bool { waiting[token] != nil }
 
     /// Lets the next one in that is still waiting.
     package func leave(_ token: Token) {
-        guard var queue = waiting[token] else { return }
+        guard var queue = waiting.removeValue(forKey: token) else { return }
         while !queue.isEmpty {
             let next: Turn = queue.removeFirst()
             guard next.continuation != nil else { continue }
@@ -56,6 +60,5 @@ package final class PartitionLocks {
             next.end(true)
             return
         }
-        waiting[token] = nil
     }
 }

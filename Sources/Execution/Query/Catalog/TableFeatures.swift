@@ -30,7 +30,7 @@ struct TableFeatures: OptionSet, Sendable {
     static let serialReads: TableFeatures = TableFeatures(rawValue: 1 << 15)
 
     /// Plans exclude single statements besides: those that name a static column or an indexed vector, for example.
-    static let hotWrites: TableFeatures = [.staticColumns, .masks, .indexes]
+    static let hotWrites: TableFeatures = [.counters, .staticColumns, .masks, .indexes]
     static let hotReads: TableFeatures = [
         .counters, .staticColumns, .masks, .checks, .indexes, .writtenKeys, .viewKeys, .changeImages, .serialWrites,
     ]

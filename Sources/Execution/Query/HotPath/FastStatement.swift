@@ -27,6 +27,7 @@ public final class FastStatement {
     // Of a write.
     let cells: UnsafeMutableBufferPointer<FastCell>
     let writesMarker: Bool
+    let isCounter: Bool
     let deleted: FastWrite.Deleted?
     /// Whether it has neither times of its own nor values that may be out of order.
     let isUsualWrite: Bool
@@ -72,6 +73,7 @@ public final class FastStatement {
         self.cells = .allocate(capacity: write?.cells.count ?? 0)
         _ = cells.initialize(fromContentsOf: write?.cells ?? [])
         self.deleted = write?.deleted
+        self.isCounter = table.isCounter
         self.listPlaces = executor.identifiers
         self.writesMarker = write?.writesMarker ?? false
         self.isUsualWrite = write.map { $0.timestamp == nil && $0.timeToLive == nil && $0.unordered.isEmpty } ?? false

@@ -30,6 +30,7 @@ extension ShardExecutor {
         guard let times = try times(statement, token, request.parameters.timestamp),
             try buffers.encodeMutation(statement, token, times)
         else { return .notFast }
+        if statement.isCounter { return try countFast(statement, token, level, observer, request.tag) }
         guard plan.isWrittenHere(at: level) else {
             return try writeWithOthers(statement, plan, level, observer, request.tag)
         }
@@ -138,7 +139,7 @@ extension FastBuffers {
         let head: Int = mutation.count
         var index = 0
         while index < statement.cells.count {
-            if times.timeToLive == 0 { index = encodePlainCells(statement.cells, from: index) }
+            if times.timeToLive == 0, !statement.isCounter { index = encodePlainCells(statement.cells, from: index) }
             if index < statement.cells.count, try !encodeCell(index, statement, times, &row) { return false }
             index &+= 1
         }
@@ -198,6 +199,7 @@ extension FastBuffers {
             cell.source >= 0
             ? .marker(Int(cell.source))
             : .constant(statement.prepared.fastWrite?.constants[-1 - Int(cell.source)] ?? [])
+        if statement.isCounter { return try encodeDelta(cell, source, times, &row) }
         guard cell.change == .whole else { return encodeCollection(index, source, statement, times, &row) }
         if isNull(source) {
             row.tombstone(

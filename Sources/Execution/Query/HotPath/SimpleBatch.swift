@@ -81,7 +81,9 @@ extension ShardExecutor {
         while let entry = cursor.next(in: bytes) {
             guard entry.isPrepared, let id = StatementID(bytes.bytes(of: entry.queryOrID)) else { return nil }
             if last?.id != id {
-                guard let next = fastStatement(id), !next.isRead, context.login?.permits(next.prepared) ?? true else {
+                guard let next = fastStatement(id), !next.isRead, !next.isCounter,
+                    context.login?.permits(next.prepared) ?? true
+                else {
                     return nil
                 }
                 last = (id, next)

@@ -197,6 +197,8 @@ struct FastCell {
         case whole
         /// Its elements are cells, and take the place of those that are there; or come beside, before or behind them.
         case replace, add, prepend, append
+        /// The value is what a counter changes by.
+        case increment, decrement
     }
 
     let column: UInt16
@@ -206,7 +208,7 @@ struct FastCell {
     let source: Int32
 }
 
-/// A write of one row by its full key, that sets columns or adds to collections, with values that are bound or constant: what nearly every
+/// A write of one row by its full key, that sets columns or adds to collections or counters, with values that are bound or constant: what nearly every
 /// prepared INSERT and UPDATE is; or the DELETE of one row or partition. Its mutation is written straight from the request's bytes.
 ///
 /// A class, so that a request retains one thing and not every array.
@@ -236,7 +238,7 @@ public final class FastWrite: Sendable {
         guard statics.isEmpty, !condition.isPresent, namesRows || deleted == .partition,
             restrictions.clusteringTuples == nil, restrictions.clusteringRange == nil,
             restrictions.clustering.count == (namesRows ? table.clustering.count : 0),
-            TableFeatures(of: table).isSubset(of: .hotWrites)
+            TableFeatures(of: table).isSubset(of: .hotWrites), !table.isCounter || kind == .update
         else { return nil }
         guard let partitionKey = FastValue.keys(restrictions.partitionKey, table.partitionKey),
             let clustering = FastValue.keys(restrictions.clustering, table.clustering)
@@ -292,6 +294,7 @@ public final class FastWrite: Sendable {
         case .add(let expression): (expression, .add)
         case .prepend(let expression): (expression, .prepend)
         case .append(let expression): (expression, .append)
+        case .count(let expression, let isNegative): (expression, isNegative ? .decrement : .increment)
         default: nil
         }
     }

@@ -48,6 +48,38 @@ import Testing
         }
     }
 
+    private static func amount(_ value: Int64) -> BoundValue {
+        .bytes(withUnsafeBytes(of: value.bigEndian) { [UInt8]($0) })
+    }
+
+    private static let counters =
+        "CREATE TABLE t (k int, c int, a counter, b counter, s counter STATIC, PRIMARY KEY (k, c))"
+
+    @Test(arguments: ["a = a + ?", "a = a - ?", "b = b - 3, a = a + ?", "b += ?, a -= -7"])
+    func soItIsWithCounters(change: String) throws {
+        let node = try NodeUnderTest(shards: 1, RowEncodingTests.counters)
+        for value in [0, 1, -1, .max, .min + 1].map(RowEncodingTests.amount) + [.unset] {
+            try compare("UPDATE t SET \(change) WHERE k = 1 AND c = 2", [value], node)
+        }
+    }
+
+    @Test func otherStatementsOnCountersAreLeftToTheGeneralWay() throws {
+        let node = try NodeUnderTest(shards: 1, RowEncodingTests.counters)
+        let subtraction = "UPDATE t SET a = a + 1, b = b - ? WHERE k = 1 AND c = 2"
+        let statements: [(String, [BoundValue])] = [
+            (subtraction, [.null]), (subtraction, [.bytes([])]), (subtraction, [.bytes([0, 0, 0, 1])]),
+            (subtraction, [RowEncodingTests.amount(.min)]), ("UPDATE t SET s = s + 1 WHERE k = 1", []),
+            ("DELETE FROM t WHERE k = 1 AND c = 2", []), ("DELETE a FROM t WHERE k = 1 AND c = 2", []),
+        ]
+        let group: ShardGroup = node.group
+        let written: [[UInt8]] = try node.world.run {
+            try await group.run(on: 0) { executor in
+                try statements.map { try executor.fastMutation(try executor.parse($0.0, keyspace: "ks"), $0.1) }
+            }
+        }
+        #expect(written == statements.map { _ in [] })
+    }
+
     private static func elements(_ parts: [[UInt8]], count: Int? = nil) -> BoundValue {
         .bytes([0, 0, 0, UInt8(count ?? parts.count)] + parts.flatMap { [0, 0, 0, UInt8($0.count)] + $0 })
     }
@@ -163,8 +195,10 @@ extension ShardExecutor {
         let outcome: FastOutcome = try body.withUnsafeBytes {
             try writeFast(fast, FastRequest(parameters, body: $0, version: .v5), observer: NobodyWaits())
         }
-        guard case .written = outcome else { return [] }
-        return buffers.mutation.array()
+        switch outcome {
+        case .written, .pending: return buffers.mutation.array()
+        default: return []
+        }
     }
 
     fileprivate func generalMutation(_ statement: PreparedStatement, _ values: [BoundValue]) throws -> [UInt8] {

@@ -18,6 +18,7 @@ import Testing
     private func node() throws -> NodeUnderTest {
         try NodeUnderTest(
             "CREATE TABLE a (k int, c int, v int, m set<int>, PRIMARY KEY (k, c))",
+            "CREATE TABLE counts (k int PRIMARY KEY, n counter)",
             "CREATE TABLE b (k int, c int, v int, PRIMARY KEY (k, c))")
     }
 
@@ -99,7 +100,7 @@ import Testing
         let others: [(text: String, values: [[UInt8]?])] = [
             (insert.text, [one, one]), (insert.text, [one, nil, one]), (insert.text, [one, one, [1]]),
             ("UPDATE a SET m = m - {1} WHERE k = ? AND c = 1", [one]), ("SELECT v FROM a WHERE k = ? AND c = 1", [one]),
-            (insert.text + " IF NOT EXISTS", insert.values),
+            (insert.text + " IF NOT EXISTS", insert.values), ("UPDATE counts SET n = n + 1 WHERE k = ?", [one]),
         ]
         for other in others { #expect(try mutations(node, [insert, other]).hot == nil, "\(other)") }
         #expect(try mutations(node, [insert], type: .counter).hot == nil)

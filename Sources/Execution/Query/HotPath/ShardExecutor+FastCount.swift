@@ -1,0 +1,66 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Updates of the counters of one row. Only their encoding differs from the general path.
+extension ShardExecutor {
+    /// Starts the update whose deltas are in the mutation buffer.
+    @inline(never)
+    func countFast(
+        _ statement: FastStatement, _ token: Token, _ level: Consistency, _ observer: any FastObserver, _ tag: UInt64
+    ) throws -> FastOutcome {
+        // The general path keeps the updates of a feed apart from truncations.
+        if statement.store.capturesChanges { return .notFast }
+        let work: PartitionWork = PartitionWork(
+            table: statement.table, key: buffers.key.array(), token: token, mutation: buffers.mutation.array())
+        let deadline: Deadline = Deadline(configuration.timeouts.counterWrite, requested: nil, host.time)
+        let pending: PendingCount = PendingCount(observer, tag: tag, byteCount: buffers.mutation.count)
+        host.background.run("count in a partition", on: loop) { [writer] in
+            do {
+                try await writer.writeCounters([work], level, deadline, nil)
+                pending.end(nil)
+            } catch { pending.end(error) }
+        }
+        return .pending
+    }
+}
+
+/// Who waits for a counter update. Confined to its loop; `Sendable` is unchecked for that reason.
+private final class PendingCount: @unchecked Sendable {
+    private let observer: any FastObserver
+    private let tag: UInt64
+    private let byteCount: Int
+
+    init(_ observer: any FastObserver, tag: UInt64, byteCount: Int) {
+        (self.observer, self.tag, self.byteCount) = (observer, tag, byteCount)
+        observer.holds(byteCount: byteCount)
+    }
+
+    func end(_ failure: (any Error)?) {
+        observer.holds(byteCount: -byteCount)
+        observer.coordinatedWriteEnded(tag, failure)
+    }
+}
+
+extension FastBuffers {
+    /// Writes what a counter changes by, unless that is unset. False for an invalid amount, which the general path reports.
+    func encodeDelta(_ cell: FastCell, _ source: FastSource, _ times: WriteTimes, _ row: inout RowWriter)
+        throws(CQLError) -> Bool
+    {
+        let isValid: Bool? = try withBytes(of: source) { (bytes: RawSpan) throws(CQLError) -> Bool in
+            guard bytes.byteCount == 8 else { return false }
+            let amount: Int64 = Int64(bigEndian: unsafe bytes.unsafeLoadUnaligned(as: Int64.self))
+            if cell.change == .decrement, amount == .min { return false }
+            withUnsafeBytes(of: (cell.change == .decrement ? -amount : amount).bigEndian) { delta in
+                row.live(
+                    column: cell.column, timestamp: times.timestamp, value: delta.bytes, isCounter: true, to: &mutation)
+            }
+            return true
+        }
+        return isValid ?? !isNull(source)
+    }
+}
