@@ -26,7 +26,9 @@ extension PaxosCoordinator {
         let deadline: UInt64 = run.request.timeouts.contentionDeadline(host.time)
         let look: PaxosRun = PaxosRun(run.request, isRead: true, since: run.since, deadline: deadline, self)
         look.highest = max(run.highest, decision.ballot)
-        guard let round = try? await promises(look) else {
+        let round: PrepareRound
+        do { round = try await promises(look) } catch {
+            run.trace?.add("The commit is left to the next ballot, because no quorum answered: \(error)")
             let needed: Int = run.rule.needed
             throw decision.transaction == nil
                 ? CoordinationFailure.outcomeUnknown(run.request.serial, received: 0, required: needed)

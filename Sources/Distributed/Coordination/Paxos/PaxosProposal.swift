@@ -96,7 +96,8 @@ package struct PaxosProposal: Hashable, Sendable {
     }
 
     package var encoded: [UInt8] {
-        var writer = ByteWriter(capacity: 64 + Ballot.byteCount * ancestors.count + mutation.count)
+        let recordByteCount: Int = 64 * (transaction?.participants.count ?? 0)
+        var writer = ByteWriter(capacity: 64 + Ballot.byteCount * ancestors.count + mutation.count + recordByteCount)
         write(to: &writer)
         return writer.array()
     }

@@ -271,7 +271,7 @@ package final class PaxosReplica: @unchecked Sendable {
     func stateID(of table: UUID) -> UUID { UUID(high: table.high, low: table.low ^ incarnation(of: table)) }
 
     /// The clustering key of a table's state.
-    private func clustering(of table: UUID) throws(InvalidValue) -> [UInt8] {
+    func clustering(of table: UUID) throws(InvalidValue) -> [UInt8] {
         let id: UUID = stateID(of: table)
         if let lastClustering, lastClustering.stateID == id { return lastClustering.key }
         let key: [UInt8] = try self.table.clustering(of: id)
@@ -303,7 +303,7 @@ package final class PaxosReplica: @unchecked Sendable {
     private func inTurn<Value>(
         _ token: Token, _ body: () async throws(ReplicaError) -> Value
     ) async throws(ReplicaError) -> Value {
-        guard await locks.enter(token, within: PaxosReplica.patience, on: shard.store.loop) else {
+        if !locks.enterIfFree(token), await !locks.enter(token, within: PaxosReplica.patience, on: shard.store.loop) {
             throw .storage(.overloaded)
         }
         defer { locks.leave(token) }

@@ -79,7 +79,7 @@ package struct PaxosTable: Sendable {
     /// Reads a row. What has expired is not there any more.
     package func read(_ row: RawSpan, now: Int64) throws(DecodingError) -> Stored {
         var stored = Stored()
-        var settled: [UInt8]?
+        var settled: UInt32?
         var reader = try RowReader(row)
         while let cell = try reader.next() {
             if cell.column < stored.timestamps.scalarCount { stored.timestamps[Int(cell.column)] = cell.timestamp }
@@ -98,7 +98,9 @@ package struct PaxosTable: Sendable {
             case receipt:
                 var bytes = ByteReader(value)
                 stored.receipt = try bytes.readUInt32()
-            case settlement: settled = [UInt8](copying: value)
+            case settlement:
+                var bytes: ByteReader = ByteReader(value)
+                settled = value.byteCount == 4 ? try bytes.readUInt32() : nil
             default: break
             }
         }
@@ -109,9 +111,7 @@ package struct PaxosTable: Sendable {
     }
 
     /// The column has four bytes. These are random.
-    private static func name(of origin: Ballot) -> [UInt8] {
-        (0..<4).map { (index: UInt64) in UInt8(truncatingIfNeeded: origin.tie >> (24 - 8 * index)) }
-    }
+    private static func name(of origin: Ballot) -> UInt32 { UInt32(truncatingIfNeeded: origin.tie) }
 
     // MARK: Writing
 
@@ -148,7 +148,9 @@ package struct PaxosTable: Sendable {
         receipt: UInt32? = nil
     ) -> [UInt8] {
         let value: PaxosProposal? = state.accepted ?? state.committed
-        let byteCount: Int = Ballot.byteCount * PaxosProposal.ancestorLimit + (value?.mutation.count ?? 0)
+        let recordByteCount: Int = 64 * (value?.transaction?.participants.count ?? 0)
+        let byteCount: Int =
+            Ballot.byteCount * PaxosProposal.ancestorLimit + (value?.mutation.count ?? 0) + recordByteCount
         return mutation(in: clustering, key: key, base: state.floor, byteCount: byteCount) { row, writer in
             for column in columns {
                 guard let change = change(of: column, from: stored.state, to: state, receipt, lifetime) else {
@@ -169,14 +171,13 @@ package struct PaxosTable: Sendable {
     }
 
     /// The mutation that notes a settlement. It depends on nothing that is stored, and may overtake the decision.
-    func mutation(for table: UUID, key: [UInt8], settling origin: Ballot, _ lifetime: Lifetime) throws(InvalidValue)
-        -> [UInt8]
-    {
-        let name: [UInt8] = PaxosTable.name(of: origin)
-        return mutation(in: try clustering(of: table), key: key, base: origin, byteCount: 0) { row, writer in
-            row.live(
-                column: settlement, timestamp: origin.microseconds, ttl: lifetime.seconds,
-                expiresSeconds: lifetime.expiry, value: name.span.bytes, to: &writer)
+    func mutation(in clustering: [UInt8], key: [UInt8], settling origin: Ballot, _ lifetime: Lifetime) -> [UInt8] {
+        mutation(in: clustering, key: key, base: origin, byteCount: 0) { row, writer in
+            withUnsafeBytes(of: PaxosTable.name(of: origin).bigEndian) { name in
+                row.live(
+                    column: settlement, timestamp: origin.microseconds, ttl: lifetime.seconds,
+                    expiresSeconds: lifetime.expiry, value: name.bytes, to: &writer)
+            }
         }
     }
 

@@ -45,14 +45,12 @@ extension PaxosReplica {
         guard let store = shard.store.table(table.id), let target = shard.store.table(message.table) else { return }
         let lifetime: PaxosTable.Lifetime = PaxosTable.Lifetime(
             now: shard.trustedSeconds, graceSeconds: Int(target.definition.options.gcGraceSeconds))
-        let id: UUID = stateID(of: message.table)
+        guard let clustering = try? clustering(of: message.table) else { return }
+        let mutation: [UInt8] = table.mutation(in: clustering, key: message.key, settling: origin, lifetime)
+        if (try? shard.write(mutation.span.bytes, to: store, WriteTicket(.paxos))) != nil { return }
         shard.host.background.run("note a settlement", on: shard.store.loop) { [self] in
-            do {
-                let mutation: [UInt8] = try table.mutation(for: id, key: message.key, settling: origin, lifetime)
-                _ = try await shard.applyWithPatience(mutation, to: store, WriteTicket(.paxos))
-            } catch {
-                // Without the note, the transaction is settled once more.
-            }
+            // Without the note, the transaction is settled once more.
+            _ = try? await shard.applyWithPatience(mutation, to: store, WriteTicket(.paxos))
         }
     }
 

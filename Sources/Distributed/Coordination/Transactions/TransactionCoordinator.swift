@@ -32,7 +32,8 @@ package final class TransactionCoordinator: Sendable {
     ) async throws -> Value {
         let since: Int64 = resolver.shards[0].view.clock.next()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
-        let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token) { partition, paxos in
+        let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
+            partition, paxos in
             try TransactionPart(partition, of: request, since: since, deadline: deadline, paxos)
         }
         defer {
@@ -93,7 +94,7 @@ package final class TransactionCoordinator: Sendable {
         if try await verdict(votes, of: voters, record, request, since: since) == .aborted { return .aborted }
         do {
             _ = try await each(voters) { try await $0.commit() }
-            _ = try await each(voters) { $0.announceSettlement() }
+            _ = try await each(voters, waits: false) { $0.announceSettlement() }
         } catch let failure as CoordinationFailure {
             throw failure
         } catch {
@@ -141,8 +142,9 @@ package final class TransactionCoordinator: Sendable {
     }
 
     private func each<Value: Sendable>(
-        _ parts: [TransactionPart], _ body: @escaping @Sendable (TransactionPart) async throws -> Value
+        _ parts: [TransactionPart], waits: Bool = true,
+        _ body: @escaping @Sendable (TransactionPart) async throws -> Value
     ) async throws -> [Value] {
-        try await resolver.map(parts, by: \.token) { part, _ in try await body(part) }
+        try await resolver.map(parts, by: \.token, waits: waits) { part, _ in try await body(part) }
     }
 }

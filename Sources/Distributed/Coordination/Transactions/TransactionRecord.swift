@@ -52,7 +52,9 @@ package struct TransactionRecord: Hashable, Sendable {
         let length: UInt32 = try reader.readUInt32()
         datacenter = length == .max ? nil : String(decoding: try reader.readArray(Int(length)), as: UTF8.self)
         var participants: [Participant] = []
-        for _ in 0..<(try reader.readUInt16()) {
+        let count: Int = Int(try reader.readUInt16())
+        participants.reserveCapacity(min(count, 16))
+        for _ in 0..<count {
             let table: UUID = UUID(high: try reader.readUInt64(), low: try reader.readUInt64())
             let incarnation: UInt64 = try reader.readUInt64()
             let key: [UInt8] = try reader.readArray(Int(try reader.readUInt16()))

@@ -42,20 +42,35 @@ final class TransactionResolver: Sendable {
     func shard(of token: Token) -> PaxosCoordinator { shards[slices.shard(of: token)] }
 
     /// Runs `body` for all elements at once, each on the loop of its token. It waits for all, also if one throws.
+    ///
+    /// One element of the caller's loop runs in the caller's task.
+    ///
+    /// - Parameter waits: false if `body` never suspends. All elements of the caller's loop then run in its task.
     func map<Element: Sendable, Value: Sendable>(
-        _ elements: [Element], by token: (Element) -> Token,
+        _ elements: [Element], by token: (Element) -> Token, waits: Bool = true,
         _ body: @escaping @Sendable (Element, PaxosCoordinator) async throws -> Value
     ) async throws -> [Value] {
-        let works: [LoopWork<Value, any Error>] = elements.map { (element: Element) in
+        var mayRunHere: Bool = true
+        let works: [LoopWork<Value, any Error>?] = elements.map { (element: Element) in
             let paxos: PaxosCoordinator = shard(of: token(element))
-            return LoopWork("part of a transaction", on: paxos.loop, of: host) { try await body(element, paxos) }
+            guard mayRunHere, paxos.loop.isCurrent else {
+                return LoopWork("part of a transaction", on: paxos.loop, of: host) { try await body(element, paxos) }
+            }
+            mayRunHere = !waits
+            return nil
         }
-        var (values, failure): ([Value], (any Error)?) = ([], nil)
-        for work in works {
-            do { values.append(try await work.value()) } catch { failure = failure ?? error }
+        var (values, failure): ([Value?], (any Error)?) = (Array(repeating: nil, count: elements.count), nil)
+        for index in works.indices where works[index] == nil {
+            do {
+                values[index] = try await body(elements[index], shard(of: token(elements[index])))
+            } catch { failure = failure ?? error }
+        }
+        for index in works.indices {
+            guard let work = works[index] else { continue }
+            do { values[index] = try await work.value() } catch { failure = failure ?? error }
         }
         if let failure { throw failure }
-        return values
+        return values.compactMap(\.self)
     }
 
     /// Returns what was found in each participant, once no intent of the transaction is pending any more.

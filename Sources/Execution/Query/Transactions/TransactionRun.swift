@@ -319,6 +319,7 @@ final class TransactionRun: @unchecked Sendable {
             if type == .simple {
                 return "The transaction has committed, and its writes may not be readable yet: \(error.message)"
             }
+            // MartletClient recognizes an attempt without effect by the first five words.
             return outcome == nil
                 ? "The transaction was not applied: \(error.message)"
                 : "This attempt had no effect, but an earlier one may have; retry with the same ID: \(error.message)"
