@@ -239,3 +239,28 @@ def test_the_shell_keeps_the_order_of_writes_to_a_serial_table(node, roles, tmp_
     assert done.returncode == 0, done.stdout + done.stderr
     expected = [(k, 1, 7) for k in range(20)] + [row for k in range(20, 25) for row in ((k, 1, -1), (k, 2, 0))]
     assert sorted(admin.execute("SELECT k, c, v FROM s")) == expected
+
+
+def test_copy_takes_equal_decimals_for_one_key_of_a_serial_table(node, roles, tmp_path):
+    admin, _, name = roles
+    admin.execute("CREATE TABLE s (k int, c decimal, v int, PRIMARY KEY (k, c)) WITH transactional_mode = 'full'")
+    (tmp_path / "rows.csv").write_text("1,1.0,9\n1,1.00,2\n")
+    command = [binary(), "cql", f"127.0.0.1:{node.port}", "-u", "cassandra", "-p", "first", "-k", name]
+    subprocess.run([*command, "-e", f"COPY s FROM '{tmp_path / 'rows.csv'}'"], check=True, timeout=60)
+    assert [row.v for row in admin.execute("SELECT v FROM s")] == [2]
+
+
+def test_a_reference_named_apply_batch_does_not_end_a_statement(node, roles):
+    admin, _, name = roles
+    admin.execute('CREATE TABLE b (k int PRIMARY KEY, "batch" int)')
+    admin.execute('INSERT INTO b (k, "batch") VALUES (1, 5)')
+    lines = [
+        "CONSISTENCY QUORUM BEGIN TRANSACTION",
+        "LET apply = (SELECT * FROM b WHERE k = 1);",
+        "SELECT apply.batch;",
+        "IF apply.batch = 0 THEN UPDATE t SET v = 2 WHERE k = 2; DELETE FROM b WHERE k = 1; END IF",
+        "COMMIT TRANSACTION;",
+    ]
+    command = [binary(), "cql", f"127.0.0.1:{node.port}", "-u", "cassandra", "-p", "first", "-k", name]
+    done = subprocess.run(command, input="\n".join(lines), capture_output=True, text=True, timeout=60)
+    assert admin.execute("SELECT k FROM b").all() == [(1,)], done.stdout + done.stderr

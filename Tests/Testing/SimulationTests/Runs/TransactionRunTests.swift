@@ -24,12 +24,13 @@ import Testing
         #expect(report.isGood, "\(report.text)")
     }
 
-    /// A change of replication is undone while the only replica counts as down, and a cleanup follows.
+    /// A change of replication is superseded while the only replica counts as down, and a cleanup follows.
     @Test func theOperatorRebuildsRetainedRanges() throws {
         var options = OperatorOptions()
-        options.workloads = [.transactions]
-        let report = try OperatorRun(seed: 99_100_648, options: options).report()
+        (options.layout, options.actions, options.workloads) = (.single, [.replication], [.transactions])
+        let report = try OperatorRun(seed: 3, options: options).report()
         #expect(report.isGood, "\(report.text)")
+        #expect(report.journal.contains { $0.hasSuffix("as /cleanup asks") }, "\(report.journal)")
     }
 
     @Test func transactionsOutlastTheOperator() throws {
