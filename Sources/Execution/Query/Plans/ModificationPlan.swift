@@ -208,8 +208,8 @@ struct FastCell {
     let source: Int32
 }
 
-/// A write of one row by its full key, that sets columns or adds to collections or counters, with values that are bound or constant: what nearly every
-/// prepared INSERT and UPDATE is; or the DELETE of one row or partition. Its mutation is written straight from the request's bytes.
+/// A write of one row by its full key that sets columns or adds to collections or counters, with bound or constant values;
+/// or the DELETE of one row or partition. Its mutation is written straight from the request's bytes.
 ///
 /// A class, so that a request retains one thing and not every array.
 public final class FastWrite: Sendable {
