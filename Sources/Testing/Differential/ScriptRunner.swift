@@ -20,6 +20,8 @@ struct Disagreement: Sendable {
 final class ScriptRunner: @unchecked Sendable {
     /// Long enough for the other nodes to notice that a node is down, or up again.
     private static let gossipTime: Duration = .seconds(15)
+    /// Of a write and of a TRUNCATE.
+    private static let clockRefusals: [String] = ["This node cannot assign timestamps", "; correct the clock"]
     /// More pages than this mean that paging makes no progress.
     private static let pageLimit: Int = 5_000
 
@@ -142,8 +144,8 @@ final class ScriptRunner: @unchecked Sendable {
         let rows: [[[UInt8]?]]
         do {
             rows = try await send(statement, route)
-        } catch let error as CQLError where error.message.hasPrefix("This node cannot assign timestamps") {
-            // A node was comparing clocks when they all jumped. It has refused the write, and compares again.
+        } catch let error as CQLError where ScriptRunner.clockRefusals.contains(where: { error.message.contains($0) }) {
+            // A node was comparing clocks when they all jumped. It has refused the statement, and compares again.
             try await cluster.clients.sleep(for: ScriptRunner.gossipTime * 4)
             rows = try await send(statement, route)
         }

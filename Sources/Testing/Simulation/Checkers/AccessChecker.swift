@@ -55,6 +55,7 @@ package struct AccessChecker: Sendable {
                     reason: "it permits what was forbidden before, and it was confirmed that it knows",
                     history: history(of: attempt))
             case .refused where isPermitted(attempt.action, { wanted($0, $1, true) }):
+                if mayLoseProvisionalLogin(attempt, among: attempts) { continue }
                 return Violation(
                     .whatIsGrantedWorks, subject: "node \(attempt.node)", reason: "it refuses what is permitted",
                     history: history(of: attempt))
@@ -75,6 +76,21 @@ package struct AccessChecker: Sendable {
             guard holds(.exists(user), 1), holds(.mayLogIn(user), 1) else { return false }
             return holds(.isSuperuser(user), 1) || holds(.right(user, right), 1)
                 || groups.contains { holds(.member(user, of: $0), 1) && holds(.right($0, right), 1) }
+        }
+    }
+
+    /// A node that has accepted a password while its roles were out of date ends that login when it learns of a new one.
+    private func mayLoseProvisionalLogin(_ attempt: Attempts.Element, among attempts: Attempts) -> Bool {
+        guard case .use(let user, _) = attempt.action else { return false }
+        func passwords(during other: Attempts.Element) -> Set<Int> {
+            other.returned.map { values(of: .password(user), at: other.node, from: other.invoked, to: $0) } ?? []
+        }
+        let present: Set<Int> = passwords(during: attempt)
+        return attempts.contains { (login: Attempts.Element) in
+            guard case .logIn(user, let password) = login.action, login.result == .permitted,
+                login.node == attempt.node, login.invoked < attempt.invoked
+            else { return false }
+            return present.contains(password) && passwords(during: login).intersection(present).count > 1
         }
     }
 

@@ -110,6 +110,15 @@ private func moment(_ second: Int) -> Moment {
         #expect(rule([], reads(1, .permitted), facts: facts) == .whatIsRevokedIsForbidden)
     }
 
+    @Test(arguments: [(12, nil), (5, .whatIsGrantedWorks)] as [(Int, Rule?)])
+    func onlyALoginDuringAPasswordChangeMayBeEnded(second: Int, expected: Rule?) {
+        let checker = AccessChecker(
+            [told(10, nil, [.password("ann"): 2])], initial: Self.ann.merging([.right("ann", Self.right): 1]) { $1 },
+            groups: [], nodes: 1...3)
+        let login = tried(second, .logIn("ann", password: 1), .permitted)
+        #expect(checker.violation([login, reads(15, .refused)])?.rule == expected)
+    }
+
     @Test func thePasswordThatWasSetLastIsTheOneThatLetsIn() {
         let change: Told = told(10, 11, [.password("ann"): 2])
         func login(_ password: Int, _ answer: AccessAnswer) -> Tried {
