@@ -5,6 +5,7 @@ import pathlib
 import re
 import signal
 import subprocess
+import time
 import urllib.error
 import urllib.request
 
@@ -22,11 +23,17 @@ ROOT = pathlib.Path(__file__).parents[2]
 def ask(node, path, body=None, headers=None):
     request = urllib.request.Request(
         f"http://127.0.0.1:{node.admin_port}{path}", data=None if body is None else json.dumps(body).encode(), headers=headers or {})
-    try:
-        with urllib.request.urlopen(request, timeout=20) as answer:
-            return answer.status, json.load(answer)
-    except urllib.error.HTTPError as error:
-        return error.code, json.load(error)
+    deadline = time.monotonic() + 20
+    while True:
+        try:
+            with urllib.request.urlopen(request, timeout=20) as answer:
+                return answer.status, json.load(answer)
+        except urllib.error.HTTPError as error:
+            refusal = json.load(error)
+            # The client port opens just before a node's startup ends.
+            if refusal.get("error") != "The node is starting." or time.monotonic() > deadline:
+                return error.code, refusal
+        time.sleep(0.05)
 
 
 def browse(url, profile):
