@@ -210,7 +210,9 @@ final class OperatorConsole: @unchecked Sendable {
         {
             note("/ring/rebuild on all nodes, as \(path) asks")
             for owner in cluster.present {
-                _ = try? await cluster.nodes[owner].request(.work, "/ring/rebuild", [], from: cluster.clients)
+                do {
+                    _ = try await cluster.nodes[owner].request(.work, "/ring/rebuild", [], from: cluster.clients)
+                } catch { note("/ring/rebuild failed on node\(owner + 1): \(error)") }
             }
             throw failure
         }

@@ -36,24 +36,12 @@ import Testing
         #expect(try cluster.pages("SELECT k, c, s FROM t WHERE v = 1", size: 4).joined().sorted() == grouped.sorted())
     }
 
-    @Test func theOnlyRowOfAPartitionCountsAsOneTombstone() throws {
+    @Test(arguments: ["", " AND c = 1"]) func eachDeletedPartitionOrRowIsOneTombstone(row: String) throws {
         var limits = QueryLimits()
         limits.tombstoneWarnCount = 3
         let cluster = try ClusterUnderTest(
             limits: limits, formats: .newest, "CREATE TABLE t (k int, c int, PRIMARY KEY (k, c))")
-        try cluster.run("DELETE FROM t WHERE k IN (1, 2, 3, 4, 5) AND c = 1", .all)
-        for rows in ["c = 1", "c >= 1"] {
-            let warnings = try cluster.run("SELECT c FROM t WHERE k IN (1, 2, 3, 4, 5) AND \(rows)").warnings
-            #expect(warnings.first?.hasPrefix("Read 0 live rows and 5 tombstone cells") == true, "\(warnings)")
-        }
-    }
-
-    @Test func deletedPartitionsCountAsTombstones() throws {
-        var limits = QueryLimits()
-        limits.tombstoneWarnCount = 3
-        let cluster = try ClusterUnderTest(
-            limits: limits, formats: .newest, "CREATE TABLE t (k int, c int, PRIMARY KEY (k, c))")
-        try cluster.run("DELETE FROM t WHERE k IN (1, 2, 3, 4, 5)", .all)
+        try cluster.run("DELETE FROM t WHERE k IN (1, 2, 3, 4, 5)\(row)", .all)
         for rows in ["c = 1", "c >= 1"] {
             let warnings = try cluster.run("SELECT c FROM t WHERE k IN (1, 2, 3, 4, 5) AND \(rows)").warnings
             #expect(warnings.first?.hasPrefix("Read 0 live rows and 5 tombstone cells") == true)
