@@ -20,8 +20,6 @@ struct Disagreement: Sendable {
 final class ScriptRunner: @unchecked Sendable {
     /// Long enough for the other nodes to notice that a node is down, or up again.
     private static let gossipTime: Duration = .seconds(15)
-    /// Of a write and of a TRUNCATE.
-    private static let clockRefusals: [String] = ["This node cannot assign timestamps", "; correct the clock"]
     /// More pages than this mean that paging makes no progress.
     private static let pageLimit: Int = 5_000
 
@@ -37,6 +35,8 @@ final class ScriptRunner: @unchecked Sendable {
     private var model: ReferenceModel
     private var connections: [Int: CQLConnection] = [:]
     private var downNode: Int?
+    /// Until when a node may be misled by the last jump of all clocks, on the monotonic clock of the clients.
+    private var jumpEndNanoseconds: UInt64 = 0
     /// Whether hints are delivered and views are built.
     private var isSettled: Bool = true
     private var replay: FeedReplay
@@ -105,6 +105,7 @@ final class ScriptRunner: @unchecked Sendable {
             for machine in cluster.nodes.map(\.machine) + [cluster.clients.machine] {
                 machine.time.jump(byMicroseconds: Int64(ReferenceModel.periodSeconds) * 1_000_000)
             }
+            jumpEndNanoseconds = cluster.clients.machine.time.monotonicNanoseconds + 120_000_000_000
         case .flush(let node): try await maintain(node, "/flush")
         case .compact(let node): try await maintain(node, "/compact")
         case .recover: try await recover()
@@ -144,13 +145,20 @@ final class ScriptRunner: @unchecked Sendable {
         let rows: [[[UInt8]?]]
         do {
             rows = try await send(statement, route)
-        } catch let error as CQLError where ScriptRunner.clockRefusals.contains(where: { error.message.contains($0) }) {
-            // A node was comparing clocks when they all jumped. It has refused the statement, and compares again.
+        } catch let error as CQLError where isCausedByJump(error, of: statement) {
             try await cluster.clients.sleep(for: ScriptRunner.gossipTime * 4)
             rows = try await send(statement, route)
         }
         if case .select = statement { queryCount += 1 }
         return difference(rows, selectors, from: expected, of: "the model")
+    }
+
+    /// A node that was comparing clocks when they all jumped refuses writes until it has compared again. A TRUNCATE that it
+    /// refuses may have been applied on other nodes, and is safe to repeat.
+    private func isCausedByJump(_ error: CQLError, of statement: ModelStatement) -> Bool {
+        guard cluster.clients.machine.time.monotonicNanoseconds < jumpEndNanoseconds else { return false }
+        if case .truncate = statement { return error.message.contains("; correct the clock") }
+        return error.message.hasPrefix("This node cannot assign timestamps")
     }
 
     /// At the first query after other statements, compares the table with its feed, replayed from the start and from snapshots.

@@ -54,8 +54,9 @@ package struct AccessChecker: Sendable {
                     .whatIsRevokedIsForbidden, subject: "node \(attempt.node)",
                     reason: "it permits what was forbidden before, and it was confirmed that it knows",
                     history: history(of: attempt))
-            case .refused where isPermitted(attempt.action, { wanted($0, $1, true) }):
-                if mayLoseProvisionalLogin(attempt, among: attempts) { continue }
+            case .refused, .loggedOut:
+                guard isPermitted(attempt.action, { wanted($0, $1, true) }) else { continue }
+                if answer == .loggedOut, mayLoseProvisionalLogin(attempt, among: attempts) { continue }
                 return Violation(
                     .whatIsGrantedWorks, subject: "node \(attempt.node)", reason: "it refuses what is permitted",
                     history: history(of: attempt))

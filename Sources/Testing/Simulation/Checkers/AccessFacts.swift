@@ -66,4 +66,6 @@ package enum AccessAnswer: Sendable {
     case permitted
     /// For want of a right, or of the right password.
     case refused
+    /// The node has ended the login of the connection.
+    case loggedOut
 }

@@ -114,6 +114,12 @@ package final class OperatorRun: @unchecked Sendable {
         if let obstacles { try await console.underFaults { try await obstacles.create() } }
         try await site.resumeHints()
         try await console.waitForStableRing()
+        if console.mayRetainRanges {
+            // The audit comes first, since the rebuild that a cleanup may ask for would bring lost rows back.
+            try await site.audit(site.traffic.ledger, at: [.quorum])
+            try await console.command(.work, "/cleanup")
+            console.mayRetainRanges = false
+        }
         switch site.generator.below(8) {
         case 0: try await site.idle(milliseconds: OperatorSite.cleanupMilliseconds)
         case 1, 2: try await console.command(.work, "/cleanup")

@@ -114,8 +114,8 @@ final class AccessVisits: @unchecked Sendable {
                 _ = try await connection.query(text, values: values, options: options)
             }
             recorder.end(ticket, .permitted)
-        } catch CQLError.unauthorized {
-            recorder.end(ticket, .refused)
+        } catch CQLError.unauthorized(let message) {
+            recorder.end(ticket, message.hasPrefix("You have to be logged in") ? .loggedOut : .refused)
         } catch {
             recorder.forget(ticket, because: "\(error)")
             return false

@@ -116,7 +116,8 @@ private func moment(_ second: Int) -> Moment {
             [told(10, nil, [.password("ann"): 2])], initial: Self.ann.merging([.right("ann", Self.right): 1]) { $1 },
             groups: [], nodes: 1...3)
         let login = tried(second, .logIn("ann", password: 1), .permitted)
-        #expect(checker.violation([login, reads(15, .refused)])?.rule == expected)
+        #expect(checker.violation([login, reads(15, .loggedOut)])?.rule == expected)
+        #expect(checker.violation([login, reads(15, .refused)])?.rule == .whatIsGrantedWorks)
     }
 
     @Test func thePasswordThatWasSetLastIsTheOneThatLetsIn() {
