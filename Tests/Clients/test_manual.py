@@ -141,9 +141,9 @@ def test_the_readme_queries_find_the_snowman(run):
     # tools/quickstart would build, and use the clone's own cluster, so its last steps stand in for it.
     run("martlet cluster up --nodes 1")
     run(f"set -o pipefail; '{ROOT}/tools/sample' | martlet cql")
-    [(command, expected)] = steps("README.md")
-    printed = run(command.replace("tools/quickstart", "martlet cql -k unicode"))
-    assert matches(expected, printed), printed
+    for command, expected in steps("README.md"):
+        printed = run(command.replace("tools/quickstart", "martlet cql -k unicode"))
+        assert matches(expected, printed), printed
 
     [program] = blocks("README.md", "python")
     assert "port=9042" in program

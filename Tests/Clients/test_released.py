@@ -48,6 +48,7 @@ WITH_EXACT_KEYS = [path for path in WITH_CONTAINS if path.name != "1.13.tar.gz"]
 WITH_FEEDS = [folder for folder in WITH_EXACT_KEYS if not folder.name.startswith("1.14.")]
 WITH_TRANSACTIONS = [folder for folder in WITH_FEEDS if not folder.name.startswith(("1.15.", "1.17."))]
 WITH_MODES = [folder for folder in WITH_TRANSACTIONS if not folder.name.startswith("1.18.")]
+WITH_SEARCH = [folder for folder in WITH_MODES if not folder.name.startswith("1.19.")]
 
 
 @pytest.fixture(params=FOLDERS, ids=lambda path: path.name.removesuffix(".tar.gz"))
@@ -163,3 +164,9 @@ def test_a_table_of_a_release_keeps_its_transactional_mode(folder, make_node):
     with connections.connected(node.start(), KEYSPACE, auth_provider=OWNER) as session:
         assert "transactional_mode = 'full'" in session.execute("DESCRIBE TABLE seats").one().create_statement
         assert session.execute("SELECT guest FROM seats WHERE id = 1").one()[0] == "first"
+
+
+@pytest.mark.parametrize("opened", WITH_SEARCH, indirect=True, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def test_a_full_text_index_of_a_release_finds_and_ranks(opened):
+    assert opened.execute("SELECT id FROM articles WHERE body : 'migration'").all() == [(1,)]
+    assert opened.execute("SELECT id FROM articles ORDER BY body BM25 OF 'swift' LIMIT 2").all() == [(2,), (1,)]

@@ -148,6 +148,35 @@ WIDE static int32_t dot_product_of_bytes_wide(const int16_t *left, const int8_t 
     return sum + martlet_dot_product_of_bytes_portable(left + index, right + index, count - index);
 }
 
+// Eight vectors at a time share the loads of the left side, and one reduction of their sums.
+WIDE static void dot_products_of_bytes_wide(
+    int32_t *products, const int16_t *left, const int8_t *right, size_t count, size_t vector_count) {
+    size_t first = 0, whole = count / 16 * 16;
+    for (; first + 8 <= vector_count; first += 8) {
+        const int8_t *vectors = right + first * count;
+        __m256i sums[8] = {0};
+        for (size_t index = 0; index < whole; index += 16) {
+            __m256i own = _mm256_loadu_si256((const __m256i *)(left + index));
+            __builtin_prefetch(vectors + 16 * count + 8 * index);
+            __builtin_prefetch(vectors + 16 * count + 8 * index + 64);
+#pragma clang loop unroll(full)
+            for (int vector = 0; vector < 8; vector++) {
+                __m128i bytes = _mm_loadu_si128((const __m128i *)(vectors + vector * count + index));
+                sums[vector] = _mm256_add_epi32(sums[vector], _mm256_madd_epi16(_mm256_cvtepi8_epi16(bytes), own));
+            }
+        }
+        __m256i low = _mm256_hadd_epi32(_mm256_hadd_epi32(sums[0], sums[1]), _mm256_hadd_epi32(sums[2], sums[3]));
+        __m256i high = _mm256_hadd_epi32(_mm256_hadd_epi32(sums[4], sums[5]), _mm256_hadd_epi32(sums[6], sums[7]));
+        __m256i all =
+            _mm256_add_epi32(_mm256_permute2x128_si256(low, high, 0x20), _mm256_permute2x128_si256(low, high, 0x31));
+        _mm256_storeu_si256((__m256i *)(products + first), all);
+        for (size_t vector = 0; whole < count && vector < 8; vector++)
+            products[first + vector] +=
+                martlet_dot_product_of_bytes_portable(left + whole, vectors + vector * count + whole, count - whole);
+    }
+    for (; first < vector_count; first++) products[first] = dot_product_of_bytes_wide(left, right + first * count, count);
+}
+
 WIDE static float steps_of_difference_wide(
     int16_t *steps, const float *left, const float *right, size_t count, float most) {
     return steps_of_difference(steps, left, right, count, most);
@@ -198,3 +227,12 @@ int32_t martlet_dot_product_of_bytes(const int16_t *left, const int8_t *right, s
     return martlet_dot_product_of_bytes_portable(left, right, count);
 }
 #endif
+
+void martlet_dot_products_of_bytes(
+    int32_t *products, const int16_t *left, const int8_t *right, size_t count, size_t vector_count) {
+#if defined(__x86_64__)
+    if (is_wide()) return dot_products_of_bytes_wide(products, left, right, count, vector_count);
+#endif
+    for (size_t vector = 0; vector < vector_count; vector++)
+        products[vector] = martlet_dot_product_of_bytes_portable(left, right + vector * count, count);
+}

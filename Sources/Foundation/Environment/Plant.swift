@@ -48,6 +48,9 @@ package enum Plant: String, CaseIterable, Sendable {
     case forgetOutcomeEarly = "forget-outcome-early"
     case readPastProposal = "read-past-proposal"
     case applyRetryTwice = "apply-retry-twice"
+    case losePostingLists = "lose-posting-lists"
+    case rankingSkipsTooMuch = "ranking-skips-too-much"
+    case rankingTrustsIndex = "ranking-trusts-index"
 
     /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
     package nonisolated(unsafe) static var active: Plant?
@@ -92,6 +95,9 @@ package enum Plant: String, CaseIterable, Sendable {
         case .storeChangeBehindClosedTime: "a replica stores a late change at a time that a reader has passed"
         case .stopRowReadEarly: "a single-row read skips older SSTables once it has the row's newest marker"
         case .digestOmitsCells: "the digest of a row omits the selected cells"
+        case .losePostingLists: "the file of a full-text index lacks some of its terms"
+        case .rankingSkipsTooMuch: "a ranked search skips blocks that have some of the best rows"
+        case .rankingTrustsIndex: "a ranked search does not go deeper when its candidates are out of date"
         case .indexCountsDuplicates: "an index search counts a row once for each time that it was written"
         case .cancelReturnsPartialResult: "a cancelled read returns the rows that it has so far as its result"
         case .historyLostOnRestart: "a node starts without the metric history that it has stored"

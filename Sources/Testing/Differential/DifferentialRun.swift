@@ -28,6 +28,8 @@ package struct DifferentialRun: Sendable {
     package var hasViews: Bool = false
     /// Whether the table has a change feed, which is replayed and compared with it.
     package var hasChanges: Bool = false
+    /// Whether the table has a full-text index, and most queries search it.
+    package var hasSearch: Bool = false
 
     package init(seed: UInt64, usesSwitches: Bool) {
         self.seed = seed
@@ -36,7 +38,8 @@ package struct DifferentialRun: Sendable {
 
     package func report() throws -> Report {
         var random: SeededGenerator = SeededGenerator(seed: seed)
-        var generator: HistoryGenerator = HistoryGenerator(seed: random.next(), hasViews: hasViews)
+        var generator: HistoryGenerator = HistoryGenerator(
+            seed: random.next(), hasViews: hasViews, hasSearch: hasSearch)
         let history: History = generator.history()
         var queryCount: Int = 0
         for _ in 0..<DifferentialRun.configurationCount {

@@ -38,7 +38,7 @@ extension HistoryGenerator {
         return query
     }
 
-    private mutating func tokenRange() -> [ModelRelation] {
+    mutating func tokenRange() -> [ModelRelation] {
         let key: [ModelColumn] = table.partitionKey
         let tokens: [Int64] = (0..<2).map { _ in ModelToken.of(key.map { pools.value(of: $0) }) }.sorted()
         let bounds: [ModelRelation] = [

@@ -13,6 +13,8 @@ struct History {
     /// Whether timestamps only rise, so that purging tombstones changes no answer.
     let hasRisingTimestamps: Bool
     let hasViews: Bool
+    /// The column with a full-text index.
+    let searched: ModelColumn?
     let events: [Event]
 }
 
@@ -40,11 +42,14 @@ struct HistoryGenerator {
     private var periodCount: Int = 0
     private let hasViews: Bool
     private var views: [ModelView] = []
+    private let hasSearch: Bool
+    private var searched: ModelColumn?
 
-    init(seed: UInt64, hasViews: Bool) {
+    init(seed: UInt64, hasViews: Bool, hasSearch: Bool = false) {
+        self.hasSearch = hasSearch
         self.hasViews = hasViews
         var pools: ValuePools = ValuePools(SeededGenerator(seed: seed))
-        self.hasCounters = pools.random.oneIn(12) && !hasViews
+        self.hasCounters = pools.random.oneIn(12) && !hasViews && !hasSearch
         self.givesTimestamps = !hasCounters && pools.random.oneIn(2)
         self.lifetimeRarity = pools.pick([2, 5, 1_000])
         self.deletionRarity = pools.pick([3, 6, 25])
@@ -53,6 +58,8 @@ struct HistoryGenerator {
 
     mutating func history() -> History {
         drawTable()
+        if hasSearch { searched = drawSearchedColumn() }
+        if let searched { table.columns.append(searched) }
         let first: ModelTable = table
         var events: [History.Event] = []
         while events.count < HistoryGenerator.length {
@@ -72,10 +79,15 @@ struct HistoryGenerator {
             if pools.random.oneIn(5), let change = schemaChange() { events.append(.statement(change)) }
             if givesTimestamps, pools.random.oneIn(30) { events += dropAndAdd().map(History.Event.statement) }
             for _ in 0..<(1 + pools.random.below(20)) {
-                events.append(.statement(.select(hasViews ? viewQuery() : query())))
+                if let searched, !pools.random.oneIn(8) {
+                    events.append(.statement(.select(search(in: searched))))
+                } else {
+                    events.append(.statement(.select(hasViews ? viewQuery() : query())))
+                }
             }
         }
-        return History(table: first, hasRisingTimestamps: !givesTimestamps, hasViews: hasViews, events: events)
+        return History(
+            table: first, hasRisingTimestamps: !givesTimestamps, hasViews: hasViews, searched: searched, events: events)
     }
 
     private mutating func viewQuery() -> ModelQuery {
@@ -127,7 +139,7 @@ struct HistoryGenerator {
             return .addColumn(add(table.clustering.isEmpty || !pools.random.oneIn(4) ? .regular : .static, count: 3))
         case 4..<7:
             guard table.regulars.count > 1, !hasViews else { return nil }
-            let column: ModelColumn = pools.pick(table.regulars + table.statics)
+            let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searched })
             table.columns.removeAll { $0 == column }
             return .dropColumn(column, timestamp: nil)
         case 7..<9:
@@ -141,7 +153,7 @@ struct HistoryGenerator {
     /// Drops a column up to a recent timestamp, and adds it again.
     private mutating func dropAndAdd() -> [ModelStatement] {
         guard table.regulars.count > 1, !hasViews else { return [] }
-        let column: ModelColumn = pools.pick(table.regulars + table.statics)
+        let column: ModelColumn = pools.pick((table.regulars + table.statics).filter { $0 != searched })
         return [.dropColumn(column, timestamp: Int64(writeCount / 6 * 10_000)), .addColumn(column)]
     }
 

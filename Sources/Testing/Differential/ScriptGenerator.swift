@@ -49,6 +49,7 @@ struct ScriptGenerator {
     }
 
     mutating func draw() -> Script {
+        createTextIndex()
         for _ in 0..<pools.pick([0, 2, 20]) { addIndex() }
         for event in history.events {
             switch event {
@@ -57,6 +58,7 @@ struct ScriptGenerator {
             }
             if pools.random.oneIn(maintenanceRarity) { maintain() }
             if pools.random.oneIn(60) { addIndex() }
+            if history.searched != nil, pools.random.oneIn(100) { createTextIndex() }
             if pools.random.oneIn(200), !indexes.isEmpty { dropIndexes(on: pools.pick(indexes).column) }
             if script.replicationFactor > 1, pools.random.oneIn(25) {
                 for case .kill(let node) in script.steps { staleNode = node }
@@ -97,12 +99,20 @@ struct ScriptGenerator {
         script.steps.append(pools.random.oneIn(5) ? .compact(node: node) : .flush(node: node))
     }
 
+    /// Replaces the index, so that searches meet rows that it does not have yet.
+    private mutating func createTextIndex() {
+        guard let column = history.searched else { return }
+        script.steps.append(.neutral("DROP INDEX IF EXISTS words"))
+        script.steps.append(
+            .neutral("CREATE INDEX words ON t (\(column.name)) USING 'sai' WITH OPTIONS = \(ModelSearch.options)"))
+    }
+
     private mutating func addIndex() {
         guard !indexKinds.isEmpty, !columns.contains(where: { $0.type == .counter }) else { return }
         let column: ModelColumn = pools.pick(
             columns.filter { $0.kind != .partitionKey || history.table.partitionKey.count > 1 })
         let kind: String = pools.pick(indexKinds)
-        if indexes.contains(where: { $0.column == column }) { return }
+        if column == history.searched || indexes.contains(where: { $0.column == column }) { return }
         if kind == ScriptGenerator.sasi, !column.type.isScalar || column.kind == .partitionKey { return }
         var target: String = column.name
         switch column.type {

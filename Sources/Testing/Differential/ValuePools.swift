@@ -26,6 +26,8 @@ struct ValuePools {
         pools[column.name] = values
     }
 
+    mutating func fill(_ column: ModelColumn, with values: [ModelValue]) { pools[column.name] = values }
+
     mutating func value(of column: ModelColumn) -> ModelValue { pick(pools[column.name] ?? []) }
 
     /// An element of a list or set, or a key or value of a map.

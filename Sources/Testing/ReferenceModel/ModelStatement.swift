@@ -61,11 +61,12 @@ package enum ModelRelation: Sendable {
     case contains(ModelColumn, ModelValue)
     case containsKey(ModelColumn, ModelValue)
     case entry(ModelColumn, key: ModelValue, value: ModelValue)
+    case search(ModelColumn, ModelSearch, ModelValue)
 
     package var columns: [ModelColumn] {
         switch self {
         case .compare(let column, _, _), .among(let column, _), .contains(let column, _), .containsKey(let column, _),
-            .entry(let column, _, _):
+            .entry(let column, _, _), .search(let column, _, _):
             [column]
         case .tuple(let columns, _, _), .token(let columns, _, _): columns
         }
@@ -83,6 +84,7 @@ package enum ModelRelation: Sendable {
         case .contains(_, let value): values[0].elements.contains(value)
         case .containsKey(_, let key): values[0].entries.contains { $0.key == key }
         case .entry(_, let key, let value): values[0].entries.contains { $0.key == key && $0.value == value }
+        case .search(_, let search, let query): search.holds(query, in: values[0])
         }
     }
 }
@@ -166,6 +168,8 @@ package struct ModelQuery: Sendable {
     package var groups: [ModelColumn] = []
     /// The first clustering column, if ORDER BY reverses it.
     package var reversed: ModelColumn?
+    /// ORDER BY column BM25 OF word, where all texts have the same number of terms.
+    package var ranking: (column: ModelColumn, word: ModelValue)?
     package var perPartitionLimit: Int?
     package var limit: Int?
     package var allowsFiltering: Bool = false

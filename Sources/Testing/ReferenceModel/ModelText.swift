@@ -107,6 +107,7 @@ package struct ModelText {
         if let column = query.reversed {
             text += " ORDER BY \(column.name) \(column.kind == .descending ? "ASC" : "DESC")"
         }
+        if let (column, word) = query.ranking { text += " ORDER BY \(column.name) BM25 OF \(term(word))" }
         if let limit = query.perPartitionLimit { text += " PER PARTITION LIMIT " + term(.int(Int32(limit))) }
         if let limit = query.limit { text += " LIMIT " + term(.int(Int32(limit))) }
         return text + (query.allowsFiltering ? " ALLOW FILTERING" : "")
@@ -126,6 +127,7 @@ package struct ModelText {
         case .token(_, let comparison, let token): "token(\(names)) \(comparison.rawValue) \(term(.bigint(token)))"
         case .contains(_, let value): "\(names) CONTAINS \(term(value))"
         case .containsKey(_, let key): "\(names) CONTAINS KEY \(term(key))"
+        case .search(_, let search, let query): "\(names) : \(search.rawValue) \(term(query))"
         case .entry(_, let key, let value): "\(names)[\(term(key))] = \(term(value))"
         }
     }

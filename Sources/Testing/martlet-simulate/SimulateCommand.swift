@@ -73,6 +73,9 @@ struct SimulateCommand: ParsableCommand {
     @Flag(help: "With --differential or --operator: creates materialized views and checks them.")
     var views: Bool = false
 
+    @Flag(help: "With --differential: the table has a full-text index, and most queries search it.")
+    var search: Bool = false
+
     @Flag(help: "Writes and reads change feeds, and checks them. Also works with --operator and --differential.")
     var changes: Bool = false
 
@@ -100,12 +103,13 @@ struct SimulateCommand: ParsableCommand {
         }
         if seeds < 1 { throw ValidationError("--seeds must be at least 1.") }
         if views, !differential, !hasOperator { throw ValidationError("--views needs --differential or --operator.") }
+        if search, !differential || views { throw ValidationError("--search needs --differential, without --views.") }
         if backups, differential || hasOperator || changes || work != nil {
             throw ValidationError("--backups cannot be combined with --differential, --operator, --changes or --work.")
         }
         if differential, hasOperator || nodes != nil || spares != nil || work != nil || layout != nil || damage {
             throw ValidationError(
-                "--differential takes only --seed, --seeds, --plant, --views, --changes and --no-shrink: the seed chooses the rest."
+                "--differential takes only --seed, --seeds, --plant, --views, --changes, --search and --no-shrink: the seed chooses the rest."
             )
         }
         if hasOperator {
@@ -137,7 +141,7 @@ struct SimulateCommand: ParsableCommand {
         }
         options.layout = try layout.map { try choice($0[...], "--layout", OperatorLayout.allCases) }
         options.workloads = try work?.split(separator: ",").map {
-            try choice($0, "--work", OperatorOptions.supportedWorkloads + [.transactions])
+            try choice($0, "--work", OperatorOptions.supportedWorkloads + [.transactions, .search])
         }
         if changes { options.workloads = (options.workloads ?? []) + [.changes] }
         options.hasFaults = !noFaults
@@ -165,6 +169,7 @@ struct SimulateCommand: ParsableCommand {
                 run.shrinks = !noShrink
                 run.hasViews = views
                 run.hasChanges = changes
+                run.hasSearch = search
                 let report: DifferentialRun.Report = try run.report()
                 OwnProcess.print(report.text)
                 if !report.isGood { hasFailed = true }

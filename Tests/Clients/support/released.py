@@ -84,6 +84,9 @@ EARLIER = [
     "CREATE ROLE reader WITH PASSWORD = 'kept' AND LOGIN = true",
     "GRANT SELECT ON people TO staff",
     "GRANT staff TO reader",
+    "CREATE TABLE articles (id int PRIMARY KEY, body text)",
+    "CREATE INDEX ON articles (body) USING 'sai' WITH OPTIONS = {'index_analyzer': 'english'}",
+    "INSERT INTO articles (id, body) VALUES (1, 'Migrating swifts')",
 ]
 # What only the commit log has when the process is killed.
 LATER = [
@@ -102,6 +105,7 @@ LATER = [
     TRANSACTION,
     "CREATE TABLE seats (id int PRIMARY KEY, guest text) WITH transactional_mode = 'full'",
     "INSERT INTO seats (id, guest) VALUES (1, 'first')",
+    "INSERT INTO articles (id, body) VALUES (2, 'Swifts')",
 ]
 
 

@@ -35,7 +35,29 @@ import Testing
         #expect(report.isGood, "\(report.text)")
     }
 
+    @Test(arguments: 1...3) func searchesFindWhatTheModelFinds(seed: UInt64) throws {
+        var run = DifferentialRun(seed: seed, usesSwitches: false)
+        run.hasSearch = true
+        let report = try run.report()
+        #expect(report.isGood, "\(report.text)")
+        #expect(report.queryCount > 300)
+    }
+
     #if PLANTS
+    @Test(.enabled(if: isAlone), arguments: [Plant.losePostingLists, .rankingSkipsTooMuch, .rankingTrustsIndex])
+    func everyPlantedBugOfSearchesIsFound(plant: Plant) throws {
+        defer { Plant.active = nil }
+        for seed: UInt64 in 1...50 {
+            var run = DifferentialRun(seed: seed, usesSwitches: true)
+            (run.shrinks, run.hasSearch, Plant.active) = (false, true, plant)
+            if try run.report().isGood { continue }
+            Plant.active = nil
+            #expect(try run.report().isGood, "seed \(seed) also fails without the planted bug")
+            return
+        }
+        Issue.record("\(plant.rawValue) was not found")
+    }
+
     @Test(.enabled(if: isAlone), arguments: 4...9) func answersAreThoseOfTheModelUnderSwitches(seed: UInt64) throws {
         let report = try DifferentialRun(seed: seed, usesSwitches: true).report()
         #expect(report.isGood, "\(report.text)")

@@ -17,6 +17,10 @@ void martlet_numbers_of_value(float *numbers, const void *value, size_t count);
 // sides must be less than 2^31.
 int32_t martlet_dot_product_of_bytes(const int16_t *left, const int8_t *right, size_t count);
 
+// The same for `vector_count` vectors that lie one after the other on the right.
+void martlet_dot_products_of_bytes(
+    int32_t *products, const int16_t *left, const int8_t *right, size_t count, size_t vector_count);
+
 // Writes what is on the left less what is on the right, rounded to steps of which `most` make the largest difference, and
 // returns the step. Without a right side it is taken for zeros.
 float martlet_steps_of_difference(int16_t *steps, const float *left, const float *right, size_t count, float most);

@@ -102,6 +102,7 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         var end: [UInt8]?
         var isAll = true
         var horizon: Float = .infinity
+        if case .ranked? = answers.first { return IndexAnswer(joining: answers) }
         for answer in answers {
             guard case .places(let places, let isComplete, let reach) = answer else { return .tooMany }
             found += places.map { ($0.bytes, $0) }

@@ -5,9 +5,11 @@ package import Storage
 /// A search of an index as a replica is asked for it, and its answer:
 ///
 ///     request := table UUID · index u64 · place limit u32 · entry limit u32 · flags u8 (1 one partition, 2 after a place,
-///                  4 nearest) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count · terms *
+///                  4 nearest, 8 text) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count · terms *
+///                  · [text]
 ///     terms   := 0 · term | 1 · start · end | 2 · start | 3 + kind · start · end · pattern
 ///     answer  := 0, too many | 0 · 1, the index is not ready | 1 or 2, complete · u32 count · place * · [horizon f32]
+///              | 3 · ranked | 4 · statistics
 ///     all of these are bytes behind their number, u32
 package struct PlaceRequest: Sendable, Hashable {
     package var table: UUID
@@ -27,12 +29,14 @@ package struct PlaceRequest: Sendable, Hashable {
         var flags: UInt8 = command.after == nil ? 0 : 2
         if case .one = command.partitions { flags |= 1 }
         if command.nearestTo != nil { flags |= 4 }
+        if command.text != nil { flags |= 8 }
         writer.write(flags)
         PageRequest.write(command.partitions, to: &writer)
         if let after = command.after { PlaceRequest.write(after.bytes, to: &writer) }
         if let vector = command.nearestTo { PlaceRequest.write(vector, to: &writer) }
         writer.write(UInt16(truncatingIfNeeded: command.terms.count))
         for terms in command.terms { PlaceRequest.write(terms, to: &writer) }
+        if let text = command.text { PlaceRequest.write(text, to: &writer) }
     }
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
@@ -43,7 +47,7 @@ package struct PlaceRequest: Sendable, Hashable {
         let placeLimit = Int(try reader.readUInt32())
         let entryLimit = Int(try reader.readUInt32())
         let flags = try reader.readUInt8()
-        guard flags & ~7 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
+        guard flags & ~15 == 0 else { throw .invalid(offset: reader.offset, what: "unknown flags of a search") }
         let partitions = try PageRequest.readPartitions(&reader, isOne: flags & 1 != 0)
         var after: IndexPlace?
         if flags & 2 != 0 {
@@ -53,21 +57,23 @@ package struct PlaceRequest: Sendable, Hashable {
         let vector: [UInt8]? = flags & 4 == 0 ? nil : try PlaceRequest.readBytes(&reader)
         var terms: [IndexTerms] = []
         for _ in 0..<(try reader.readUInt16()) { terms.append(try PlaceRequest.readTerms(&reader)) }
+        let text: TextSearch? = flags & 8 == 0 ? nil : try PlaceRequest.readText(&reader)
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after a search") }
         self.command = IndexCommand(
             index: index, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
             entryLimit: entryLimit)
         self.command.nearestTo = vector
+        self.command.text = text
     }
 
     // MARK: Parts
 
-    private static func write(_ bytes: [UInt8], to writer: inout ByteWriter) {
+    static func write(_ bytes: [UInt8], to writer: inout ByteWriter) {
         writer.write(UInt32(truncatingIfNeeded: bytes.count))
         writer.write(bytes)
     }
 
-    private static func readBytes(_ reader: inout ByteReader) throws(DecodingError) -> [UInt8] {
+    static func readBytes(_ reader: inout ByteReader) throws(DecodingError) -> [UInt8] {
         try reader.readArray(Int(try reader.readUInt32()))
     }
 
@@ -97,6 +103,8 @@ package struct PlaceRequest: Sendable, Hashable {
     }
 
     static func write(_ answer: IndexAnswer, to writer: inout ByteWriter) {
+        if case .ranked(let places) = answer { return write(ranked: places, to: &writer) }
+        if case .statistics(let statistics) = answer { return write(statistics, to: &writer) }
         guard case .places(let places, let isComplete, let horizon) = answer else {
             writer.write(UInt8(0))
             if answer == .notReady { writer.write(UInt8(1)) }
@@ -112,6 +120,8 @@ package struct PlaceRequest: Sendable, Hashable {
         var reader = ByteReader(bytes)
         let kind = try reader.readUInt8()
         if kind == 0 { return reader.isAtEnd ? .tooMany : .notReady }
+        if kind == rankedKind { return .ranked(try readRanked(&reader)) }
+        if kind == statisticsKind { return .statistics(try readStatistics(&reader)) }
         guard kind <= 2 else { throw .invalid(offset: 0, what: "an unknown answer to a search") }
         var places: [IndexPlace] = []
         for _ in 0..<(try reader.readUInt32()) {

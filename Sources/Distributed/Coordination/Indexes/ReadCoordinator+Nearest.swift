@@ -4,7 +4,7 @@ import Environment
 import Primitives
 package import Storage
 
-/// Searches for what is nearest in several parts of the ring, each with its replicas.
+/// Searches for the nearest vectors or the best texts in several parts of the ring, each with its replicas.
 ///
 /// A search costs about the same however large the part is. So each node is asked once for all that it has, and as few of them
 /// as together make a read at the level in every part.
@@ -99,9 +99,7 @@ private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Send
     private var asked: Set<NodeID>
     private var answered: Set<NodeID> = []
     private var lost: Set<NodeID> = []
-    private var places: Set<IndexPlace> = []
-    private var isAll = true
-    private var horizon: Float = .infinity
+    private var answers: [IndexAnswer] = []
 
     init(_ plans: [ReplicaPlan], _ level: Consistency, asking nodes: [NodeID]) {
         var seen: Set<ObjectIdentifier> = []
@@ -132,10 +130,8 @@ private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Send
 
     func add(_ answer: IndexAnswer, from node: NodeID) {
         guard end == nil else { return }
-        guard case .places(let found, let isComplete, let reach) = answer else { return fail(node) }
-        places.formUnion(found)
-        isAll = isAll && isComplete
-        horizon = min(horizon, reach)
+        guard answer != .tooMany, answer != .notReady else { return fail(node) }
+        answers.append(answer)
         answered.insert(node)
         if isMet(by: answered) { finish(true) }
     }
@@ -155,9 +151,5 @@ private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Send
         return rule.isMet(by: positions & rule.members)
     }
 
-    var answer: IndexAnswer {
-        let ordered: [(bytes: [UInt8], place: IndexPlace)] = places.map { ($0.bytes, $0) }
-            .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
-        return .places(ordered.map(\.place), isComplete: isAll, horizon: horizon)
-    }
+    var answer: IndexAnswer { IndexAnswer(joining: answers) }
 }

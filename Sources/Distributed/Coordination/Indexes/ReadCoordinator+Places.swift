@@ -29,7 +29,7 @@ extension ReadCoordinator {
         let order: [Int] = scores.order(plan, alive) { view.isBetterAskedLast($0) }
         let chosen: [Int] = ReadCoordinator.choose(rule, order)
         let gather = PlaceGather(
-            rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.nearestTo == nil)
+            rule, plan, spare: order.filter { !chosen.contains($0) }, isInOrder: request.command.isInOrder)
         gather.askAnother = { [unowned self, unowned gather] position in
             self.ask(position, request, plan, gather, timeoutMilliseconds, trace)
         }

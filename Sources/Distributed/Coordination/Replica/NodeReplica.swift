@@ -105,7 +105,7 @@ package final class NodeReplica: Sendable {
     ///
     /// - Throws: `ReplicaError`.
     package func places(_ request: PlaceRequest) async throws -> IndexAnswer {
-        if request.command.nearestTo != nil { return try await nearestPlaces(request) }
+        if !request.command.isInOrder { return try await searchAllShards(request) }
         var found: [IndexPlace] = []
         var command: IndexCommand = request.command
         for shard in command.partitions.shards(slices) {
@@ -126,8 +126,8 @@ package final class NodeReplica: Sendable {
         return .places(found, isComplete: true)
     }
 
-    /// Searches all shards at once for what is nearest: each may have all of it.
-    private func nearestPlaces(_ request: PlaceRequest) async throws -> IndexAnswer {
+    /// Searches all shards at once, for what any of them may have.
+    private func searchAllShards(_ request: PlaceRequest) async throws -> IndexAnswer {
         let (id, command): (UUID, IndexCommand) = (request.table, request.command)
         let works: [LoopWork<IndexAnswer, any Error>] = command.partitions.shards(slices).map { shard in
             let replica: ReplicaShard = shards[shard]
@@ -137,17 +137,11 @@ package final class NodeReplica: Sendable {
                 } catch { throw ReplicaError.storage(error) }
             }
         }
-        var found: [IndexPlace] = []
-        var isAll = true
-        var horizon: Float = .infinity
-        for work in works {
-            let answer: IndexAnswer = try await work.value()
-            guard case .places(let places, let isComplete, let reach) = answer else { return answer }
-            found += places
-            isAll = isAll && isComplete
-            horizon = min(horizon, reach)
-        }
-        return .places(found, isComplete: isAll, horizon: horizon)
+        var answers: [IndexAnswer] = []
+        for work in works { answers.append(try await work.value()) }
+        let answer: IndexAnswer = IndexAnswer(joining: answers)
+        guard case .ranked(let places) = answer else { return answer }
+        return .ranked(RankedPlace.best(places, limit: command.placeLimit))
     }
 
     /// Reads a page, over as many shards as it takes.

@@ -7,8 +7,22 @@ import Storage
 struct IndexChoice {
     let use: IndexUse
     let terms: [IndexTerms]
+    /// Set for a full-text index, instead of `terms`.
+    let clauses: [TextClause]?
     /// How many rows this shard has under the terms; nil when there are more than were counted, or it has none of the table.
     var rowCount: Int?
+
+    var findsNothing: Bool { clauses?.contains(where: \.isEmpty) ?? terms.isEmpty }
+
+    func command(
+        _ partitions: PartitionRange, after: IndexPlace? = nil, placeLimit: Int, entryLimit: Int = 200_000
+    ) -> IndexCommand {
+        var command: IndexCommand = IndexCommand(
+            index: use.index.target.id, terms: terms, partitions: partitions, after: after, placeLimit: placeLimit,
+            entryLimit: entryLimit)
+        command.text = clauses.map { TextSearch(.matches, clauses: $0) }
+        return command
+    }
 }
 
 extension SelectPlan {
@@ -34,15 +48,16 @@ extension ShardReader {
         for use in plan.indexes {
             let terms: [IndexTerms] = try use.terms(bindings)
             // A request to a replica counts its terms in 16 bits.
-            if terms.count <= Int(UInt16.max) { choices.append(IndexChoice(use: use, terms: terms)) }
+            if terms.count <= Int(UInt16.max) {
+                choices.append(IndexChoice(use: use, terms: terms, clauses: try use.clauses(bindings)))
+            }
         }
         guard choices.count > 1 || counts, let table = store.table(plan.table.definition.id),
             table.memtableCount + table.sstableCount > 0
         else { return choices }
         for place in choices.indices.prefix(ShardReader.countedConditionLimit) {
-            var search: IndexCommand = IndexCommand(
-                index: choices[place].use.index.target.id, terms: choices[place].terms, partitions: partitions,
-                placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
+            var search: IndexCommand = choices[place].command(
+                partitions, placeLimit: ShardReader.countLimit, entryLimit: ShardReader.countLimit)
             search.deadlineNanoseconds = host.time.monotonicNanoseconds &+ ShardReader.countNanoseconds
             // Only an estimate: if the local data is corrupt, other replicas can still answer.
             if case .places(let places, isComplete: true, _)? = try? await table.findPlaces(search) {

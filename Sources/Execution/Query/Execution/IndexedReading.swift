@@ -21,27 +21,25 @@ final class IndexedReading: @unchecked Sendable {
     private let read: SelectRead
     private let plan: SelectPlan
     private let context: RequestContext
-    private let index: UInt64
+    private let choice: IndexChoice
     private let namesPartitions: Bool
-    private let terms: [IndexTerms]
     /// Whether a search of joined ranges has failed, so that the rest are searched separately.
     private var hasFailed: Bool = false
 
     init(
-        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ use: IndexUse, _ terms: [IndexTerms],
+        _ reader: ShardReader, _ read: SelectRead, _ plan: SelectPlan, _ choice: IndexChoice,
         _ context: RequestContext
     ) {
         self.reader = reader
         self.read = read
         self.plan = plan
         self.context = context
-        self.index = use.index.target.id
-        self.namesPartitions = use.index.target.namesPartitions
-        self.terms = terms
+        self.choice = choice
+        self.namesPartitions = choice.use.index.target.namesPartitions
     }
 
     func run() async throws {
-        if terms.isEmpty {
+        if choice.findsNothing {
             read.isComplete = true
             return
         }
@@ -75,8 +73,7 @@ final class IndexedReading: @unchecked Sendable {
     private func takeTogether(_ parts: ArraySlice<PlacedRead>) async throws -> Bool {
         let limit: Int = placeLimit(read.run.wantedRowCount / parts.count)
         let searches: [LoopWork<IndexAnswer, any Error>] = parts.map { part in
-            let search = IndexCommand(
-                index: index, terms: terms, partitions: part.command.partitions, placeLimit: limit)
+            let search: IndexCommand = choice.command(part.command.partitions, placeLimit: limit)
             return LoopWork("search an index", on: reader.loop, of: reader.host) { [self] in
                 try await places(search, in: part)
             }
@@ -143,8 +140,7 @@ final class IndexedReading: @unchecked Sendable {
         var after: IndexPlace? = taken
         while true {
             let limit: Int = placeLimit(read.run.wantedRowCount)
-            let search = IndexCommand(
-                index: index, terms: terms, partitions: command.partitions, after: after ?? start, placeLimit: limit)
+            let search: IndexCommand = choice.command(command.partitions, after: after ?? start, placeLimit: limit)
             let answer: IndexAnswer
             do {
                 answer = try await places(search, in: part)
@@ -243,6 +239,13 @@ extension ShardReader {
     func readIndexed(
         _ read: SelectRead, _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext
     ) async throws -> Bool {
+        if let texts = read.run.bindings.texts {
+            try await proxy.loadStatistics(for: texts, plan.table, read, context)
+            if let scorer = texts.ranking {
+                try await readRanked(read, scorer, plan, bindings, context)
+                return true
+            }
+        }
         if let nearest = plan.nearest {
             // All of a partition is looked at as fast.
             if plan.restrictions.namesPartitions { return false }
@@ -253,7 +256,7 @@ extension ShardReader {
             let choice = try await indexChoices(plan, bindings, first).first
         else { return false }
         context.trace?.add("Searching index \(choice.use.index.definition.name)")
-        try await IndexedReading(self, read, plan, choice.use, choice.terms, context).run()
+        try await IndexedReading(self, read, plan, choice, context).run()
         return true
     }
 }

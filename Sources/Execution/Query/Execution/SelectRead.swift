@@ -19,6 +19,8 @@ final class SelectRead: @unchecked Sendable {
     var scansOwnCopy = false
     private let plan: SelectPlan
     private let isResuming: Bool
+    /// The statement's LIMIT. Each run of a hybrid search keeps more rows.
+    let resultLimit: Int
     let consistency: Consistency
     /// When the client stops waiting.
     let deadline: Deadline
@@ -34,16 +36,20 @@ final class SelectRead: @unchecked Sendable {
         return []
     }
 
+    /// - Parameter byText: the read of a hybrid search that ranks by text, if this is the one that ranks by vector.
     init(
         _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, tombstones: TombstoneLimit,
-        _ timeouts: RequestTimeouts, _ host: Host
+        _ timeouts: RequestTimeouts, _ host: Host, besides byText: SelectRead? = nil
     ) throws {
         self.plan = plan
         self.consistency = context.consistency
         self.host = host
         self.cancellation = context.cancellation
-        self.deadline = Deadline(
-            plan.restrictions.namesPartitions ? timeouts.read : timeouts.range, requested: context.timeout, host.time)
+        self.deadline =
+            byText?.deadline
+            ?? Deadline(
+                plan.restrictions.namesPartitions ? timeouts.read : timeouts.range, requested: context.timeout,
+                host.time)
         let limit: Int = try SelectRead.limit(plan.limit, bindings)
         let perPartition: Int = try SelectRead.limit(plan.perPartitionLimit, bindings)
         var resuming: PagingState?
@@ -52,19 +58,17 @@ final class SelectRead: @unchecked Sendable {
                 resuming = try PagingState(decoding: state.span.bytes)
             } catch { throw CQLError.protocolError(message: error.message) }
         }
-        if plan.nearest != nil, limit > SelectRead.nearestLimit {
-            throw CQLError.invalid(
-                message: "Use of ANN OF in an ORDER BY clause requires a LIMIT that is not greater than "
-                    + "\(SelectRead.nearestLimit). LIMIT was \(limit)")
+        try SelectRead.checkSorting(plan, limit: limit, pageSize: context.pageSize)
+        var bindings: Bindings = bindings
+        if plan.best != nil || !plan.textCalls.isEmpty, byText == nil {
+            bindings.texts = try StatementTexts(plan, bindings)
         }
-        if plan.sortsRows, plan.nearest == nil, context.pageSize > 0, limit > context.pageSize {
-            throw CQLError.invalid(
-                message:
-                    "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either "
-                    + "remove the ORDER BY or the IN and sort client side, or disable paging for this query")
-        }
+        var ranking: RowRanking? = try plan.nearest.map { .nearest(try $0.vector(bindings), $0.index.column) }
+        if byText == nil, let scorer = bindings.texts?.ranking { ranking = .best(scorer) }
+        self.resultLimit = limit
         self.run = SelectRun(
-            plan: plan, bindings: bindings, nearest: try plan.nearest?.vector(bindings), limit: limit,
+            plan: plan, bindings: bindings, ranking: ranking,
+            limit: plan.isHybrid ? max(limit, SelectRead.fusedCount) : limit,
             perPartitionLimit: perPartition,
             pageSize: plan.sortsRows ? -1 : context.pageSize, resuming: resuming, tombstones: tombstones)
         self.isResuming = resuming != nil
@@ -89,8 +93,25 @@ final class SelectRead: @unchecked Sendable {
         }
     }
 
-    /// The most rows that a search for the nearest finds.
-    private static let nearestLimit = 1_000
+    /// The largest LIMIT of a top-k query.
+    private static let rankedLimit: Int = 1_000
+    /// The least number of rows that each ranking of a hybrid search contributes.
+    private static let fusedCount: Int = 100
+
+    private static func checkSorting(_ plan: SelectPlan, limit: Int, pageSize: Int) throws(CQLError) {
+        if plan.isRanked, limit > rankedLimit {
+            throw .invalid(
+                message:
+                    "Use of \(plan.nearest == nil ? "BM25" : "ANN") OF in an ORDER BY clause requires a LIMIT that is not "
+                    + "greater than \(rankedLimit). LIMIT was \(limit)")
+        }
+        if plan.sortsRows, !plan.isRanked, pageSize > 0, limit > pageSize {
+            throw .invalid(
+                message:
+                    "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you must either "
+                    + "remove the ORDER BY or the IN and sort client side, or disable paging for this query")
+        }
+    }
 
     private static func limit(_ expression: Expression?, _ bindings: Bindings) throws(CQLError) -> Int {
         guard let expression else { return Int(Int32.max) }

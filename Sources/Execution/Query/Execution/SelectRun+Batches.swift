@@ -95,7 +95,7 @@ extension SelectPlan {
         // Batches bypass `ViewVisibility`.
         if table.views.isView { return 0 }
         let filters: [Filter] = restrictions.filters
-        if filters.count + aggregates.count > 32 || filters.contains(where: { $0.analysis != nil }) { return 0 }
+        if filters.count + aggregates.count > 32 || filters.contains(where: \.analyzesText) || best != nil { return 0 }
         if plainColumns == nil {
             if outputs.count > 256 || grouping.function != nil { return 0 }
             for case .call in outputs.map(\.selector) + aggregates.compactMap(\.argument) { return 0 }

@@ -19,7 +19,7 @@ extension SelectRun {
         var bindings: Bindings = self.bindings
         bindings.work = WorkMeter()
         let part = SelectRun(
-            plan: plan, bindings: bindings, nearest: nearest, limit: remaining, perPartitionLimit: perPartitionLimit,
+            plan: plan, bindings: bindings, ranking: ranking, limit: remaining, perPartitionLimit: perPartitionLimit,
             pageSize: pageSize == .max ? -1 : max(1, pageSize - rowCount), resuming: nil, tombstones: tombstones,
             pageByteCount: SelectRun.partByteCount, analyzedFilters: analyzedFilters,
             membershipFilters: membershipFilters)

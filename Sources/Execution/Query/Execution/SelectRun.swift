@@ -18,8 +18,7 @@ package final class SelectRun: @unchecked Sendable {
 
     let plan: SelectPlan
     private(set) var bindings: Bindings
-    /// What rows are to be near, when the nearest come first.
-    let nearest: NearVector?
+    let ranking: RowRanking?
     /// Seconds since 1970: what counts as expired.
     private(set) var now: Int64
     let position: CurrentPosition
@@ -42,7 +41,7 @@ package final class SelectRun: @unchecked Sendable {
     let held = HeldPartition()
     private(set) var group: RowGroup?
     /// For ORDER BY over several partitions: rows of the result, with what decides about their order.
-    private var sorted: [(order: [UInt8], bytes: [UInt8])] = []
+    var sorted: [(order: [UInt8], bytes: [UInt8])] = []
     private var sortedByteCount: Int = 0
     private var groupOrder: [UInt8] = []
     private(set) var lastKey = ByteWriter.unallocated()
@@ -57,7 +56,7 @@ package final class SelectRun: @unchecked Sendable {
     let analyzedFilters: [AnalyzedFilter?]
     let membershipFilters: [MembershipFilter?]
     /// The steps that text analysis has cost in this turn.
-    private var analysisStepCount: Int = 0
+    var analysisStepCount: Int = 0
     /// Of the last partition that the sieve has passed over as a whole.
     var sievedToken: Token = .minimum
     /// Steps until the cursor is asked for a batch again, and how many they will be when that brings none.
@@ -87,7 +86,7 @@ package final class SelectRun: @unchecked Sendable {
     static var stepsInATurn: Int { internalLimit(128, small: 7) }
 
     init(
-        plan: SelectPlan, bindings: Bindings, nearest: NearVector? = nil, limit: Int, perPartitionLimit: Int,
+        plan: SelectPlan, bindings: Bindings, ranking: RowRanking? = nil, limit: Int, perPartitionLimit: Int,
         pageSize: Int, resuming: PagingState?,
         tombstones: TombstoneLimit, pageByteCount: Int = .max, analyzedFilters: [AnalyzedFilter?]? = nil,
         membershipFilters: [MembershipFilter?]? = nil
@@ -98,7 +97,7 @@ package final class SelectRun: @unchecked Sendable {
         self.pageByteCount = pageByteCount
         self.plan = plan
         self.bindings = bindings
-        self.nearest = nearest
+        self.ranking = ranking
         self.now = bindings.nowSeconds
         self.position = CurrentPosition(plan.table)
         self.plainSlots = plan.plainColumns?.map { $0.kind == .regular ? $0.slot : -1 } ?? []
@@ -235,13 +234,7 @@ package final class SelectRun: @unchecked Sendable {
         cursor.skipPartition()
     }
 
-    /// How many of the rows that are kept for sorting are at most this far from `nearest`.
-    func keptRowCount(within distance: Float) -> Int {
-        let bound: [UInt8] = NearVector.order(distance)
-        return sorted.count { !ByteOrder.precedes(bound, $0.order) }
-    }
-
-    /// Forgets them, since they are going to be read again.
+    /// Forgets the rows that are kept for sorting, since they are going to be read again.
     func forgetKept() { (sorted, sortedByteCount) = ([], 0) }
 
     /// Whether the last cursor has ended inside of a partition, and the next one may go on in it.
@@ -378,13 +371,10 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     private func emit() throws {
-        var nearness: [UInt8]?
-        if let nearest {
-            // Rows without a vector are not returned, nor are those with an invalid one, which can be older than the index.
-            guard let column = plan.nearest?.index.column, let value = try position.array(column) else { return }
-            let distance: Float = value.withUnsafeBytes { nearest.distance(to: $0) }
-            if !distance.isFinite, NearVector(value, nearest.similarity) == nil { return }
-            nearness = NearVector.order(distance)
+        var rank: [UInt8]?
+        if let ranking {
+            rank = try order(by: ranking)
+            if rank == nil { return }
         }
         let start: Int = rows.count
         if !plainSlots.isEmpty {
@@ -395,7 +385,7 @@ package final class SelectRun: @unchecked Sendable {
                 if rows.count > SelectRun.maximumByteCount { throw SelectRun.tooLarge }
             }
         }
-        if let nearness { return try keep(from: start, order: nearness) }
+        if let rank { return try keep(from: start, order: rank) }
         if plan.sortsRows { return try keep(from: start, order: rowOrder()) }
         try countRow()
         mark()
@@ -416,7 +406,7 @@ package final class SelectRun: @unchecked Sendable {
     }
 
     /// Drops the kept rows beyond the limit. The sort is stable, so equal rows stay in the order in which they were read.
-    private func sortAndTrim() {
+    func sortAndTrim() {
         let isReversed: Bool = plan.isReversed
         sorted.sort { isReversed ? ByteOrder.precedes($1.order, $0.order) : ByteOrder.precedes($0.order, $1.order) }
         sorted.removeLast(max(0, sorted.count - max(0, remaining)))

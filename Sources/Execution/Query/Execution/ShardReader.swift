@@ -46,9 +46,12 @@ final class ShardReader: @unchecked Sendable {
     }
 
     /// Evaluates what a plan reads, and checks the consistency level.
-    func makeRead(_ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext) throws -> SelectRead {
+    func makeRead(
+        _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext, besides byText: SelectRead? = nil
+    ) throws -> SelectRead {
         let read = try SelectRead(
-            plan, bindings, context, tombstones: TombstoneLimit(plan.table, context, node), configuration.timeouts, host
+            plan, bindings, context, tombstones: TombstoneLimit(plan.table, context, node), configuration.timeouts,
+            host, besides: byText
         )
         try ConsistencyCheck.validateRead(context.consistency)
         return read
@@ -86,7 +89,8 @@ final class ShardReader: @unchecked Sendable {
         }
         let warnings: [String] = read.run.tombstoneWarnings(text, limit: node.limits.tombstoneWarnCount)
         if !warnings.isEmpty { node.noteTombstones(TombstoneReport(read, plan, context, isFailure: false)) }
-        return QueryResult(.rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings)
+        let ofScores: [String] = read.run.bindings.texts?.warnings ?? []
+        return QueryResult(.rows(read.result(complete: read.isComplete)), warnings: plan.warnings + warnings + ofScores)
     }
 
     /// Whether cleanup may have deleted rows that a read was still to take from this node. Other replicas refuse a

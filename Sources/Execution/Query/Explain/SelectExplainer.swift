@@ -27,6 +27,7 @@ struct SelectExplainer {
             explanation.add(.init(depth: depth, name: step.name, detail: step.detail))
             depth += 1
         }
+        try await addTerms(plan, read, context, depth, to: &explanation)
         if let first = read.commands.first?.partitions, !plan.table.isComputed,
             plan.mayUseIndex(at: context.consistency)
         {
@@ -50,8 +51,13 @@ struct SelectExplainer {
             let keys: String = select.groupBy.map(\.cqlText).joined(separator: ", ")
             steps.append(("Aggregate", keys.isEmpty ? "all rows into one" : "one row for each " + keys))
         }
-        if let nearest = plan.nearest {
-            steps.append(("Top-K", "nearest neighbors by column \(nearest.index.column.name)"))
+        if plan.isRanked {
+            let rankings: [String?] = [
+                plan.best.map { "highest BM25 scores by column \($0.index.column.name)" },
+                plan.nearest.map { "nearest neighbors by column \($0.index.column.name)" },
+            ]
+            let detail: String = rankings.compactMap(\.self).joined(separator: " and ")
+            steps.append(("Top-K", plan.isHybrid ? "reciprocal rank fusion of " + detail : detail))
         } else if plan.sortsRows {
             steps.append(("Sort", "across all partitions"))
         }
@@ -120,7 +126,7 @@ struct SelectExplainer {
             step.name = isRow ? (count == 1 ? "Read a row" : "Read \(count) rows") : "Read from \(count) partitions"
             if !isRow, count == 1 { step.name = "Read from a partition" }
             step.detail = keys
-        } else if !plan.indexes.isEmpty || plan.nearest != nil {
+        } else if !plan.indexes.isEmpty || plan.isRanked {
             step.name = "Read matching rows"
             (step.rowCount, step.byteCount) = (nil, nil)
             step.detail = keys

@@ -131,6 +131,7 @@ package enum ScalarFunctions {
         case "to_date", "todate": return TimeConversion.toDate("system.\(name)")
         case "to_timestamp", "totimestamp": return TimeConversion.toTimestamp("system.\(name)")
         case "to_unix_timestamp", "tounixtimestamp": return TimeConversion.toUnixTimestamp("system.\(name)")
+        case "sai_analyze": return [.analyze]
         case "floor": return FloorFunctions.all
         case "abs", "exp", "log", "log10", "round": return MathFunctions.functions(name)
         case "to_json", "tojson", "from_json", "fromjson":

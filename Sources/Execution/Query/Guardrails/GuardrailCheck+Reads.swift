@@ -14,7 +14,7 @@ extension GuardrailCheck {
         if restrictions.allowsFiltering, !SystemKeyspaceNames.isSystem(table.keyspace) { try use(.allowFiltering) }
         try provide([context.consistency.name], to: .readConsistency)
         let served: [IndexUse] = plan.indexes.filter { use in use.checks.contains { use.index.serves($0) } }
-        let indexes: [CompiledIndex] = served.map(\.index) + (plan.nearest.map { [$0.index] } ?? [])
+        let indexes: [CompiledIndex] = served.map(\.index) + [plan.nearest?.index, plan.best?.index].compactMap(\.self)
         if !restrictions.namesPartitions, !indexes.isEmpty {
             try use(.unrestrictedIndexQuery)
             for index in indexes where index.definition.family == .attached {
@@ -81,7 +81,7 @@ extension SelectPlan {
 
     /// False when a LIMIT makes the page size irrelevant.
     fileprivate func isPaged(by pageSize: Int, _ bindings: Bindings) throws(CQLError) -> Bool {
-        if nearest != nil { return false }
+        if isRanked { return false }
         guard !isAggregate, let bytes = try limit?.evaluate(bindings).bytes, bytes.count == 4 else { return true }
         return bytes.reduce(0) { $0 << 8 | Int($1) } > pageSize
     }

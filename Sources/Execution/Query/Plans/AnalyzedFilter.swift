@@ -9,14 +9,15 @@ struct AnalyzedFilter: Sendable {
     typealias RowWords = [(column: CompiledColumn, analysis: TextAnalysis, words: [[UInt8]])]
 
     private let filter: Filter
-    private let analysis: TextAnalysis
+    private var query: TextQuery?
     /// The words of each value that an equality, IN or CONTAINS accepts.
     private var accepted: Set<[[UInt8]]> = []
     private var patterns: LikeWords?
 
-    init(_ filter: Filter, _ analysis: TextAnalysis, _ bindings: borrowing Bindings) throws(CQLError) {
+    init(_ filter: Filter, _ bindings: borrowing Bindings) throws(CQLError) {
         self.filter = filter
-        self.analysis = analysis
+        self.query = try filter.check.textCondition?.query(bindings)
+        guard let analysis = filter.analysis else { return }
         switch filter.check {
         case .compare(_, let expression), .contains(let expression, _), .containsKey(let expression, _):
             accepted = [analysis.words(of: try filter.required(expression, bindings))]
@@ -32,8 +33,8 @@ struct AnalyzedFilter: Sendable {
     /// One entry for each filter, or none at all if no filter analyses text. An entry is nil for a filter without
     /// analysis, and for one with an invalid value, which `Filter.admits` then reports.
     static func all(of filters: [Filter], _ bindings: Bindings) -> [AnalyzedFilter?] {
-        guard filters.contains(where: { $0.analysis != nil }) else { return [] }
-        return filters.map { filter in filter.analysis.flatMap { try? AnalyzedFilter(filter, $0, bindings) } }
+        guard filters.contains(where: \.analyzesText) else { return [] }
+        return filters.map { $0.analyzesText ? try? AnalyzedFilter($0, bindings) : nil }
     }
 
     func admits(_ value: [UInt8]) throws(CQLError) -> Bool {
@@ -42,15 +43,16 @@ struct AnalyzedFilter: Sendable {
     }
 
     func admits(_ value: [UInt8], _ known: inout RowWords) throws(CQLError) -> Bool {
-        switch filter.check {
-        case .like: words(of: value, &known).contains { patterns?.matches($0) ?? false }
-        case .contains: try contains(value, inKeys: false)
-        case .containsKey: try contains(value, inKeys: true)
-        default: accepted.contains(words(of: value, &known))
+        guard let analysis = filter.analysis else { return query?.matches(value) ?? false }
+        return switch filter.check {
+        case .like: words(of: value, analysis, &known).contains { patterns?.matches($0) ?? false }
+        case .contains: try contains(value, analysis, inKeys: false)
+        case .containsKey: try contains(value, analysis, inKeys: true)
+        default: accepted.contains(words(of: value, analysis, &known))
         }
     }
 
-    private func words(of value: [UInt8], _ known: inout RowWords) -> [[UInt8]] {
+    private func words(of value: [UInt8], _ analysis: TextAnalysis, _ known: inout RowWords) -> [[UInt8]] {
         if let found = known.first(where: { $0.column === filter.column && $0.analysis == analysis }) {
             return found.words
         }
@@ -59,7 +61,7 @@ struct AnalyzedFilter: Sendable {
         return words
     }
 
-    private func contains(_ value: [UInt8], inKeys: Bool) throws(CQLError) -> Bool {
+    private func contains(_ value: [UInt8], _ analysis: TextAnalysis, inKeys: Bool) throws(CQLError) -> Bool {
         var isMap = false
         if case .map = filter.column.type { isMap = true }
         do throws(DecodingError) {

@@ -16,6 +16,7 @@ package struct Filter: Sendable {
         case entry(key: Expression, ComparisonOperator, Expression, keyForm: ComparableForm, valueForm: ComparableForm)
         case between(Expression, Expression)
         case like(Expression)
+        case text(TextCondition)
     }
 
     package var column: CompiledColumn
@@ -30,6 +31,8 @@ package struct Filter: Sendable {
         self.check = check
     }
 
+    var analyzesText: Bool { analysis != nil || check.textCondition != nil }
+
     /// Whether it looks for an element, or for a key of a map.
     var searchesCollection: Bool {
         switch check {
@@ -41,7 +44,7 @@ package struct Filter: Sendable {
     /// Whether a row passes whose value of the column is `value` (nil for null).
     package func admits(_ value: [UInt8]?, _ bindings: borrowing Bindings) throws(CQLError) -> Bool {
         guard let value else { return false }
-        if let analysis { return try AnalyzedFilter(self, analysis, bindings).admits(value) }
+        if analysis != nil { return try AnalyzedFilter(self, bindings).admits(value) }
         switch check {
         case .compare(let comparison, let expression):
             let wanted = try required(expression, bindings)
@@ -67,6 +70,7 @@ package struct Filter: Sendable {
             let upper = try required(high, bindings)
             return order(value, lower) >= 0 && order(value, upper) <= 0
         case .like(let pattern): return try LikePattern(try required(pattern, bindings)).matches(value)
+        case .text(let condition): return try condition.query(bindings).matches(value)
         }
     }
 
@@ -91,6 +95,7 @@ package struct Filter: Sendable {
             _ = try required(low, bindings)
             _ = try required(high, bindings)
         case .like(let pattern): _ = try LikePattern(try required(pattern, bindings)).words(analysis)
+        case .text(let condition): _ = try condition.query(bindings)
         }
     }
 

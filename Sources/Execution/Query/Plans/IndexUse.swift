@@ -5,7 +5,7 @@ package import Storage
 /// A condition that an index can find the rows of: any may drive a read, and the others are then held against its rows.
 package struct IndexUse: Sendable {
     package let index: CompiledIndex
-    /// Of several, all have to hold: the two ends of a range.
+    /// Of several, all have to hold: the two ends of a range, or the searches of one text.
     package var checks: [Filter.Check]
     /// As in `Filter`.
     var comparesAsIPv6: Bool = false
@@ -14,7 +14,7 @@ package struct IndexUse: Sendable {
     package var rank: Int {
         switch checks[0] {
         case .compare(.equal, _), .entry: 0
-        case .contains, .containsKey: 1
+        case .contains, .containsKey, .text: 1
         case .isIn: 2
         case .between: 3
         case .like: 4
@@ -29,6 +29,20 @@ package struct IndexUse: Sendable {
         guard comparesAsIPv6 else { return try terms(bindings) { $0 } }
         // Terms are the addresses as they are stored, so each of the two lengths has its own range.
         return try terms(bindings, bound: MappedAddress.nearestIPv4) + terms(bindings, bound: MappedAddress.asIPv6)
+    }
+
+    /// What a full-text index is searched for; nil for another index.
+    func clauses(_ bindings: borrowing Bindings) throws(CQLError) -> [TextClause]? {
+        guard index.target.analyzers != nil else { return nil }
+        var clauses: [TextClause] = []
+        var termCount: Int = 0
+        // The rows are checked against all conditions anyway.
+        for condition in checks.compactMap(\.textCondition) where termCount < TextQuery.maximumTokenCount {
+            let added: [TextClause] = try condition.query(bindings).clauses
+            clauses += added
+            termCount += added.reduce(0) { $0 + $1.terms.count + ($1.prefix == nil ? 0 : 64) }
+        }
+        return clauses
     }
 
     /// - Parameter bound: converts the ends of a range.
@@ -53,6 +67,7 @@ package struct IndexUse: Sendable {
             case .compare(let comparison, let expression):
                 try narrow(&range, comparison, bound(try value(expression, bindings)))
             case .isNotIn, .notContains, .notContainsKey: break
+            case .text: return []
             }
         }
         if comparesAsIPv6, let end = range.end, !ByteOrder.precedes(range.start, end) { return [] }
@@ -174,7 +189,7 @@ struct IndexPlanner {
             var range: IndexUse?
             for condition in conditions
             where condition.column === index.column && index.finds(condition.check.simplified) {
-                if case .compare(let comparison, _) = condition.check, comparison.isRange {
+                if condition.check.isJoined {
                     if range == nil {
                         range = IndexUse(index: index, checks: [], comparesAsIPv6: condition.comparesAsIPv6)
                     }
@@ -203,6 +218,12 @@ extension CompiledIndex {
 }
 
 extension Filter.Check {
+    /// Whether one search of an index applies it together with the others of its kind.
+    fileprivate var isJoined: Bool {
+        if case .compare(let comparison, _) = self { return comparison.isRange }
+        return textCondition != nil
+    }
+
     /// The same check, with an IN of one value as an equality.
     fileprivate var simplified: Filter.Check {
         guard case .isIn(.expressions(let values)) = self, values.count == 1 else { return self }

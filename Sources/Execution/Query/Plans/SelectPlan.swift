@@ -49,8 +49,13 @@ package struct RowOrder: Sendable {
     package var columnCount = 0
     /// Set when the nearest rows come first, whatever their keys are.
     package var nearest: NearestOrder?
+    /// Set when the rows with the highest BM25 scores come first. With `nearest`, both rankings are fused.
+    package var best: TextCondition?
 
     package init() {}
+
+    /// The indexes that rank the rows.
+    var indexes: [CompiledIndex] { [nearest?.index, best?.index].compactMap(\.self) }
 }
 
 /// ORDER BY column ANN OF vector.
@@ -100,6 +105,8 @@ package final class SelectPlan: Sendable {
     /// By how many clustering columns, from the first on.
     package let sortedColumnCount: Int
     package let nearest: NearestOrder?
+    let best: TextCondition?
+    let textCalls: TextCalls
     package let limit: Expression?
     package let perPartitionLimit: Expression?
     package let metadata: ResultMetadata
@@ -120,7 +127,8 @@ package final class SelectPlan: Sendable {
 
     package convenience init(
         table: CompiledTable, restrictions: Restrictions, indexes: [IndexUse] = [], outputs: [OutputColumn],
-        aggregates: [AggregateUse], callsUserFunctions: Bool = false, grouping: Grouping, isDistinct: Bool,
+        aggregates: [AggregateUse], callsUserFunctions: Bool = false, textCalls: TextCalls = TextCalls(),
+        grouping: Grouping, isDistinct: Bool,
         isJSON: Bool, order: RowOrder,
         limit: Expression?,
         perPartitionLimit: Expression?, warnings: [String]
@@ -136,12 +144,13 @@ package final class SelectPlan: Sendable {
                 outputs: outputs.map { OutputColumn(specification: $0.specification, selector: $0.selector.masked) },
                 aggregates: aggregates.map { AggregateUse(function: $0.function, argument: $0.argument?.masked) },
                 callsUserFunctions: callsUserFunctions || table.columns.contains { $0.mask?.user != nil },
-                grouping: maskedGrouping, isDistinct: isDistinct, isJSON: isJSON, order: order, limit: limit,
+                textCalls: textCalls, grouping: maskedGrouping, isDistinct: isDistinct, isJSON: isJSON, order: order,
+                limit: limit,
                 perPartitionLimit: perPartitionLimit, warnings: warnings, masked: nil)
         }
         self.init(
             table: table, restrictions: restrictions, indexes: indexes, outputs: outputs, aggregates: aggregates,
-            callsUserFunctions: callsUserFunctions,
+            callsUserFunctions: callsUserFunctions, textCalls: textCalls,
             grouping: grouping, isDistinct: isDistinct, isJSON: isJSON, order: order, limit: limit,
             perPartitionLimit: perPartitionLimit,
             warnings: warnings, masked: masked)
@@ -149,7 +158,8 @@ package final class SelectPlan: Sendable {
 
     private init(
         table: CompiledTable, restrictions: Restrictions, indexes: [IndexUse] = [], outputs: [OutputColumn],
-        aggregates: [AggregateUse], callsUserFunctions: Bool, grouping: Grouping, isDistinct: Bool, isJSON: Bool,
+        aggregates: [AggregateUse], callsUserFunctions: Bool, textCalls: TextCalls, grouping: Grouping,
+        isDistinct: Bool, isJSON: Bool,
         order: RowOrder,
         limit: Expression?,
         perPartitionLimit: Expression?, warnings: [String], masked: SelectPlan?
@@ -167,6 +177,8 @@ package final class SelectPlan: Sendable {
         self.sortsRows = order.sortsRows
         self.sortedColumnCount = order.columnCount
         self.nearest = order.nearest
+        self.best = order.best
+        self.textCalls = textCalls
         self.limit = limit
         self.perPartitionLimit = perPartitionLimit
         self.warnings = warnings
@@ -179,9 +191,12 @@ package final class SelectPlan: Sendable {
         let wantedColumns = SelectPlan.wantedColumns(table, outputs, aggregates, restrictions, order)
         self.wantedColumns = wantedColumns
         self.masked = masked
-        // An order by what is near tells about as much as a condition.
+        // A ranking tells about as much as a condition, and a score tells how frequent terms are in the unmasked texts.
+        let ranked: [CompiledColumn] = (order.indexes + textCalls.scores.map(\.index)).map(\.column)
         let restricted: [CompiledColumn] =
-            table.hasMasks ? restrictions.columns(of: table) + (order.nearest.map { [$0.index.column] } ?? []) : []
+            table.hasMasks
+            ? table.columns.filter { column in (restrictions.columns(of: table) + ranked).contains { $0 === column } }
+            : []
         let restrictedMasks: [CompiledColumn] = restricted.filter { $0.mask != nil }
         self.restrictedMasks = restrictedMasks
         let takesEveryRow: Bool =
@@ -197,7 +212,9 @@ package final class SelectPlan: Sendable {
     }
 
     /// Whether it goes through a range of the table itself.
-    var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && nearest == nil }
+    var isScan: Bool { !restrictions.namesPartitions && indexes.isEmpty && !isRanked }
+    var isRanked: Bool { nearest != nil || best != nil }
+    var isHybrid: Bool { nearest != nil && best != nil }
     package var groupColumnCount: Int { grouping.columnCount }
     package var isAggregate: Bool { !aggregates.isEmpty || groupColumnCount > 0 }
 
@@ -210,7 +227,7 @@ package final class SelectPlan: Sendable {
         var columns: [CompiledColumn] = outputs.flatMap(\.selector.columns)
         columns += aggregates.flatMap { $0.argument?.columns ?? [] }
         columns += restrictions.filters.map(\.column)
-        if let nearest = order.nearest { columns.append(nearest.index.column) }
+        columns += order.indexes.map(\.column)
         let ids: Set<UInt16> = Set(columns.filter { !$0.isPrimaryKey }.map(\.definition.id))
         return ids.count == table.statics.count + table.regulars.count ? nil : ids.sorted()
     }

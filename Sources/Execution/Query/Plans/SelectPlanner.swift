@@ -33,9 +33,9 @@ package struct SelectPlanner {
         let indexes = IndexPlanner(table, restrictions)
         try checkIndexes(indexes, restrictions, statement)
         let grouping: Grouping = try groupBy(statement.groupBy, restrictions)
-        let isNearest: Bool = statement.orderBy.contains { $0.nearestTo != nil }
+        let isRanked: Bool = statement.orderBy.contains(where: \.isRanking)
         let order: RowOrder =
-            try isNearest ? nearest(statement, restrictions, indexes) : self.order(statement.orderBy, restrictions)
+            try isRanked ? ranking(statement, restrictions, indexes) : self.order(statement.orderBy, restrictions)
         if statement.isDistinct {
             try checkDistinct(outputs, statement, restrictions)
             if grouping.columnCount > table.partitionKey.count {
@@ -45,10 +45,10 @@ package struct SelectPlanner {
         let perPartitionLimit: Expression? = try statement.perPartitionLimit.map { term throws(CQLError) in
             try binder.bind(term, to: .int, named: "[per_partition_limit]")
         }
-        if isNearest, perPartitionLimit != nil {
+        if isRanked, perPartitionLimit != nil {
             throw .invalid(message: "Top-K queries do not support per-partition limits")
         }
-        if isNearest, !compiler.aggregates.isEmpty || grouping.columnCount > 0 {
+        if isRanked, !compiler.aggregates.isEmpty || grouping.columnCount > 0 {
             throw .invalid(message: "Top-K queries can not be run with aggregation")
         }
         if perPartitionLimit != nil, statement.isDistinct {
@@ -57,17 +57,18 @@ package struct SelectPlanner {
         if perPartitionLimit != nil, !compiler.aggregates.isEmpty, grouping.columnCount == 0 {
             throw .invalid(message: "PER PARTITION LIMIT is not allowed with aggregate queries.")
         }
-        if !indexes.isServedWhole, !isNearest { try checkFiltering(restrictions, statement) }
+        if !indexes.isServedWhole, !isRanked { try checkFiltering(restrictions, statement) }
         let limit: Expression? = try statement.limit.map { term throws(CQLError) in
             try binder.bind(term, to: .int, named: "[limit]")
         }
         if statement.isJSON { outputs = try jsonOutputs(outputs) }
         // An index returns the rows of a partition in clustering order only.
-        let uses: [IndexUse] = order.isReversed && !isNearest ? [] : indexes.uses
+        let uses: [IndexUse] = order.isReversed && !isRanked ? [] : indexes.uses
         return SelectPlan(
             table: table, restrictions: restrictions, indexes: uses, outputs: outputs,
             aggregates: compiler.aggregates, callsUserFunctions: !binder.markers.functions.uses.called.isEmpty,
-            grouping: grouping, isDistinct: statement.isDistinct, isJSON: statement.isJSON,
+            textCalls: compiler.textCalls, grouping: grouping, isDistinct: statement.isDistinct,
+            isJSON: statement.isJSON,
             order: order, limit: limit, perPartitionLimit: perPartitionLimit, warnings: warnings(grouping, restrictions)
         )
     }
@@ -96,7 +97,7 @@ package struct SelectPlanner {
             throw .invalid(
                 message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
         }
-        if statement.orderBy.contains(where: { $0.nearestTo == nil }) {
+        if statement.orderBy.contains(where: { !$0.isRanking }) {
             throw .invalid(message: "ORDER BY with 2ndary indexes is not supported, except for ANN queries.")
         }
     }
@@ -258,51 +259,6 @@ package struct SelectPlanner {
         let index: Int = position < table.partitionKey.count ? position : position - table.partitionKey.count
         guard index < list.count, case .equal = list[index] else { return false }
         return true
-    }
-
-    /// The order of a search for what is nearest.
-    private mutating func nearest(
-        _ statement: SelectStatement, _ restrictions: Restrictions, _ indexes: IndexPlanner
-    ) throws(CQLError) -> RowOrder {
-        let orderings: [Ordering] = statement.orderBy
-        if orderings.count(where: { $0.nearestTo != nil }) > 1 {
-            throw .invalid(message: "Cannot specify more than one ANN ordering")
-        }
-        guard orderings.count == 1, let term = orderings[0].nearestTo else {
-            throw .invalid(message: "ANN ordering does not support any other ordering")
-        }
-        let column = try table.required(orderings[0].column)
-        guard case .vector(let element, _) = column.type else {
-            throw .invalid(
-                message: "Unexpected receiver type '\(column.type.cqlName)'; only list and vector are expected")
-        }
-        let vector = try binder.bind(term, to: column.type, named: column.name)
-        guard element == .float else {
-            throw .invalid(message: "ANN ordering is only supported on float vector indexes")
-        }
-        guard let index = table.indexes.first(where: { $0.column === column && $0.isOfVectors }) else {
-            throw .invalid(message: "ANN ordering by vector requires the column to be indexed")
-        }
-        if orderings[0].isDescending { throw .invalid(message: "Descending ANN ordering is not supported") }
-        if statement.isDistinct, !table.clustering.isEmpty, column.kind == .regular || column.kind == .clustering {
-            throw .invalid(message: "SELECT DISTINCT with ANN OF requires a static or partition key vector column")
-        }
-        if restrictions.namesPartitions, !restrictions.namesOnePartition {
-            throw .invalid(
-                message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
-        }
-        guard statement.allowsFiltering || indexes.isEmpty || indexes.isServedWhole else {
-            throw .invalid(message: "ANN ordering by vector requires all restricted column(s) to be indexed")
-        }
-        guard statement.limit != nil else {
-            throw .invalid(
-                message: "Top-K queries must have a limit specified and the limit must be less than the query page size"
-            )
-        }
-        var order = RowOrder()
-        order.sortsRows = true
-        order.nearest = NearestOrder(index: index, vector: vector)
-        return order
     }
 
     private func order(_ orderings: [Ordering], _ restrictions: Restrictions) throws(CQLError) -> RowOrder {

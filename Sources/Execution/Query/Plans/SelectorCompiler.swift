@@ -18,6 +18,7 @@ package struct SelectorCompiler {
     private var isInsideAggregate = false
     /// The column names of the calls of user-defined functions.
     var userCallNames: [Selector: String] = [:]
+    var textCalls: TextCalls = TextCalls()
 
     package init(_ table: CompiledTable, _ binder: TermBinder, keyspace: KeyspaceDefinition) {
         self.table = table
@@ -242,6 +243,7 @@ package struct SelectorCompiler {
     private mutating func call(_ name: QualifiedName, _ arguments: [Selector]) throws(CQLError) -> CompiledItem {
         let overloads: [UserFunction] = binder.markers.functions.overloads(of: name, in: table.keyspace)
         if !overloads.isEmpty { return try call(name, among: overloads, arguments) }
+        if let item = try textCall(name, arguments) { return item }
         if AggregateFunctions.isName(name) { return try aggregateCall(name, arguments) }
         let operands = try self.operands(arguments)
         let function: ScalarFunction

@@ -210,7 +210,10 @@ package struct WhereAnalyzer {
         switch predicate {
         case .compare(let comparison, let term):
             if comparison != .equal { try checkRange(column.type) }
-            return Filter(column: column, check: .compare(comparison, try bound(term)))
+            return Filter(column: column, check: Filter.comparisonCheck(column, of: table, comparison, try bound(term)))
+        case .matches(let mode, let term):
+            let value: Expression = try binder.bind(term, to: .text, named: column.name)
+            return Filter(column: column, check: try Filter.textCheck(column, of: table, mode, value))
         case .isIn(let values): return Filter(column: column, check: .isIn(try membership(values, column, &binder)))
         case .isNotIn(let values):
             return Filter(column: column, check: .isNotIn(try membership(values, column, &binder)))
@@ -460,28 +463,6 @@ package struct WhereAnalyzer {
         if case .isIn = known { word = "a IN" }
         return .invalid(
             message: "\(column.name) cannot be restricted by more than one relation if it includes \(word)")
-    }
-}
-
-extension CQLType {
-    /// Whether it is, or has a part of, type `duration`.
-    var holdsDurations: Bool { kind == .duration || parts.contains(where: \.holdsDurations) }
-
-    func refuseCompositeRange() throws(CQLError) {
-        guard hasCompositeOrder else { return }
-        throw .invalid(
-            message: "Slice restrictions are not supported on CompositeType and DynamicCompositeType; use a tuple")
-    }
-
-    /// How errors call columns of such a type.
-    var durationsText: String {
-        switch self {
-        case .list, .set, .map: "collections containing durations"
-        case .tuple: "tuples containing durations"
-        case .userDefined: "UDTs containing durations"
-        case .vector: "vectors containing durations"
-        default: "duration columns"
-        }
     }
 }
 

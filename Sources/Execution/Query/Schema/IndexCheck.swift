@@ -52,7 +52,8 @@ struct IndexCheck {
                 message: "Cannot create more than one storage-attached index on the same column: \(column.name)")
         }
         let unknown: [String] = index.options.keys
-            .filter { !IndexCheck.textOptions.contains($0) && !IndexCheck.vectorOptions.contains($0) }.sorted()
+            .filter { !(IndexCheck.textOptions + IndexCheck.vectorOptions + TextIndexCheck.options).contains($0) }
+            .sorted()
         guard unknown.isEmpty else {
             throw .configError(
                 message: "Properties specified [\(unknown.joined(separator: ", "))] are not understood by "
@@ -74,6 +75,7 @@ struct IndexCheck {
                 message: "Analysis options are not supported on primary key columns, but found "
                     + "{\(shown.joined(separator: ", "))}")
         }
+        try TextIndexCheck.run(index, on: column)
         try checkVectorOptions()
         if type == .blob { throw .invalid(message: "Unsupported type: blob") }
         guard case .vector(let element, let dimension) = type else { return }

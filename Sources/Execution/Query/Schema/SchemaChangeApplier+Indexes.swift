@@ -32,7 +32,7 @@ extension SchemaChangeApplier {
             throw .invalid(message: "Index \(name) is a duplicate of existing index \(equal.name)")
         }
         try IndexCheck(index: index, column: column, table: table).run()
-        try checkFormats()
+        try checkFormats(for: index)
         let columns: [ColumnDefinition] = table.columns.map { other in
             var other: ColumnDefinition = other
             if other.name == column.name { other.indexes.append(index) }
@@ -67,12 +67,14 @@ extension SchemaChangeApplier {
     /// For the files of an index: no other has had it.
     var newIndexID: UInt64 { context.newTableID.high ^ context.newTableID.low }
 
-    private func checkFormats() throws(CQLError) {
-        guard context.formats < .indexes else { return }
+    private func checkFormats(for index: IndexDefinition) throws(CQLError) {
+        let (kind, needed): (String, Formats) =
+            index.isFullText ? ("Full-text indexes", .textIndexes) : ("Indexes", .indexes)
+        guard context.formats < needed else { return }
         throw .invalid(
             message:
-                "Indexes cannot be created until all nodes run a release that supports them. The cluster writes "
-                + "formats \(context.formats), and indexes need \(Formats.indexes)")
+                "\(kind) cannot be created until all nodes run a release that supports them. The cluster writes "
+                + "formats \(context.formats), and \(kind.lowercased()) need \(needed)")
     }
 
     /// What the statement says of the index besides its target; no class for a plain one.

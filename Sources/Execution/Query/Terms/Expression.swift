@@ -26,6 +26,8 @@ package struct Bindings: Sendable {
     var work: WorkMeter = WorkMeter()
     /// The document of an INSERT JSON by column name, once it is parsed.
     var document: [String: JSONValue]?
+    /// Set for a SELECT that ranks by text, or calls `bm25` or `snippets`.
+    var texts: StatementTexts?
 
     package init(values: [TermValue], nowMicroseconds: Int64, timeUUIDs: TimeUUIDSource?) {
         self.values = values

@@ -72,6 +72,9 @@ struct TransactionPlanner {
             throw .invalid(message: "A SELECT in a transaction must restrict the whole partition key with = or IN")
         }
         if plan.nearest != nil { throw .invalid(message: "A transaction cannot order by ANN") }
+        if plan.best != nil || !plan.textCalls.scores.isEmpty {
+            throw .invalid(message: "A transaction cannot use BM25, which depends on the whole table")
+        }
         return plan
     }
 

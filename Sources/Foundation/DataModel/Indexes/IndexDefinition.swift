@@ -49,6 +49,8 @@ public struct IndexDefinition: Hashable, Sendable {
 
     public var family: Family { className.flatMap { IndexDefinition.family(ofClass: $0) } ?? .plain }
 
+    package var isFullText: Bool { family == .attached && options["index_analyzer"] != nil }
+
     /// What is indexed, as statements and `system_schema` say it.
     public func target(of column: String) -> String {
         part == .whole ? column : "\(part.rawValue)(\(column))"

@@ -26,6 +26,13 @@ package enum VectorMath {
         unsafe martlet_dot_product_of_bytes(left, right, count)
     }
 
+    /// The same for as many vectors, one after the other on the right, as `products` has room for.
+    package static func products(
+        _ left: [Int16], _ right: UnsafePointer<Int8>, to products: UnsafeMutableBufferPointer<Int32>
+    ) {
+        unsafe martlet_dot_products_of_bytes(products.baseAddress, left, right, left.count, products.count)
+    }
+
     /// The difference of two vectors in steps, of which `most` make its largest number, and what a step is.
     ///
     /// - Parameter right: nil for zeros.

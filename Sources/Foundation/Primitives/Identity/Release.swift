@@ -1,5 +1,5 @@
 /// Which Martlet this is.
 package enum Release {
     /// What `martlet --version` says, and what nodes tell each other.
-    package static let name = "1.19"
+    package static let name = "1.20"
 }

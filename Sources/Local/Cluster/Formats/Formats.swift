@@ -64,9 +64,11 @@ package struct Formats: RawRepresentable, Hashable, Comparable, Sendable, Custom
     package static let quietReads: Formats = Formats(rawValue: 13)
     /// One request can read several single partitions.
     package static let groupedReads: Formats = Formats(rawValue: 13)
+    /// Indexes can have analyzers, and replicas search and rank by them.
+    package static let textIndexes: Formats = Formats(rawValue: 14)
 
     /// The newest that this release knows.
-    package static let newest: Formats = quietReads
+    package static let newest: Formats = textIndexes
 
     package static func needed(for view: ViewDefinition) -> Formats {
         view.restrictions.contains { $0.comparison.searchesElements } ? .containsInViews : .views

@@ -93,6 +93,8 @@ public struct IndexCommand: Hashable, Sendable {
     public var placeLimit: Int
     /// Set where the places of what is nearest are wanted, instead of those of terms. `after` has no meaning then.
     public var nearestTo: [UInt8]?
+    /// Set for a search of a full-text index, instead of `terms`.
+    package var text: TextSearch?
     /// How many entries are looked at before it is said that there are too many.
     public var entryLimit: Int
     /// When a search for terms gives up, on this node's monotonic clock. It is not sent to replicas.
@@ -109,6 +111,25 @@ public struct IndexCommand: Hashable, Sendable {
         self.placeLimit = placeLimit
         self.entryLimit = internalLimit(entryLimit, small: 25)
     }
+
+    /// Whether the wanted places are the first in the order of the ring, and not the best wherever they are.
+    package var isInOrder: Bool { nearestTo == nil && (text == nil || text?.goal == .matches) }
+
+    /// The bytes of the wanted places.
+    var places: ClusteringSlice {
+        var start: [UInt8] = IndexPlace.bound(partitions.start)
+        if let after, ByteOrder.precedes(start, after.bytes + [0]) { start = after.bytes + [0] }
+        return ClusteringSlice(start: start, end: IndexPlace.bound(partitions.end))
+    }
+
+    /// Reads the indexed column where the wanted places can be.
+    func rows(of target: IndexTarget) -> ReadCommand {
+        var wanted: PartitionRange = partitions
+        if let after, case .range(_, let end) = partitions {
+            wanted = .range(start: .before(after.token, after.key), end: end)
+        }
+        return ReadCommand(partitions: wanted, columns: target.column.map { [$0] })
+    }
 }
 
 /// What a search has found.
@@ -118,6 +139,9 @@ public enum IndexAnswer: Hashable, Sendable {
     /// - isComplete: whether there are no further ones.
     /// - horizon: of a search for the nearest, the distance (as `NearVector` measures it) up to which no place was left out.
     case places([IndexPlace], isComplete: Bool, horizon: Float = .infinity)
+    /// For `TextSearch.Goal.best`: the best places of each source that was searched (`RankedPlace.best`).
+    case ranked([RankedPlace])
+    case statistics(TextStatistics)
     /// Reading the table takes less: there are very many places, or the node does not know the index.
     case tooMany
     /// The index is still being made here, and what it lacks is too much to be looked at.

@@ -18,7 +18,7 @@ extension IndexFileWriter {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { break }
             if step == .blocked { try await cursor.load() }
-            if let value = try index.target.vector(of: cursor, at: step), lists.count > 0,
+            if let value = try index.target.value(of: cursor, at: step), lists.count > 0,
                 value.count == lists.dimension * 4, isValid(value)
             {
                 numbers.removeAll(keepingCapacity: true)
@@ -53,7 +53,7 @@ extension IndexFileWriter {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { break }
             if step == .blocked { try await cursor.load() }
-            if let value = try index.target.vector(of: cursor, at: step) {
+            if let value = try index.target.value(of: cursor, at: step) {
                 if dimension == 0 { dimension = value.count / 4 }
                 let every: Int = max(1, vectorCount * value.count / IndexFileWriter.sampleByteCount)
                 if seenCount % every == 0, value.count == dimension * 4, isValid(value) {
@@ -93,18 +93,11 @@ extension IndexFileWriter {
         }
     }
 
-    private static func add(
-        _ rows: VectorSorter.Groups, under term: [UInt8], to writer: SSTableWriter
+    static func add(
+        _ rows: [(place: [UInt8], value: [UInt8])], under term: [UInt8], to writer: SSTableWriter
     ) throws(StorageError) {
         writer.beginPartition(term)
-        for (place, value) in rows {
-            let row: [UInt8] = VectorEntries.row(value)
-            try place.span.bytes.withUnsafeBytes { (place) throws(StorageError) in
-                try row.span.bytes.withUnsafeBytes { (row) throws(StorageError) in
-                    try writer.addRow(clustering: place, row: row)
-                }
-            }
-        }
+        for (place, value) in rows { try writer.addValue(value, at: place) }
         writer.endPartition()
     }
 }
@@ -113,48 +106,5 @@ extension SSTableWriter {
     /// Begins a partition of an index.
     func beginPartition(_ term: [UInt8]) {
         term.withUnsafeBytes { beginPartition(token: IndexTerms.token(of: term), key: $0, deletion: .none) }
-    }
-}
-
-/// Puts vectors into the lists that they belong to.
-private struct VectorSorter {
-    /// Those of one list, each at its place.
-    typealias Groups = [(place: [UInt8], value: [UInt8])]
-
-    let lists: VectorLists
-    private var open: [VectorGroupWriter]
-    private var full: [Groups]
-    private var groupCount = 0
-    private(set) var byteCount = 0
-
-    init(_ lists: VectorLists, _ form: VectorGroup.Form) {
-        self.lists = lists
-        self.open = Array(repeating: VectorGroupWriter(form), count: lists.count)
-        self.full = Array(repeating: [], count: lists.count)
-    }
-
-    mutating func add(_ vector: [Float], at place: [UInt8]) {
-        let list: Int = vector.withUnsafeBufferPointer { numbers in
-            numbers.baseAddress.map { unsafe lists.list(of: $0) } ?? 0
-        }
-        let before: Int = open[list].byteCount
-        open[list].add(vector, at: place, from: lists.centre(list))
-        byteCount += open[list].byteCount - before
-        if open[list].isFull { close(list) }
-    }
-
-    private mutating func close(_ list: Int) {
-        full[list].append((VectorEntries.groupPlace(groupCount), open[list].finish(dimension: lists.dimension)))
-        groupCount += 1
-    }
-
-    /// All groups by their lists; then there are none.
-    mutating func take() -> [Groups] {
-        for list in open.indices where !open[list].isEmpty { close(list) }
-        defer {
-            full = Array(repeating: [], count: lists.count)
-            byteCount = 0
-        }
-        return full
     }
 }

@@ -30,6 +30,7 @@ struct IndexFileWriter {
 
     /// Reads the file, and sorts what the index wants of it.
     func write(from file: SSTable) async throws(StorageError) -> SSTable {
+        if let analyzers = index.target.analyzers { return try await invert(file, analyzers.index) }
         var runs: [SSTable] = []
         do throws(StorageError) {
             let whole: SSTable =
@@ -237,8 +238,8 @@ extension IndexTarget {
         } catch { throw .decoding(error) }
     }
 
-    /// The vector of what a cursor has come to; nil when it has none.
-    func vector(of cursor: ReadCursor, at step: ReadCursor.Step) throws(StorageError) -> UnsafeRawBufferPointer? {
+    /// The vector or text of what a cursor has come to; nil when it has none.
+    func value(of cursor: ReadCursor, at step: ReadCursor.Step) throws(StorageError) -> UnsafeRawBufferPointer? {
         let row: UnsafeRawBufferPointer
         switch step {
         case .partition where namesPartitions: row = cursor.staticRow
@@ -246,7 +247,7 @@ extension IndexTarget {
         default: return nil
         }
         do throws(DecodingError) {
-            guard let bytes = try vector(in: unsafe RawSpan(_unsafeBytes: row)) else { return nil }
+            guard let bytes = try value(in: unsafe RawSpan(_unsafeBytes: row)) else { return nil }
             return UnsafeRawBufferPointer(rebasing: row[bytes])
         } catch { throw .decoding(error) }
     }

@@ -29,6 +29,8 @@ package struct IndexTarget: Sendable {
     /// Of an entry's key.
     package let keyForm: ComparableForm?
     package let analysis: TextAnalysis?
+    /// Set for a full-text index, which has posting lists instead of terms with places.
+    package let analyzers: IndexAnalyzers?
     private let isStatic: Bool
     /// Whether a row has one term at most, that of a whole value (`writeTerm`).
     package let isPlain: Bool
@@ -75,17 +77,24 @@ package struct IndexTarget: Sendable {
         if case .vector(.float, _) = type, index.family == .attached { hasVectors = true }
         self.similarity = hasVectors && !column.type.isMultiCell ? VectorSimilarity(index) : nil
         let isText: Bool = type == .text || type == .ascii
-        self.analysis = isText && keyType == nil ? TextAnalysis(index) : nil
+        // CREATE INDEX has checked the options.
+        self.analyzers = isText && !column.type.isMultiCell ? try? IndexAnalyzers.of(index) : nil
+        self.analysis = isText && keyType == nil && analyzers == nil ? TextAnalysis(index) : nil
         // Release 1.4 applied a named analyzer even with `analyzed` false.
         let isVersioned: Bool = analysis != nil || isText && index.options["analyzer_class"] != nil
         // Up to release 1.5, the terms of frozen sets and maps that release 1.0 had stored unsorted were unsorted too.
         let isSorted: Bool = form.hasUnorderedParts || keyForm?.hasUnorderedParts == true
         // Vectors that are elements of a collection had no terms then.
         let isRevised: Bool = isSorted || hasVectors && column.type.isMultiCell
-        self.id = index.id ^ (isVersioned ? TextAnalysis.version : isRevised ? IndexTarget.sortedTermsVersion : 0)
+        let version: UInt64 = isVersioned ? TextAnalysis.version : isRevised ? IndexTarget.sortedTermsVersion : 0
+        self.id = index.id ^ (analyzers == nil ? version : IndexAnalyzers.version)
         self.isPlain =
             column.kind == .regular && !column.type.isMultiCell && similarity == nil && analysis == nil && !isSorted
+            && analyzers == nil
     }
+
+    /// Whether its entries are terms with places, which can be written from memory and merged.
+    var hasPlaces: Bool { similarity == nil && analyzers == nil }
 
     /// The column whose cells are read; nil for columns of the key.
     package var column: UInt16? {
@@ -195,8 +204,8 @@ package struct IndexTarget: Sendable {
         return found
     }
 
-    /// Where the vector of a row, or of a static row, is in its bytes; nil when it has none.
-    package func vector(in row: RawSpan) throws(DecodingError) -> Range<Int>? {
+    /// Where the vector or text of a row, or of a static row, is in its bytes; nil when it has none.
+    package func value(in row: RawSpan) throws(DecodingError) -> Range<Int>? {
         guard case .cells(let column) = source, !row.isEmpty else { return nil }
         var reader = try RowReader(row)
         while let cell = try reader.next(), cell.column <= column {

@@ -1,30 +1,50 @@
 import DataModel
+import Environment
 import Primitives
 
 /// What an index has of the rows of a memtable.
-final class MemtableIndex {
+///
+/// `Sendable` is unchecked because every use is on the loop of its shard.
+final class MemtableIndex: @unchecked Sendable {
     let id: UInt64
     let target: IndexTarget
     private var places = PlaceRuns()
     /// Of an index of vectors, which has no places.
     private(set) var vectors = VectorBatch()
+    /// Of a full-text index, which has no places either.
+    private(set) var texts: MemorySegment?
+    private var isClustering: Bool = false
     private var term = ByteWriter(capacity: 64)
 
     init(_ index: TableIndex) {
         self.id = index.id
         self.target = index.target
+        self.texts = index.target.analyzers.map { MemorySegment($0.index, hasOverwrites: true) }
     }
 
     /// Takes over the entries of an index that has had another target, and leaves that one empty.
     func takeEntries(of other: MemtableIndex) {
         swap(&places, &other.places)
         swap(&vectors, &other.vectors)
+        swap(&texts, &other.texts)
     }
 
-    var byteCount: Int { places.byteCount &+ vectors.byteCount }
+    var byteCount: Int { places.byteCount &+ vectors.byteCount &+ (texts?.byteCount ?? 0) }
 
     /// The terms and places that were added so far.
     var runs: [PlaceRun] { places.all() }
+
+    /// Starts to cluster the newer vectors in the background, if they are many. Searches ask for it, so that a load pays nothing.
+    func clusterVectors(on shard: ShardStore) {
+        guard !isClustering, let similarity = target.similarity, let chunks = vectors.chunksToCluster else { return }
+        isClustering = true
+        let dimension: Int = vectors.dimension
+        shard.host.background.run("cluster vectors", on: shard.loop) { [self] in
+            let cluster: VectorCluster = await VectorCluster(chunks, dimension: dimension, similarity, seed: id)
+            vectors.use(cluster, from: chunks.startIndex)
+            isClustering = false
+        }
+    }
 
     /// Adds what a mutation has for the index. What it deletes stays: whoever finds a row looks at it.
     func add(_ mutation: RawSpan, _ place: inout ByteWriter) throws(DecodingError) {
@@ -33,13 +53,13 @@ final class MemtableIndex {
         if target.namesPartitions {
             let none: [UInt8] = []
             MemtableIndex.write(token, key, none.span.bytes, to: &place)
-            if target.similarity != nil { return try addVector(of: reader.staticRow, place) }
+            if !target.hasPlaces { return try addValue(of: reader.staticRow, place) }
             return add(try target.partitionTerms(key: key, staticRow: reader.staticRow), at: place)
         }
         while let row = try reader.nextRow() {
             MemtableIndex.write(token, key, row.clustering, to: &place)
-            if target.similarity != nil {
-                try addVector(of: row.body, place)
+            if !target.hasPlaces {
+                try addValue(of: row.body, place)
             } else {
                 add(try target.rowTerms(clustering: row.clustering, row: row.body), at: place)
             }
@@ -76,10 +96,13 @@ final class MemtableIndex {
         for term in terms { places.add(term, place) }
     }
 
-    private func addVector(of row: RawSpan, _ place: borrowing ByteWriter) throws(DecodingError) {
-        guard let vector = try target.vector(in: row) else { return }
-        row.extracting(vector).withUnsafeBytes {
-            vectors.add($0, isNormal: target.similarity == .cosine, at: place.array())
+    private func addValue(of row: RawSpan, _ place: borrowing ByteWriter) throws(DecodingError) {
+        guard let range = try target.value(in: row) else { return }
+        row.extracting(range).withUnsafeBytes { (value: UnsafeRawBufferPointer) in
+            guard let texts else {
+                return vectors.add(value, isNormal: target.similarity == .cosine, at: place.array())
+            }
+            place.withUnsafeBytes { texts.add(value, at: $0) }
         }
     }
 }

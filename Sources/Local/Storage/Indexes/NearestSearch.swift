@@ -1,13 +1,19 @@
 import DataModel
 import Primitives
 
-/// A search of an index of vectors for the places of those that are nearest: all vectors in memory, and in each file the lists
-/// whose centres are nearest, until further ones bring nothing nearer.
+/// A search of an index of vectors for the places of those that are nearest: the newest vectors in memory, and in each file
+/// and cluster of a memtable the lists whose centres are nearest, until further ones bring nothing nearer.
 ///
 /// The index keeps the former vectors of a row. Where there may be some, rows are ranked by the vectors that they have now.
 struct NearestSearch {
+    /// What has the groups of some lists.
+    private enum Source {
+        case file(SSTable)
+        case memory(VectorCluster)
+    }
+
     /// Vectors that are looked at before others on the loop have their turn.
-    private static let vectorsInATurn = 4_096
+    private static let vectorsInATurn = 8_192
     /// The same for rows that are read.
     private static let rowsInATurn = 64
     /// Lists that may bring nothing before a search of a file ends: at least, and a share of all.
@@ -70,9 +76,12 @@ struct NearestSearch {
 
     /// Nil when too few of the entries that were kept are current.
     private mutating func run(wanting count: Int) async throws(StorageError) -> IndexAnswer? {
-        for vectors in view.vectors { await search(vectors) }
         for (generation, entries) in view.files {
-            try await search(entries, try await index.lists(of: generation, entries, cache))
+            try await search(.file(entries), try await index.lists(of: generation, entries, cache))
+        }
+        for vectors in view.vectors {
+            for cluster in vectors.clusters { try await search(.memory(cluster), cluster.lists) }
+            await search(vectors)
         }
         guard try await searchRows() else { return .notReady }
         let entries: [NearPlace] = try found.nearest()
@@ -142,7 +151,7 @@ struct NearestSearch {
     private func distance(
         of cursor: ReadCursor, at step: ReadCursor.Step, _ numbers: inout [Float]
     ) throws(StorageError) -> Float? {
-        guard let value = try index.target.vector(of: cursor, at: step), value.count == sought.numbers.count * 4
+        guard let value = try index.target.value(of: cursor, at: step), value.count == sought.numbers.count * 4
         else { return nil }
         numbers.removeAll(keepingCapacity: true)
         VectorMath.append(value, isNormal: sought.similarity == .cosine, to: &numbers)
@@ -158,27 +167,28 @@ struct NearestSearch {
 
     private mutating func search(_ vectors: VectorBatch) async {
         guard vectors.dimension == sought.numbers.count else { return }
-        for chunk in vectors.chunks {
-            chunk.numbers.withUnsafeBytes { numbers in
-                guard let start = numbers.baseAddress else { return }
-                for (index, place) in chunk.places.enumerated() {
-                    let distance: Float = sought.distance(to: unsafe start + index * vectors.dimension * 4)
-                    if found.wants(distance) { _ = place.withUnsafeBytes { found.add(distance, $0) } }
-                }
+        let sought: SoughtVector = self.sought
+        for chunk in vectors.unclustered {
+            let distances: [Float] = sought.distances(to: chunk.numbers)
+            for (index, distance) in distances.enumerated() where found.wants(distance) {
+                _ = chunk.places[index].withUnsafeBytes { found.add(distance, $0) }
             }
             await count(chunk.places.count)
         }
     }
 
-    private mutating func search(_ entries: SSTable, _ lists: VectorLists) async throws(StorageError) {
+    private mutating func search(_ source: Source, _ lists: VectorLists) async throws(StorageError) {
         guard lists.dimension == sought.numbers.count else { return }
         let patience: Int = max(NearestSearch.patience.least, lists.count / NearestSearch.patience.share)
         var idleCount = 0
-        let order: [Int] =
-            sought.similarity == .dotProduct
-            ? lists.order(byProductWith: sought.numbers) : lists.order(around: sought.numbers)
-        for (number, list) in order.enumerated() {
-            idleCount = try await search(entries, lists, list) ? 0 : idleCount + 1
+        for (number, list) in lists.order(for: sought).enumerated() {
+            let difference: SoughtDifference = sought.from(lists.centre(list))
+            let isNearer: Bool =
+                switch source {
+                case .file(let entries): try await search(entries, list, difference)
+                case .memory(let cluster): await search(cluster.groups[list], difference)
+                }
+            idleCount = isNearer ? 0 : idleCount + 1
             // Without clusters, neighbours are spread over many lists: the later the last was found, the longer the gaps.
             if idleCount >= max(patience, (number + 1 - idleCount) / 2), found.isFull {
                 found.isCut = true
@@ -188,12 +198,20 @@ struct NearestSearch {
     }
 
     /// Whether a list had a vector that is nearer than those that were found before.
-    private mutating func search(_ entries: SSTable, _ lists: VectorLists, _ list: Int) async throws(StorageError)
-        -> Bool
+    private mutating func search(_ groups: [[UInt8]], _ difference: SoughtDifference) async -> Bool {
+        var isNearer: Bool = false
+        for bytes in groups {
+            if bytes.withUnsafeBytes({ VectorGroup($0).map { search($0, difference) } }) == true { isNearer = true }
+            await count(bytes.count / sought.numbers.count)
+        }
+        return isNearer
+    }
+
+    private mutating func search(_ entries: SSTable, _ list: Int, _ difference: SoughtDifference)
+        async throws(StorageError) -> Bool
     {
         let term = IndexTerms.one(VectorEntries.term(ofList: list))
         let cursor: any SourceCursor = entries.makeCursor(ReadCommand(partitions: term.partitions), cache: cache)
-        let difference: SoughtDifference = sought.from(lists.centre(list))
         var isInPartition = false
         var isNearer = false
         while true {
@@ -205,7 +223,7 @@ struct NearestSearch {
                     isInPartition = true
                     continue
                 }
-                guard let group = VectorGroup(VectorEntries.value(of: cursor.row)),
+                guard let group = VectorGroup(IndexValue.value(of: cursor.row)),
                     group.dimension == sought.numbers.count
                 else { continue }
                 if search(group, difference) { isNearer = true }
@@ -217,16 +235,15 @@ struct NearestSearch {
     /// Hot: over all vectors of the lists that are searched.
     private mutating func search(_ group: VectorGroup, _ difference: SoughtDifference) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
-        for index in 0..<group.count {
-            let distance: Float
-            switch group.form {
-            case .numbers: distance = group.numbers(index).map { sought.distance(to: $0) } ?? .infinity
-            case .steps:
-                distance =
-                    group.steps(index).map { unsafe difference.distance(to: $0, group.scale(index)) } ?? .infinity
+        if group.form == .steps {
+            difference.append(group, within: found.bound, to: &nearer)
+        } else {
+            for index in 0..<group.count {
+                let distance: Float = group.numbers(index).map { sought.distance(to: $0) } ?? .infinity
+                if distance <= found.bound { nearer.append((index, distance)) }
             }
-            if found.wants(distance) { nearer.append((index, distance)) }
         }
+        if nearer.count < group.count { found.isCut = true }
         if nearer.isEmpty { return false }
         if group.form == .steps { largestStep = nearer.reduce(largestStep) { max($0, group.scale($1.index).step) } }
         var isNearer = false
@@ -255,72 +272,5 @@ struct NearestSearch {
             }
             await count(1)
         }
-    }
-}
-
-private typealias NearPlace = (distance: Float, place: IndexPlace)
-
-/// The nearest of the places that a search comes to, each once.
-private struct NearestPlaces {
-    let limit: Int
-    /// Whether a row may come more than once.
-    let hasDoubles: Bool
-    /// Others are not wanted.
-    private let slice: ClusteringSlice
-    private var places: [(distance: Float, place: [UInt8])] = []
-    /// What is farther is not wanted any more.
-    private var bound: Float = .infinity
-    /// Whether something was left out.
-    var isCut = false
-
-    init(limit: Int, in slice: ClusteringSlice, hasDoubles: Bool) {
-        self.limit = limit
-        self.hasDoubles = hasDoubles
-        self.slice = slice
-    }
-
-    var isFull: Bool { places.count >= limit }
-
-    /// Whether a place at this distance would be among the nearest so far.
-    @inline(__always)
-    mutating func wants(_ distance: Float) -> Bool {
-        if distance < bound || !isFull { return true }
-        isCut = true
-        return false
-    }
-
-    /// Whether the place is wanted, and one of the nearest so far.
-    @discardableResult
-    mutating func add(_ distance: Float, _ place: UnsafeRawBufferPointer) -> Bool {
-        let isInside: Bool =
-            slice.start.withUnsafeBytes { ByteOrder.compare($0, place) } <= 0
-            && slice.end.withUnsafeBytes { ByteOrder.compare(place, $0) } < 0
-        guard isInside, wants(distance) else { return false }
-        places.append((distance, [UInt8](place)))
-        if places.count >= 2 * limit + 64 { sort() }
-        return true
-    }
-
-    private mutating func sort() {
-        places.sort { $0.distance < $1.distance }
-        if hasDoubles {
-            // A row that was written several times is there with each of its vectors.
-            var seen: Set<[UInt8]> = []
-            places.removeAll { !seen.insert($0.place).inserted }
-        }
-        guard places.count > limit else { return }
-        places.removeSubrange(limit...)
-        bound = places[limit - 1].distance
-        isCut = true
-    }
-
-    /// All that were kept, the nearest first.
-    mutating func nearest() throws(StorageError) -> [NearPlace] {
-        sort()
-        var found: [NearPlace] = []
-        do throws(DecodingError) {
-            for (distance, place) in places { found.append((distance, try IndexPlace(place.span.bytes))) }
-        } catch { throw .decoding(error) }
-        return found
     }
 }

@@ -36,8 +36,8 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                     let writer = IndexFileWriter(
                         shard: shard, table: table, index: index, generation: file.generation, throttle: throttle)
                     let made: SSTable
-                    // Vectors go into lists, for which the file is read.
-                    if index.target.similarity == nil, let entries = memtable?.index(index.id) {
+                    // For vectors and posting lists the file is read.
+                    if index.target.hasPlaces, let entries = memtable?.index(index.id) {
                         made = try await writer.write(entries)
                     } else if let old = index.files(worthMerging: inputs, into: file),
                         let merged = try? await writer.merge(old)

@@ -24,6 +24,15 @@ struct SoughtVector {
         return distance.isNaN ? .infinity : distance
     }
 
+    /// The distances of vectors that lie one after the other.
+    func distances(to others: [Float]) -> [Float] {
+        others.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> [Float] in
+            guard let start = bytes.baseAddress, !numbers.isEmpty else { return [] }
+            let byteCount: Int = 4 * numbers.count
+            return (0..<(bytes.count / byteCount)).map { distance(to: unsafe start + $0 * byteCount) }
+        }
+    }
+
     /// By how much `SoughtDifference` may understate a distance: its own allowance, and 2.5 deviations of the rounding.
     func quantisationError(at distance: Float, step: Float) -> Float {
         guard step > 0 else { return 0 }
@@ -66,21 +75,28 @@ struct SoughtDifference {
         (steps, step) = VectorMath.steps(sought.numbers, less: isProduct ? nil : centre, most: most)
     }
 
-    /// The distance of a vector of the list, nearly. It errs on the near side, so that a search goes deeper where rounding
-    /// hides the order.
+    /// Appends those vectors of a quantised group whose distance, nearly, is at most `bound`. It errs on the near side, so that a
+    /// search goes deeper where rounding hides the order.
     ///
-    /// Hot: once for each vector that a search looks at.
-    @inline(__always)
-    func distance(to other: UnsafePointer<Int8>, _ scale: (step: Float, squaredLength: Float)) -> Float {
-        let sum: Int32 = steps.withUnsafeBufferPointer { steps in
-            guard let own = steps.baseAddress else { return 0 }
-            return unsafe VectorMath.product(own, other, steps.count)
+    /// Hot: over all vectors that a search looks at.
+    func append(_ group: VectorGroup, within bound: Float, to near: inout [(index: Int, distance: Float)]) {
+        let (isProduct, base, step, allowance): (Bool, Float, Float, Float) = (isProduct, base, step, allowance)
+        withUnsafeTemporaryAllocation(of: Int32.self, capacity: 256) { (buffer: UnsafeMutableBufferPointer<Int32>) in
+            for first in stride(from: 0, to: group.count, by: 256) {
+                guard let vectors = group.steps(first) else { return }
+                let sums: UnsafeMutableBufferPointer<Int32> = .init(rebasing: buffer[..<min(256, group.count - first)])
+                unsafe VectorMath.products(steps, vectors, to: sums)
+                for offset in sums.indices {
+                    let scale: (step: Float, squaredLength: Float) = group.scale(first &+ offset)
+                    let product: Float = unsafe Float(sums[offset]) * step * scale.step
+                    let distance: Float =
+                        isProduct
+                        ? base - product - allowance * scale.step
+                        : base + scale.squaredLength - 2 * product - allowance * scale.step * scale.step
+                    if distance > bound { continue }
+                    near.append((first + offset, distance.isNaN ? .infinity : isProduct ? distance : max(0, distance)))
+                }
+            }
         }
-        let product: Float = Float(sum) * step * scale.step
-        let distance: Float =
-            isProduct
-            ? base - product - allowance * scale.step
-            : base + scale.squaredLength - 2 * product - allowance * scale.step * scale.step
-        return distance.isNaN ? .infinity : isProduct ? distance : max(0, distance)
     }
 }

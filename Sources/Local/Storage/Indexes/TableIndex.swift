@@ -41,9 +41,9 @@ final class TableIndex {
     func endMaking(_ generation: UInt64) { making.remove(generation) }
 
     /// The files that the index has for some that were merged, where they say little more than the result needs: what is left
-    /// of rows that went stays in them, and is read in vain. Nil otherwise, and for vectors, which need lists anew.
+    /// of rows that went stays in them, and is read in vain. Nil otherwise, and for vectors and posting lists.
     func files(worthMerging inputs: [LiveSSTable], into output: LiveSSTable) -> [SSTable]? {
-        guard !inputs.isEmpty, target.similarity == nil else { return nil }
+        guard !inputs.isEmpty, target.hasPlaces else { return nil }
         let rowCount: Int = output.table.statistics.rowCount + output.table.statistics.partitionCount
         let mergedCount: Int = inputs.reduce(0) {
             $0 + $1.table.statistics.rowCount + $1.table.statistics.partitionCount
@@ -58,7 +58,7 @@ final class TableIndex {
 
     /// The lists that a file has, read once.
     func lists(of generation: UInt64, _ file: SSTable, _ cache: BlockCache) async throws(StorageError) -> VectorLists {
-        if let known = lists[generation] { return known }
+        if files[generation] === file, let known = lists[generation] { return known }
         let term = IndexTerms.one(VectorEntries.centres)
         let cursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: term.partitions), cache: cache)], isReversed: false)
@@ -73,7 +73,7 @@ final class TableIndex {
             case .blocked: try await cursor.load()
             case .partition: break
             case .row:
-                let centre: [Float] = VectorMath.numbers(VectorEntries.value(of: cursor.row), isNormal: false)
+                let centre: [Float] = VectorMath.numbers(IndexValue.value(of: cursor.row), isNormal: false)
                 if centre.isEmpty { continue }
                 dimension = centre.count
                 centres += centre
@@ -81,10 +81,24 @@ final class TableIndex {
         }
     }
 
+    /// The segments of a full-text index, by the generation of the table's file.
+    private var summaries: [UInt64: [SegmentSummary]] = [:]
+
+    /// The segments that a file has, read once.
+    func summaries(
+        of generation: UInt64, _ file: SSTable, _ cache: BlockCache
+    ) async throws(StorageError) -> [SegmentSummary] {
+        if files[generation] === file, let known = summaries[generation] { return known }
+        let read: [SegmentSummary] = try await FileSegment.summaries(of: file, cache)
+        if files[generation] === file { summaries[generation] = read }
+        return read
+    }
+
     /// Gives up the files for some of the table's; they are to be retired.
     func remove(_ generations: some Sequence<UInt64>) -> [SSTable] {
         generations.compactMap { generation in
             lists[generation] = nil
+            summaries[generation] = nil
             return files.removeValue(forKey: generation)
         }
     }

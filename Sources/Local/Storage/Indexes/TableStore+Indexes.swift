@@ -33,6 +33,7 @@ extension TableStore {
         IndexView(
             runs: memtables.flatMap { $0.index(index.id)?.runs ?? [] },
             vectors: memtables.compactMap { $0.index(index.id)?.vectors },
+            texts: memtables.compactMap { $0.index(index.id)?.texts },
             files: sstables.compactMap { file in index.files[file.generation].map { (file.generation, $0) } },
             rows: sourcesWithout(index, read))
     }
@@ -65,8 +66,14 @@ extension TableStore {
             guard let index = indexes.first(where: { $0.id == command.index }) else { return .tooMany }
             do throws(StorageError) {
                 if let vector = command.nearestTo {
+                    memtable?.index(index.id)?.clusterVectors(on: shard)
                     return try await NearestSearch.answer(command, vector, index, self)
                 }
+                if let text = command.text {
+                    var search: TextIndexSearch = TextIndexSearch(command, text, index, self)
+                    return try await search.run()
+                }
+                guard index.target.analyzers == nil else { return .tooMany }
                 var search = PlaceSearch(command, index, self)
                 return try await search.run()
             } catch { try discardFile(of: index, after: error) }
@@ -89,6 +96,7 @@ extension TableStore {
 struct IndexView {
     let runs: [PlaceRun]
     let vectors: [VectorBatch]
+    let texts: [MemorySegment]
     let files: [(generation: UInt64, entries: SSTable)]
     let rows: [any SourceCursor]
 }
@@ -111,20 +119,9 @@ struct PlaceSearch {
         self.index = index
         self.cache = table.shard.cache
         self.time = table.shard.host.time
-        var partitions: PartitionRange = command.partitions
-        if let after = command.after, case .range(_, let end) = partitions {
-            partitions = .range(start: .before(after.token, after.key), end: end)
-        }
-        var rows = ReadCommand(partitions: partitions)
-        rows.columns = index.target.column.map { [$0] }
-        self.view = table.indexView(index, rows)
+        self.view = table.indexView(index, command.rows(of: index.target))
         self.found = FoundPlaces(limit: max(1, command.placeLimit))
-        var start: [UInt8] = IndexPlace.bound(command.partitions.start)
-        if let after = command.after {
-            let next: [UInt8] = after.bytes + [0]
-            if ByteOrder.precedes(start, next) { start = next }
-        }
-        self.slice = ClusteringSlice(start: start, end: IndexPlace.bound(command.partitions.end))
+        self.slice = command.places
     }
 
     mutating func run() async throws(StorageError) -> IndexAnswer {
@@ -249,50 +246,5 @@ struct PlaceSearch {
             if work.endsTurn(cursor, at: step, comparisonCount: comparisonCount), await !takeTurns() { return false }
             if stepCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
         }
-    }
-}
-
-/// The first of the places that a search comes to, in order.
-private struct FoundPlaces {
-    let limit: Int
-    private var places: [[UInt8]] = []
-    /// Set once there are more than are wanted: nothing from here on is.
-    private var end: [UInt8]?
-
-    init(limit: Int) {
-        self.limit = limit
-    }
-
-    mutating func add(_ place: [UInt8]) {
-        if let end, !ByteOrder.precedes(place, end) { return }
-        places.append(place)
-        if places.count > 4 * limit + 1_000 { sort() }
-    }
-
-    /// Adds a place that may be outside of what is searched; whether it was inside.
-    mutating func add(_ place: [UInt8], from slice: ClusteringSlice) -> Bool {
-        guard !ByteOrder.precedes(place, slice.start), ByteOrder.precedes(place, slice.end) else { return false }
-        add(place)
-        return true
-    }
-
-    private mutating func sort() {
-        places.sort { ByteOrder.precedes($0, $1) }
-        var kept: [[UInt8]] = []
-        for place in places where kept.last != place {
-            if kept.count == limit {
-                end = place
-                break
-            }
-            kept.append(place)
-        }
-        places = kept
-    }
-
-    mutating func answer() throws(DecodingError) -> IndexAnswer {
-        sort()
-        var found: [IndexPlace] = []
-        for place in places { found.append(try IndexPlace(place.span.bytes)) }
-        return .places(found, isComplete: end == nil)
     }
 }

@@ -89,23 +89,10 @@ struct VectorLists: Sendable {
         }
     }
 
-    /// The lists by the dot product of their centroids with a vector, the largest first. The largest products lie far out
-    /// in the vector's direction, not near it.
-    func order(byProductWith vector: [Float]) -> [Int] {
-        let products: [Float] = (0..<count).map { list in zip(centre(list), vector).reduce(0) { $0 + $1.0 * $1.1 } }
-        return products.indices.sorted { products[$0] > products[$1] }
-    }
-
-    /// All lists, those first whose centres are nearest.
-    func order(around vector: [Float]) -> [Int] {
-        guard count > 1, vector.count == dimension else { return Array(0..<max(1, count)) }
-        let distances: [Float] = centres.withUnsafeBufferPointer { centres in
-            vector.withUnsafeBufferPointer { vector in
-                guard let centre = centres.baseAddress, let vector = vector.baseAddress else { return [] }
-                return (0..<count).map { unsafe VectorMath.squaredDistance(vector, centre + $0 * dimension, dimension) }
-            }
-        }
-        return distances.indices.sorted { distances[$0] < distances[$1] }
+    /// All lists, those first whose centres are nearest. For dot products, the largest lie far out in the vector's direction,
+    /// not near it.
+    func order(for sought: SoughtVector) -> ListOrder {
+        ListOrder(sought.distances(to: centres))
     }
 
     // MARK: Clusters

@@ -18,6 +18,35 @@ enum CodePoints {
         return hasError ? nil : points
     }
 
+    /// The code point at an offset, and the offset after it. A byte that begins no UTF-8 sequence counts as U+FFFD.
+    @inline(__always)
+    static func next(in text: UnsafeRawBufferPointer, at offset: Int) -> (point: Int32, next: Int) {
+        if text[offset] < 0x80 { return (Int32(text[offset]), offset &+ 1) }
+        var point: Int32 = 0
+        let start: UnsafePointer<UInt8>? = unsafe text.baseAddress?.assumingMemoryBound(to: UInt8.self)
+        let count: Int = unsafe utf8proc_iterate(start?.advanced(by: offset), text.count - offset, &point)
+        return count > 0 ? (point, offset + count) : (0xFFFD, offset + 1)
+    }
+
+    /// As in Java, a space that forbids a line break is none.
+    static func isWhitespace(_ point: Int32) -> Bool {
+        if point < 0x80 { return point == 0x20 || (0x09...0x0D).contains(point) || (0x1C...0x1F).contains(point) }
+        let separators: [utf8proc_category_t] = [UTF8PROC_CATEGORY_ZS, UTF8PROC_CATEGORY_ZL, UTF8PROC_CATEGORY_ZP]
+        return separators.contains(utf8proc_category(point)) && ![0xA0, 0x2007, 0x202F].contains(point)
+    }
+
+    static func isLetterOrMark(_ point: Int32) -> Bool {
+        (UTF8PROC_CATEGORY_LU.rawValue...UTF8PROC_CATEGORY_ME.rawValue).contains(utf8proc_category(point).rawValue)
+    }
+
+    /// Replaces the Halfwidth and Fullwidth Forms with their usual equivalents.
+    static func narrowed(_ points: [Int32]) -> [Int32] {
+        let forms: ClosedRange<Int32> = 0xFF01...0xFF9F
+        guard points.contains(where: forms.contains) else { return points }
+        let options: utf8proc_option_t = .init(rawValue: UTF8PROC_DECOMPOSE.rawValue | UTF8PROC_COMPAT.rawValue)
+        return composed(points.flatMap { forms.contains($0) ? expand([$0], options) : [$0] })
+    }
+
     static func encode(_ points: [Int32]) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(points.count)

@@ -14,26 +14,55 @@ enum WordBreak {
     /// Calls `take` with each word of a text, in order. What has neither a letter nor a digit is no word.
     static func forEachWord(of text: [Int32], _ take: (ArraySlice<Int32>) -> Void) {
         let kinds: [WordBreak] = text.map { WordBreak($0) }
-        // WB4: marks and format characters belong to what they follow.
-        func after(_ index: Int) -> Int { kinds[(index + 1)...].firstIndex { $0 != .extend } ?? kinds.count }
+        forEachWord(before: kinds.count, kindAt: { (kinds[$0], $0 + 1) }, { take(text[$0]) })
+    }
+
+    /// The same for UTF-8; `take` is given the offsets of each word.
+    @inline(__always)
+    static func forEachWord(inUTF8 text: UnsafeRawBufferPointer, _ take: (Range<Int>) -> Void) {
+        kindsInASCII.withUnsafeBufferPointer { (kinds: UnsafeBufferPointer<WordBreak>) in
+            @inline(__always)
+            func kind(at offset: Int) -> (kind: WordBreak, next: Int) {
+                if text[offset] < 0x80 { return (unsafe kinds[Int(text[offset])], offset &+ 1) }
+                let (point, next): (Int32, Int) = CodePoints.next(in: text, at: offset)
+                return (WordBreak(point), next)
+            }
+            forEachWord(before: text.count, kindAt: kind, take)
+        }
+    }
+
+    private static let kindsInASCII: [WordBreak] = (0..<0x80).map { WordBreak($0) }
+
+    /// - Parameter kindAt: the kind of the code point at an index, and the index of the next one.
+    @inline(__always)
+    private static func forEachWord(
+        before count: Int, kindAt: (Int) -> (kind: WordBreak, next: Int), _ take: (Range<Int>) -> Void
+    ) {
         var start: Int = 0
-        while start < kinds.count {
-            var last: WordBreak = kinds[start]
+        while start < count {
+            var (last, end): (WordBreak, Int) = kindAt(start)
             var isWord: Bool = last.makesWord
-            var end: Int = after(start)
-            while end < kinds.count {
-                let next: Int = after(end)
-                if last.joins(kinds[end]) {
-                    (last, end) = (kinds[end], next)
-                } else if next < kinds.count, last.joins(kinds[next], across: kinds[end]) {
-                    (last, end) = (kinds[next], after(next))
+            while end < count {
+                var (kind, next): (WordBreak, Int) = kindAt(end)
+                // WB4: marks and format characters belong to what they follow.
+                if kind == .extend || kind == .letter && last == .letter {
+                    end = next
+                    continue
+                }
+                if last.joins(kind) {
+                    (last, end) = (kind, next)
                 } else {
-                    if last == .hebrewLetter, kinds[end] == .singleQuote { end = next }  // WB7a
-                    break
+                    if kind == .other || last == .other { break }
+                    while next < count, kindAt(next).kind == .extend { next = kindAt(next).next }
+                    guard next < count, last.joins(kindAt(next).kind, across: kind) else {
+                        if last == .hebrewLetter, kind == .singleQuote { end = next }  // WB7a
+                        break
+                    }
+                    (last, end) = kindAt(next)
                 }
                 isWord = isWord || last.makesWord
             }
-            if isWord { take(text[start..<end]) }
+            if isWord { take(start..<end) }
             start = end
         }
     }
@@ -66,7 +95,7 @@ enum WordBreak {
 
     // MARK: The property
 
-    private init(_ point: Int32) {
+    init(_ point: Int32) {
         switch point {
         case 0x61...0x7A, 0x41...0x5A: self = .letter
         case 0x20, 0x200B: self = .other

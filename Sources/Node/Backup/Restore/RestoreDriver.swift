@@ -153,6 +153,13 @@ struct RestoreDriver {
                     + "\(Formats.transactionalModes). The cluster writes \(metadata.formats): finish the upgrade first."
             )
         }
+        if metadata.formats < .textIndexes,
+            let index = staged.tables.flatMap(\.indexes).first(where: \.index.isFullText)?.index
+        {
+            throw BackupError.invalid(
+                "The full-text index \(index.name) needs formats \(Formats.textIndexes). The cluster writes "
+                    + "\(metadata.formats): finish the upgrade first.")
+        }
         if staged.schema.hasFunctions, metadata.formats < .userFunctions {
             throw BackupError.invalid(
                 "The backup has user-defined functions, which need formats \(Formats.userFunctions), and the cluster "

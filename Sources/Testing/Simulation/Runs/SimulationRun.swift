@@ -134,6 +134,7 @@ package final class SimulationRun: @unchecked Sendable {
         case .scans: return ScanWorkload(clock, .plain, settlingMilliseconds: settling)
         case .truncation: return ScanWorkload(clock, .truncating, settlingMilliseconds: settling)
         case .indexes: return ScanWorkload(clock, .indexed, settlingMilliseconds: settling)
+        case .search: return ScanWorkload(clock, .searched, settlingMilliseconds: settling)
         case .columns: return ColumnWorkload(clock, learningMilliseconds: settling)
         case .access: return AccessWorkload(clock, cluster, settlingMilliseconds: settling + 3_000)
         case .cancels: return CancelWorkload(clock, cluster)

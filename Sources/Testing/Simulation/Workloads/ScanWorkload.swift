@@ -11,7 +11,7 @@ import Primitives
 /// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
 package final class ScanWorkload: Workload, @unchecked Sendable {
     package enum Kind: Sendable {
-        case plain, truncating, indexed
+        case plain, truncating, indexed, searched
     }
 
     private let recorder: HistoryRecorder<TableAction, TableResult>
@@ -34,6 +34,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
             case .plain: "scanned"
             case .truncating: "emptied"
             case .indexed: "indexed"
+            case .searched: "searched"
             }
         self.table = "sim.\(name)"
         self.recorder = HistoryRecorder("\(name) table", clock)
@@ -43,12 +44,31 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
     }
 
     package var schema: [String] {
+        if kind == .searched {
+            return [
+                "CREATE TABLE \(table) (p int, c int, v text, PRIMARY KEY (p, c))",
+                "CREATE INDEX ON \(table) (v) USING 'sai' WITH OPTIONS = {'index_analyzer': 'english'}",
+            ]
+        }
         let create = "CREATE TABLE \(table) (p int, c int, v bigint, PRIMARY KEY (p, c))"
         return kind == .indexed ? [create, "CREATE INDEX ON \(table) (v) USING 'sai'"] : [create]
     }
 
     /// What rows have in the indexed column while they are wanted.
     private static let indexedValue: Int64 = 7
+    /// Each finds the texts of the wanted rows, and not those that replace them.
+    private static let searches: [String] = [
+        " WHERE v : 'swift nest'", " WHERE v : PHRASE 'nesting swifts'", " WHERE v : ANY 'swift martin'",
+        " WHERE v : PREFIX 'swi ne'", " ORDER BY v BM25 OF 'swift martin' LIMIT 1000",
+    ]
+
+    /// The condition that the wanted rows meet; nil without an index.
+    private var condition: String? { kind == .indexed ? "v = 7" : kind == .searched ? "v : 'swift'" : nil }
+
+    private func value(of row: Int) -> any CQLEncodable {
+        if kind == .searched { return "Nesting swifts" + String(repeating: " fly", count: row % 5) }
+        return kind == .indexed ? ScanWorkload.indexedValue : Int64(row)
+    }
 
     package func act(_ client: WorkloadClient) async {
         switch client.generator.below(100) {
@@ -79,15 +99,16 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         let (p, c) = ScanWorkload.key(row)
         let answer = await change(
             .insert(row), "INSERT INTO \(table) (p, c, v) VALUES (?, ?, ?)",
-            [p, c, kind == .indexed ? ScanWorkload.indexedValue : Int64(row)], client)
+            [p, c, value(of: row)], client)
         if case .done = answer { deletable.append(row) }
     }
 
     private func delete(_ client: WorkloadClient) async {
         let row: Int = deletable.remove(at: client.generator.below(deletable.count))
         let (p, c) = ScanWorkload.key(row)
-        if kind == .indexed, client.generator.oneIn(2) {
-            let values: [(any CQLEncodable)?] = [Int64(client.generator.below(5)), p, c]
+        if condition != nil, client.generator.oneIn(2) {
+            let other: any CQLEncodable = kind == .searched ? "An empty nest" : Int64(client.generator.below(5))
+            let values: [(any CQLEncodable)?] = [other, p, c]
             _ = await change(.delete(row), "UPDATE \(table) SET v = ? WHERE p = ? AND c = ?", values, client)
             return
         }
@@ -124,6 +145,8 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         let filter: String
         if kind == .indexed {
             filter = [" WHERE v = 7", " WHERE v > 4", " WHERE v IN (7, 8) ALLOW FILTERING"][client.generator.below(3)]
+        } else if kind == .searched {
+            filter = ScanWorkload.searches[client.generator.below(ScanWorkload.searches.count)]
         } else {
             filter = client.generator.oneIn(4) ? " WHERE v >= 0 ALLOW FILTERING" : ""
         }
@@ -147,7 +170,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
             answers.append(
                 await pages(
                     "SELECT p, c FROM \(table) WHERE token(p) > ? AND token(p) <= ?"
-                        + (kind == .indexed ? " AND v = 7" : ""), [low, high], size, client))
+                        + (condition.map { " AND " + $0 } ?? ""), [low, high], size, client))
         }
         end(ticket, answers)
     }
@@ -158,7 +181,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         var options = QueryOptions(consistency: .quorum)
         options.pageSize = pageSize(client)
         let answer = await client.send(
-            "SELECT count(*) FROM \(table)" + (kind == .indexed ? " WHERE v = 7" : ""), [], options,
+            "SELECT count(*) FROM \(table)" + (condition.map { " WHERE " + $0 } ?? ""), [], options,
             to: client.nextNode())
         guard case .done(let result) = answer, let row = result.rows.first(where: { _ in true }),
             let count = try? row[0, as: Int64.self]

@@ -5,7 +5,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
     case rows, registers, counters, schema, statics, batches, expiry, scans, truncation, columns, times, access, queues,
         indexes, cancels, metrics
     /// These run only when they are asked for.
-    case changes, transactions
+    case changes, transactions, search
 
     /// Kinds that accompany the others in a few runs, and never take their place.
     private static let occasional: [WorkloadKind] = [.cancels, .metrics]
@@ -13,7 +13,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
     /// How many of the lots a client draws from are of this kind; the schema is changed by one client, beside its work.
     var lotCount: Int {
         switch self {
-        case .rows, .changes, .transactions: 5
+        case .rows, .changes, .transactions, .search: 5
         case .registers, .statics, .expiry, .scans, .columns, .times, .access, .indexes: 3
         case .counters, .batches, .truncation, .queues: 2
         case .cancels, .metrics: 1
@@ -23,7 +23,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
 
     /// Draws what a run is about: a few kinds, so that each is worked at.
     package static func drawn(_ generator: inout SeededGenerator) -> [WorkloadKind] {
-        var kinds: [WorkloadKind] = allCases.filter { !(occasional + [.changes, .transactions]).contains($0) }
+        var kinds: [WorkloadKind] = allCases.filter { !(occasional + [.changes, .transactions, .search]).contains($0) }
         kinds.shuffle(using: &generator)
         let chosen = kinds.prefix(2 + generator.below(3))
         return allCases.filter { chosen.contains($0) } + occasional.filter { _ in generator.oneIn(16) }

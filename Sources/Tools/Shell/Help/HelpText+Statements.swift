@@ -6,7 +6,7 @@ extension HelpText {
             syntax: """
                 SELECT [JSON] [DISTINCT] {* | {<selector> [AS <name>]} [, …]} FROM <table>
                   [WHERE <relation> [AND …]] [GROUP BY <selector> [, …]]
-                  [ORDER BY {<column> [ASC | DESC | ANN OF <value>]} [, …]]
+                  [ORDER BY {<column> [ASC | DESC | ANN OF <value> | BM25 OF <value>]} [, …]]
                   [PER PARTITION LIMIT <number>] [LIMIT <number>] [ALLOW FILTERING]
                   [USING TIMEOUT <duration>]
                 """,
@@ -151,6 +151,18 @@ extension HelpText {
               UPDATE users SET tags = from_json('["new"]') WHERE id = 1;
             """),
         HelpTopic(
+            "SEARCH", aliases: ["BM25"],
+            """
+            An SAI index with an analyzer finds and ranks rows by the words of a text.
+            The : operator needs all terms, unless ANY, PHRASE or PREFIX follows it.
+
+              CREATE TABLE docs (id int PRIMARY KEY, body text);
+              CREATE INDEX ON docs (body) USING 'sai'
+                WITH OPTIONS = {'index_analyzer': 'english'};
+              SELECT id, snippets(body) FROM docs WHERE body : PHRASE 'nest box';
+              SELECT id FROM docs ORDER BY body BM25 OF 'swift migration' LIMIT 10;
+            """),
+        HelpTopic(
             "VECTORS", aliases: ["VECTOR", "ANN"],
             """
             ORDER BY … ANN OF finds approximate nearest neighbors with an SAI index.
@@ -180,6 +192,7 @@ extension HelpText {
             "map_keys map_values collection_count collection_min collection_max collection_sum collection_avg"
         ),
         ("Vectors", "similarity_cosine similarity_euclidean similarity_dot_product"),
+        ("Text search", "bm25 snippets sai_analyze"),
         ("Masking", "mask_null mask_default mask_replace mask_inner mask_outer mask_hash"),
     ]
 }

@@ -84,6 +84,10 @@ final class ClusterUnderTest: @unchecked Sendable {
         try world.run(for: .seconds(3))
     }
 
+    func flush() throws {
+        for group in nodes.compactMap({ $0?.group }) { try world.run { try await group.engine.flush() } }
+    }
+
     /// Tells every node who is up.
     func tell() {
         for case let node? in nodes {

@@ -56,6 +56,23 @@ import Testing
         #expect(foundCount >= 190, "of 200")
     }
 
+    /// Each search starts the clustering of the rows that were written before it.
+    @Test func vectorsAreFoundWhileTheirMemtableIsClustered() throws {
+        var generator = SeededGenerator(seed: 14)
+        let node = try NodeUnderTest(shards: 1, "CREATE TABLE t (k int PRIMARY KEY, v vector<float, 64>)")
+        try node.run("CREATE INDEX ON t (v) USING 'sai' \(Self.options)")
+        var vectors: [[Int]] = []
+        for _ in 0..<8 {
+            for _ in 0..<1_100 {
+                vectors.append((0..<64).map { _ in generator.below(1_000) })
+                try node.run("INSERT INTO t (k, v) VALUES (\(vectors.count - 1), \(vectors[vectors.count - 1]))")
+            }
+            for key in stride(from: 0, to: vectors.count, by: 300) {
+                #expect(try node.rows("SELECT k FROM t ORDER BY v ANN OF \(vectors[key]) LIMIT 1") == ["\(key)"])
+            }
+        }
+    }
+
     @Test func theLargestDotProductsOfLongVectorsAreFoundInFiles() throws {
         var generator = SeededGenerator(seed: 12)
         let node = try NodeUnderTest("CREATE TABLE t (k int, c int, v vector<float, 2>, PRIMARY KEY (k, c))")

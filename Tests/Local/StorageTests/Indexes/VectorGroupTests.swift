@@ -41,7 +41,7 @@ import Testing
                     found = sought.distance(to: try #require(group.numbers(number)))
                     #expect(found == exact)
                 } else {
-                    found = difference.distance(to: try #require(group.steps(number)), group.scale(number))
+                    found = Self.distances(group, difference)[number]
                     #expect(abs(found - exact) <= spread, "\(found) instead of \(exact)")
                 }
             }
@@ -57,6 +57,24 @@ import Testing
         }
     }
 
+    private static func distances(_ group: VectorGroup, _ difference: SoughtDifference) -> [Float] {
+        var near: [(index: Int, distance: Float)] = []
+        difference.append(group, within: .infinity, to: &near)
+        return near.map(\.distance)
+    }
+
+    @Test(arguments: [1, 16, 70, 128]) func productsOfManyVectorsEqualThoseOfEach(dimension: Int) {
+        var random = SeededGenerator(seed: 2)
+        let left = (0..<dimension).map { _ in Int16(random.below(60_001) - 30_000) }
+        let right = (0..<(19 * dimension)).map { _ in Int8(random.below(255) - 127) }
+        var products = [Int32](repeating: 0, count: 19)
+        products.withUnsafeMutableBufferPointer { VectorMath.products(left, right, to: $0) }
+        let expected = (0..<19).map {
+            zip(left, right[($0 * dimension)...]).reduce(0) { $0 + Int32($1.0) * Int32($1.1) }
+        }
+        #expect(products == expected)
+    }
+
     @Test func closeNeighboursFarFromTheCentroidKeepTheirOrder() throws {
         var random = SeededGenerator(seed: 1)
         let far: [Float] = Self.vector(&random, 384, around: 0).map { $0 * 10 }
@@ -69,9 +87,7 @@ import Testing
             let group = try #require(VectorGroup(bytes))
             for own in vectors.indices {
                 let difference = SoughtVector(VectorMath.value(vectors[own]), .euclidean).from(centre)
-                let distances = try vectors.indices.map {
-                    difference.distance(to: try #require(group.steps($0)), group.scale($0))
-                }
+                let distances = Self.distances(group, difference)
                 #expect(distances.min() == distances[own])
             }
         }

@@ -89,8 +89,14 @@ extension StatementParser {
             try expect(.of)
             nearestTo = try term()
         }
-        if accept(.desc) { return Ordering(column: column, nearestTo: nearestTo, isDescending: true) }
-        _ = accept(.asc)
-        return Ordering(column: column, nearestTo: nearestTo, isDescending: false)
+        var rankedBy: Term?
+        if nearestTo == nil, isAt(.identifier), content(current) == "bm25" {
+            advance()
+            try expect(.of)
+            rankedBy = try term()
+        }
+        let isDescending: Bool = accept(.desc)
+        if !isDescending { _ = accept(.asc) }
+        return Ordering(column: column, nearestTo: nearestTo, rankedBy: rankedBy, isDescending: isDescending)
     }
 }

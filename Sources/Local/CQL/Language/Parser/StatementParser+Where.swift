@@ -1,3 +1,5 @@
+import DataModel
+
 /// WHERE and IF.
 extension StatementParser {
     /// Reads what follows WHERE.
@@ -58,6 +60,7 @@ extension StatementParser {
 
     /// Reads what may follow a column in a WHERE clause.
     private mutating func columnPredicate() throws(CQLSyntaxError) -> Predicate {
+        if accept(.colon) { return .matches(textMatchMode(), try term()) }
         switch current.keyword {
         case .between: return try rangePredicate()
         case .like:
@@ -81,6 +84,15 @@ extension StatementParser {
             return accept(.key) ? .notContainsKey(try term()) : .notContains(try term())
         default: return .compare(try comparison(), try term())
         }
+    }
+
+    /// Reads the word after `:`, if there is one. The same word before a parenthesis or a dot names a function.
+    private mutating func textMatchMode() -> TextMatchMode {
+        guard isAt(.identifier) || isAt(.all), peek(1).kind != .leftParenthesis, peek(1).kind != .dot,
+            let mode = TextMatchMode(rawValue: content(current).lowercased())
+        else { return .all }
+        advance()
+        return mode
     }
 
     private mutating func rangePredicate() throws(CQLSyntaxError) -> Predicate {

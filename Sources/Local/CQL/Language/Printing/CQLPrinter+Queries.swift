@@ -1,3 +1,5 @@
+import DataModel
+
 /// SELECT, INSERT, UPDATE, DELETE and batches.
 extension CQLPrinter {
     func select(_ statement: SelectStatement) -> String {
@@ -23,6 +25,7 @@ extension CQLPrinter {
     private func ordering(_ ordering: Ordering) -> String {
         var text = name(ordering.column)
         if let vector = ordering.nearestTo { text += " ANN OF " + term(vector) }
+        if let query = ordering.rankedBy { text += " BM25 OF " + term(query) }
         return ordering.isDescending ? text + " DESC" : text
     }
 
@@ -60,6 +63,7 @@ extension CQLPrinter {
         case .notContains(let value): "NOT CONTAINS " + term(value)
         case .notContainsKey(let value): "NOT CONTAINS KEY " + term(value)
         case .like(let pattern): "LIKE " + term(pattern)
+        case .matches(let mode, let query): (mode == .all ? ": " : ": \(mode.rawValue.uppercased()) ") + term(query)
         case .isNotNull: "IS NOT NULL"
         case .between(let lower, let upper): "BETWEEN " + term(lower) + " AND " + term(upper)
         }

@@ -41,11 +41,14 @@ package struct Ordering: Hashable, Sendable {
     package let column: String
     /// The vector after ANN OF; nil for an order by clustering.
     package let nearestTo: Term?
+    /// The text after BM25 OF.
+    package let rankedBy: Term?
     package let isDescending: Bool
 
-    package init(column: String, nearestTo: Term? = nil, isDescending: Bool = false) {
+    package init(column: String, nearestTo: Term? = nil, rankedBy: Term? = nil, isDescending: Bool = false) {
         self.column = column
         self.nearestTo = nearestTo
+        self.rankedBy = rankedBy
         self.isDescending = isDescending
     }
 }

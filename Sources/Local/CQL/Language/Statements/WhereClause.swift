@@ -1,3 +1,5 @@
+package import DataModel
+
 /// Everything after WHERE: relations and custom index expressions, all of which must hold.
 package struct WhereClause: Hashable, Sendable {
     package let relations: [Relation]
@@ -57,6 +59,8 @@ package enum Predicate: Hashable, Sendable {
     case notContains(Term)
     case notContainsKey(Term)
     case like(Term)
+    /// The `:` operator.
+    case matches(TextMatchMode, Term)
     case isNotNull
     /// Both bounds belong to the range.
     case between(Term, Term)

@@ -1,0 +1,34 @@
+import DataModel
+import Storage
+
+extension IndexAnswer {
+    /// Joins the answers of shards or nodes to a search that is not in the order of the ring. If one of them could not search,
+    /// that is the answer.
+    init(joining answers: [IndexAnswer]) {
+        if answers.count == 1 {
+            self = answers[0]
+            return
+        }
+        var places: Set<IndexPlace> = []
+        var (isAll, horizon): (Bool, Float) = (true, .infinity)
+        var ranked: [RankedPlace]?
+        var statistics: TextStatistics?
+        for answer in answers {
+            switch answer {
+            case .tooMany, .notReady:
+                self = answer
+                return
+            case .places(let found, let isComplete, let reach):
+                places.formUnion(found)
+                (isAll, horizon) = (isAll && isComplete, min(horizon, reach))
+            case .ranked(let found): ranked = (ranked ?? []) + found
+            case .statistics(let part): if statistics == nil { statistics = part } else { statistics?.add(part) }
+            }
+        }
+        let ordered: [(bytes: [UInt8], place: IndexPlace)] = places.map { ($0.bytes, $0) }
+            .sorted { ByteOrder.precedes($0.bytes, $1.bytes) }
+        self =
+            statistics.map(IndexAnswer.statistics) ?? ranked.map(IndexAnswer.ranked)
+            ?? .places(ordered.map(\.place), isComplete: isAll, horizon: horizon)
+    }
+}

@@ -1,0 +1,103 @@
+package import Cluster
+package import DataModel
+import Environment
+package import Primitives
+package import Storage
+
+/// A range of the ring, and its replicas.
+package typealias ReplicatedTokens = (tokens: ClosedRange<Token>, plan: ReplicaPlan)
+
+/// The statistics of a full-text index over a whole table. Each range is counted by one of its replicas, so that the sums do not
+/// depend on the replication factor or on the number of nodes.
+extension ReadCoordinator {
+    /// How long each round of requests waits at most, before other replicas are asked.
+    private static let statisticsPatienceMilliseconds: [UInt32] = [500, 2_000, 8_000]
+
+    /// Never fails: the result is partial if no replica of some range has answered.
+    package func textStatistics(
+        of terms: [[UInt8]], table: UUID, index: UInt64, _ ranges: [ReplicatedTokens], _ level: Consistency,
+        timeoutMilliseconds: UInt32, trace: RequestTrace?
+    ) async -> TextStatistics {
+        var total: TextStatistics = TextStatistics(termCount: terms.count)
+        var (open, failed): ([ReplicatedTokens], Set<NodeID>) = (ranges, [])
+        for patience in ReadCoordinator.statisticsPatienceMilliseconds where !open.isEmpty {
+            let timeout: UInt32 = max(1, min(patience, timeoutMilliseconds / 3))
+            let shares: [(node: NodeID, ranges: [ReplicatedTokens])] = divide(&open, level, avoiding: failed)
+            let searches: [AwaitedSearch] = shares.map { (share: (node: NodeID, ranges: [ReplicatedTokens])) in
+                var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, placeLimit: 0)
+                command.text = TextSearch(.statistics(terms: terms, TokenRanges(share.ranges.map(\.tokens))))
+                return search(share.node, PlaceRequest(table: table, command: command), timeout, trace)
+            }
+            let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeout))) {
+                for search in searches { search.finish(.tooMany) }
+            }
+            defer { timer.cancel() }
+            for (share, search) in zip(shares, searches) {
+                if case .statistics(let part) = await search.wait() {
+                    total.add(part)
+                } else {
+                    failed.insert(share.node)
+                    open += share.ranges
+                }
+            }
+        }
+        if !open.isEmpty { total.isPartial = true }
+        return total
+    }
+
+    /// Gives each range to a live replica, and prefers those that have one already. Ranges without one stay in `ranges`.
+    private func divide(
+        _ ranges: inout [ReplicatedTokens], _ level: Consistency, avoiding failed: Set<NodeID>
+    ) -> [(node: NodeID, ranges: [ReplicatedTokens])] {
+        var shares: [(node: NodeID, ranges: [ReplicatedTokens])] = []
+        var left: [ReplicatedTokens] = []
+        for range in ranges {
+            let alive: UInt64 = range.plan.alive(view.liveness) & range.plan.readRule(level).members
+            let live: [NodeID] = scores.order(range.plan, alive) { view.isBetterAskedLast($0) }.map(
+                range.plan.set.node(at:))
+            let fresh: [NodeID] = live.filter { !failed.contains($0) }
+            let candidates: [NodeID] = fresh.isEmpty ? live : fresh
+            if let index = shares.firstIndex(where: { candidates.contains($0.node) }) {
+                shares[index].ranges.append(range)
+            } else if let node = candidates.first {
+                shares.append((node, [range]))
+            } else {
+                left.append(range)
+            }
+        }
+        ranges = left
+        return shares
+    }
+
+    private func search(
+        _ id: NodeID, _ request: PlaceRequest, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
+    ) -> AwaitedSearch {
+        let search: AwaitedSearch = AwaitedSearch()
+        guard id != view.local else {
+            let node: NodeReplica = self.node
+            host.background.run("search an index", on: loop) {
+                search.finish((try? await node.places(request)) ?? .tooMany)
+            }
+            return search
+        }
+        trace?.add("Asking \(view.messages.traceText(of: id)) for term statistics")
+        let link: PeerLink = view.messages.link(to: id, lane: .bulk)
+        let outcome: SendOutcome = link.begin(
+            .findPlaces, for: search, tag: 0, timeoutMilliseconds: timeoutMilliseconds, placement: 0, trace: trace)
+        guard outcome == .ready else {
+            search.finish(.tooMany)
+            return search
+        }
+        request.write(to: &link.output)
+        link.end()
+        return search
+    }
+}
+
+/// The answer of one node; `tooMany` for any failure. Confined to its loop; `Sendable` is unchecked for that reason.
+private final class AwaitedSearch: Awaited<IndexAnswer>, ReplyReceiver, @unchecked Sendable {
+    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+        finish((try? PlaceRequest.readAnswer(body)) ?? .tooMany)
+    }
+    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { finish(.tooMany) }
+}

@@ -1,0 +1,83 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// What rankings by vector and by text have in common: how they ask replicas for candidates.
+///
+/// Confined to its loop; `Sendable` is unchecked for that reason.
+struct CandidateSearch: @unchecked Sendable {
+    /// Up to how many rows of another condition are read without a look at the index that ranks.
+    private static let exactCount: Int = 2_000
+
+    /// A part of the ring, and who has it; nil for this node alone.
+    private typealias Part = (command: ReadCommand, replicas: ReplicaPlan?)
+
+    let reader: ShardReader
+    let read: SelectRead
+    let plan: SelectPlan
+    let context: RequestContext
+
+    /// Reads all rows that a condition admits, if they are few; whether it has.
+    func readIfFew(_ choice: IndexChoice, _ whole: [ReadCommand], purpose: String) async throws -> Bool {
+        if choice.findsNothing { return true }
+        var commands: [ReadCommand] = []
+        var count: Int = 0
+        var left: ArraySlice<Part> = try parts(of: whole)[...]
+        while !left.isEmpty {
+            // The first part alone often shows that they are too many.
+            let some: ArraySlice<Part> = left.prefix(left.startIndex == 0 ? 1 : ReadWindow.maximumCount)
+            left = left.dropFirst(some.count)
+            let searches: [LoopWork<IndexAnswer, any Error>] = some.map { (part: Part) in
+                let search: IndexCommand = choice.command(
+                    part.command.partitions, placeLimit: CandidateSearch.exactCount,
+                    entryLimit: 4 * CandidateSearch.exactCount)
+                return reader.proxy.beginSearch(search, part.replicas, plan.table, read, context)
+            }
+            for (part, search) in zip(some, searches) {
+                guard case .places(let places, isComplete: true, _) = try await search.value() else { return false }
+                count += places.count
+                if count > CandidateSearch.exactCount { return false }
+                commands += part.command.rows(at: places, namesPartitions: choice.use.index.target.namesPartitions)
+            }
+        }
+        context.trace?.add("Index \(choice.use.index.definition.name) matched \(count) rows: \(purpose)")
+        try await take(commands)
+        return true
+    }
+
+    func take(_ commands: [ReadCommand]) async throws {
+        if !commands.isEmpty { try await reader.read(commands, endsInside: false, read, plan, context) }
+    }
+
+    /// Searches what a command reads: all of it at once, or part by part where a node does not answer.
+    func answers(to search: IndexCommand, _ command: ReadCommand) async throws -> [IndexAnswer] {
+        try read.cancellation?.check()
+        let parts: [Part] = try parts(of: [command])
+        let plans: [ReplicaPlan] = parts.compactMap(\.replicas)
+        if plans.count > 1,
+            let answer = await reader.coordination.reads.nearestPlaces(
+                PlaceRequest(table: plan.table.definition.id, command: search), plans, context.consistency,
+                timeoutMilliseconds: read.deadline.leftMilliseconds(reader.host.time) / 2, trace: context.trace)
+        {
+            return [answer]
+        }
+        var answers: [IndexAnswer] = []
+        for part in parts {
+            var own: IndexCommand = search
+            own.partitions = part.command.partitions
+            answers.append(try await reader.proxy.places(own, part.replicas, plan.table, read, context))
+        }
+        return answers
+    }
+
+    private func parts(of commands: [ReadCommand]) throws -> [Part] {
+        guard let placed = try reader.proxy.placedParts(commands, plan, context.consistency) else {
+            return commands.map { ($0, nil) }
+        }
+        return placed.map { ($0.command, $0.plan) }
+    }
+}

@@ -1,0 +1,108 @@
+import CQL
+import Cluster
+import Coordination
+import DataModel
+import Environment
+import Primitives
+import Storage
+
+/// Reads the rows with the highest BM25 scores, among those that all conditions admit.
+///
+///     the best entries of the index ─▶ their rows, scored by the text that they have now ─▶ more entries, until enough rows
+///     rank no lower than the last entry
+///
+/// The result is exact. The current text of any row is an entry on a replica that was asked, so a row that was not read ranks
+/// below the last entry.
+struct RankedReading {
+    /// How many entries are looked at before all rows with some term are read.
+    private static var largestCount: Int { internalLimit(20_000, small: 50) }
+
+    let search: CandidateSearch
+    let scorer: TextScorer
+    let bindings: Bindings
+
+    private var target: IndexTarget { scorer.index.target }
+
+    func run() async throws {
+        let (read, plan): (SelectRead, SelectPlan) = (search.read, search.plan)
+        guard let whole = read.commands.first, !scorer.scoring.terms.isEmpty else { return }
+        guard plan.mayUseIndex(at: search.context.consistency) else { return try await search.take([whole]) }
+        let choices: [IndexChoice] = try await search.reader.indexChoices(plan, bindings, whole.partitions)
+        if choices.contains(where: \.findsNothing) { return }
+        let clauses: [TextClause] = choices.first { $0.use.index === scorer.index }?.clauses ?? []
+        do {
+            if let other = choices.first(where: { $0.use.index !== scorer.index }),
+                try await search.readIfFew(other, [whole], purpose: "scoring all of them")
+            {
+                return
+            }
+            if try await readBest(whole, clauses) { return }
+        } catch is PlacementMoved {
+            // The reading below follows the new placement by itself.
+        }
+        search.context.trace?.add("Scoring all rows that have a term")
+        read.run.forgetKept()
+        read.begin([whole], endsInside: false)
+        let all: IndexChoice = IndexChoice(
+            use: IndexUse(index: scorer.index, checks: []), terms: [], clauses: clauses + scorer.query.clauses)
+        try await IndexedReading(search.reader, read, plan, all, search.context).run()
+    }
+
+    /// False if the index cannot be searched, or if it takes too many entries.
+    private func readBest(_ whole: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
+        let run: SelectRun = search.read.run
+        let wanted: Int = run.missingRowCount
+        var count: Int = indexAppliesAllFilters ? wanted : 2 * wanted + internalLimit(40, small: 0)
+        var seen: Set<[UInt8]> = []
+        while count <= RankedReading.largestCount {
+            guard let entries = try await entries(of: whole, clauses, count) else { return false }
+            search.context.trace?.add("Index \(scorer.index.definition.name) returned its best \(entries.count) rows")
+            let new: [[UInt8]] = entries.map(\.place).filter { seen.insert($0).inserted }.sorted(by: ByteOrder.precedes)
+            let places: [IndexPlace] = try new.map { try IndexPlace($0.span.bytes) }
+            try await search.take(whole.rows(at: places, namesPartitions: target.namesPartitions))
+            #if PLANTS
+            if Plant.isOn(.rankingTrustsIndex) { return true }
+            #endif
+            guard entries.count == count, run.keptRowCount(upTo: entries[count - 1]) < wanted else { return true }
+            count *= 4
+        }
+        return false
+    }
+
+    private var indexAppliesAllFilters: Bool {
+        search.plan.restrictions.filters.allSatisfy { (filter: Filter) in
+            filter.check.textCondition.map { $0.index === scorer.index && $0.mode != .phrase } ?? false
+        }
+    }
+
+    private func entries(of whole: ReadCommand, _ clauses: [TextClause], _ count: Int) async throws -> [RankedPlace]? {
+        var command: IndexCommand = IndexCommand(
+            index: target.id, terms: [], partitions: whole.partitions, placeLimit: count)
+        command.text = TextSearch(.best(scorer.scoring), clauses: clauses)
+        var entries: [RankedPlace] = []
+        for answer in try await search.answers(to: command, whole) {
+            guard case .ranked(let found) = answer else { return nil }
+            entries += found
+        }
+        return RankedPlace.best(entries, limit: count)
+    }
+}
+
+extension ShardReader {
+    /// Reads the rows of a SELECT that ranks by text, alone or together with a vector.
+    func readRanked(
+        _ read: SelectRead, _ scorer: TextScorer, _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext
+    ) async throws {
+        let search: CandidateSearch = CandidateSearch(reader: self, read: read, plan: plan, context: context)
+        try await RankedReading(search: search, scorer: scorer, bindings: bindings).run()
+        read.isComplete = true
+        guard let nearest = plan.nearest else { return }
+        let byVector: SelectRead = try makeRead(plan, read.run.bindings, context, besides: read)
+        if plan.restrictions.namesPartitions {
+            try await self.read(byVector.commands, endsInside: false, byVector, plan, context)
+        } else {
+            try await NearestReading(self, byVector, plan, nearest, bindings, context).run()
+        }
+        read.run.fuse(with: byVector.run, limit: read.resultLimit)
+    }
+}

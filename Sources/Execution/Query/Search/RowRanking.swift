@@ -1,0 +1,75 @@
+import DataModel
+import Primitives
+import Storage
+
+/// What a run of a top-k query sorts its rows by.
+enum RowRanking: Sendable {
+    case nearest(NearVector, CompiledColumn)
+    case best(TextScorer)
+
+    /// The bytes of a distance or score at the start of an order.
+    static let measureByteCount: Int = 4
+
+    var column: CompiledColumn {
+        switch self {
+        case .nearest(_, let column): column
+        case .best(let scorer): scorer.index.column
+        }
+    }
+
+    /// Bytes that are less for a better value; nil for a value that is not returned.
+    func measure(_ value: [UInt8]) -> [UInt8]? {
+        switch self {
+        case .nearest(let vector, _):
+            // An invalid vector can be older than the index.
+            let distance: Float = value.withUnsafeBytes { vector.distance(to: $0) }
+            return distance.isFinite || NearVector(value, vector.similarity) != nil ? NearVector.order(distance) : nil
+        case .best(let scorer):
+            let score: Float = scorer.score(value)
+            return score > 0 ? NearVector.order(-score) : nil
+        }
+    }
+}
+
+/// The kept rows of a top-k query. With a text ranking, each order ends with the place of its row, which breaks ties.
+extension SelectRun {
+    /// The constant of reciprocal rank fusion (Cormack, Clarke and Büttcher, 2009).
+    private static let fusionConstant: Double = 60
+
+    /// The order of the current row; nil if the row is not returned.
+    func order(by ranking: RowRanking) throws -> [UInt8]? {
+        guard let value = try position.array(ranking.column), let measure = ranking.measure(value) else { return nil }
+        guard plan.best != nil else { return measure }
+        analysisStepCount &+= value.count >> 7
+        let key: [UInt8] = [UInt8](position.key)
+        let clustering: [UInt8] = position.hasRow && !plan.isDistinct ? [UInt8](position.clustering) : []
+        return measure + IndexPlace(token: Token(ofKey: key.span.bytes), key: key, clustering: clustering).bytes
+    }
+
+    /// How many kept rows are at most this far from the query vector.
+    func keptRowCount(within distance: Float) -> Int {
+        let bound: [UInt8] = NearVector.order(distance)
+        return sorted.count { !bound.lexicographicallyPrecedes($0.order.prefix(RowRanking.measureByteCount)) }
+    }
+
+    /// How many kept rows rank no lower than an entry of an index.
+    func keptRowCount(upTo entry: RankedPlace) -> Int {
+        let bound: [UInt8] = NearVector.order(-entry.score) + entry.place
+        return sorted.count { !ByteOrder.precedes(bound, $0.order) }
+    }
+
+    /// Orders the kept rows of both runs by the sum of 1 / (60 + rank), and keeps the first `limit`.
+    func fuse(with other: SelectRun, limit: Int) {
+        var fused: [[UInt8]: (score: Double, bytes: [UInt8])] = [:]
+        for run in [self, other] {
+            run.sortAndTrim()
+            for (rank, row) in run.sorted.enumerated() {
+                let place: [UInt8] = Array(row.order.dropFirst(RowRanking.measureByteCount))
+                fused[place, default: (0, row.bytes)].score += 1 / (SelectRun.fusionConstant + Double(rank + 1))
+            }
+        }
+        sorted = fused.map { (SelectorEvaluation.bigint(Int64(bitPattern: ~$1.score.bitPattern)) + $0, $1.bytes) }
+        remaining = limit
+        tombstoneCount += other.tombstoneCount
+    }
+}

@@ -1,0 +1,38 @@
+import CQL
+import DataModel
+import Storage
+
+/// Refuses a full-text index on a column that cannot have one, or with invalid analyzers.
+enum TextIndexCheck {
+    static let equalsOption: String = "equals_behaviour_when_analyzed"
+    static let options: [String] = [IndexAnalyzers.indexOption, IndexAnalyzers.queryOption, equalsOption]
+
+    static func run(_ index: IndexDefinition, on column: ColumnDefinition) throws(CQLError) {
+        let analyzers: IndexAnalyzers?
+        do throws(InvalidValue) {
+            analyzers = try IndexAnalyzers.of(index)
+        } catch { throw .invalid(message: error.description) }
+        guard let analyzers else {
+            guard let given = options.first(where: { index.options[$0] != nil }) else { return }
+            throw .invalid(message: "Cannot specify \(given) without an index_analyzer option")
+        }
+        guard column.type == .text || column.type == .ascii else {
+            throw .invalid(
+                message:
+                    "CQL type \(column.type.cqlName) cannot be analyzed. index_analyzer needs a text or ascii column")
+        }
+        guard column.kind == .regular || column.kind == .static else {
+            throw .invalid(message: "index_analyzer is not supported on primary key columns, and \(column.name) is one")
+        }
+        if let value = index.options[equalsOption], !["MATCH", "UNSUPPORTED"].contains(value.uppercased()) {
+            throw .invalid(message: "Invalid \(equalsOption): \(value). Valid values are: MATCH, UNSUPPORTED")
+        }
+        try checkStemmers(of: analyzers.index.chain)
+        try checkStemmers(of: analyzers.query.chain)
+    }
+
+    static func checkStemmers(of chain: AnalyzerChain) throws(CQLError) {
+        guard let missing = chain.missingStemmers.first else { return }
+        throw .invalid(message: "This node's libstemmer has no stemmer for \(missing). Install libstemmer 2.2 or later")
+    }
+}

@@ -1,0 +1,35 @@
+import DataModel
+import Primitives
+
+/// The rows of the files of vector and full-text indexes: each has one cell.
+enum IndexValue {
+    private static let column: UInt16 = 0
+
+    /// A row that has one value.
+    static func row(_ value: [UInt8]) -> [UInt8] {
+        var writer = ByteWriter(capacity: value.count + 24)
+        var row = RowWriter(marker: nil, baseTimestamp: 0, deletion: .none, to: &writer)
+        row.live(column: column, timestamp: 0, value: value.span.bytes, to: &writer)
+        row.finish(&writer)
+        return writer.array()
+    }
+
+    /// The value of a row; empty when it has none.
+    static func value(of row: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        let none = UnsafeRawBufferPointer(start: nil, count: 0)
+        do throws(DecodingError) {
+            var reader = try RowReader(unsafe RawSpan(_unsafeBytes: row))
+            guard let cell = try reader.next(), !cell.isTombstone else { return none }
+            return UnsafeRawBufferPointer(rebasing: row[cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount)])
+        } catch { return none }
+    }
+}
+
+extension SSTableWriter {
+    func addValue(_ value: [UInt8], at place: [UInt8]) throws(StorageError) {
+        let row: [UInt8] = IndexValue.row(value)
+        try place.span.bytes.withUnsafeBytes { (place) throws(StorageError) in
+            try row.span.bytes.withUnsafeBytes { (row) throws(StorageError) in try addRow(clustering: place, row: row) }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+/// The numbers of lists by ascending distance. It is a heap, since a search takes only the first few.
+struct ListOrder: Sequence, IteratorProtocol {
+    private var heap: [(distance: Float, list: Int32)]
+
+    /// - Parameter distances: none is NaN.
+    init(_ distances: [Float]) {
+        heap = distances.enumerated().map { ($1, Int32($0)) }
+        for index in (0..<(heap.count / 2)).reversed() { sink(index) }
+    }
+
+    mutating func next() -> Int? {
+        guard let first = heap.first else { return nil }
+        heap.swapAt(0, heap.count - 1)
+        heap.removeLast()
+        sink(0)
+        return Int(first.list)
+    }
+
+    private mutating func sink(_ start: Int) {
+        var index: Int = start
+        while 2 * index + 1 < heap.count {
+            var child: Int = 2 * index + 1
+            if child + 1 < heap.count, heap[child + 1].distance < heap[child].distance { child += 1 }
+            guard heap[child].distance < heap[index].distance else { return }
+            heap.swapAt(index, child)
+            index = child
+        }
+    }
+}

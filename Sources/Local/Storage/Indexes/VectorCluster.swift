@@ -1,0 +1,47 @@
+import DataModel
+
+/// Some vectors of a memtable, divided into lists and quantised as those of a file are.
+struct VectorCluster: Sendable {
+    /// Vectors from which the centres are worked out.
+    private static let sampleCount: Int = 16_384
+
+    /// How many chunks of its batch it stands for.
+    let chunkCount: Int
+    let lists: VectorLists
+    /// For each list, its encoded groups.
+    let groups: [[[UInt8]]]
+
+    /// Lets others on the loop work meanwhile.
+    init(_ chunks: ArraySlice<VectorBatch.Chunk>, dimension: Int, _ similarity: VectorSimilarity, seed: UInt64) async {
+        let count: Int = chunks.reduce(0) { $0 + $1.places.count }
+        var sample: [Float] = []
+        await VectorCluster.visit(chunks, dimension, similarity, every: 1 + count / VectorCluster.sampleCount) {
+            vector, _ in
+            sample += vector
+        }
+        if sample.isEmpty { sample = [Float](repeating: 0, count: dimension) }
+        let lists: VectorLists = await VectorLists(
+            of: sample, dimension: dimension, count: VectorLists.count(of: count), seed: seed)
+        var sorter: VectorSorter = VectorSorter(lists, await VectorGroup.Form.chosen(for: sample, in: lists))
+        await VectorCluster.visit(chunks, dimension, similarity, every: 1) { sorter.add($0, at: $1) }
+        (self.chunkCount, self.lists, self.groups) = (chunks.count, lists, sorter.take().map { $0.map(\.value) })
+    }
+
+    /// Leaves out invalid vectors, which no search returns.
+    private static func visit(
+        _ chunks: ArraySlice<VectorBatch.Chunk>, _ dimension: Int, _ similarity: VectorSimilarity, every stride: Int,
+        _ take: ([Float], [UInt8]) -> Void
+    ) async {
+        var number: Int = 0
+        for chunk in chunks {
+            for (index, place) in chunk.places.enumerated() {
+                number += 1
+                if number % (64 * stride) == 0 { await Task.yield() }
+                guard number % stride == 0 else { continue }
+                let vector: [Float] = Array(chunk.numbers[(index * dimension)..<((index + 1) * dimension)])
+                let squaredLength: Float = unsafe VectorMath.product(vector, vector, dimension)
+                if squaredLength.isFinite, similarity != .cosine || squaredLength > 0 { take(vector, place) }
+            }
+        }
+    }
+}

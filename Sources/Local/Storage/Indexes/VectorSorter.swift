@@ -1,0 +1,42 @@
+/// Puts vectors into the lists that they belong to.
+struct VectorSorter {
+    /// Those of one list, each at its place.
+    typealias Groups = [(place: [UInt8], value: [UInt8])]
+
+    let lists: VectorLists
+    private var open: [VectorGroupWriter]
+    private var full: [Groups]
+    private var groupCount = 0
+    private(set) var byteCount = 0
+
+    init(_ lists: VectorLists, _ form: VectorGroup.Form) {
+        self.lists = lists
+        self.open = Array(repeating: VectorGroupWriter(form), count: lists.count)
+        self.full = Array(repeating: [], count: lists.count)
+    }
+
+    mutating func add(_ vector: [Float], at place: [UInt8]) {
+        let list: Int = vector.withUnsafeBufferPointer { numbers in
+            numbers.baseAddress.map { unsafe lists.list(of: $0) } ?? 0
+        }
+        let before: Int = open[list].byteCount
+        open[list].add(vector, at: place, from: lists.centre(list))
+        byteCount += open[list].byteCount - before
+        if open[list].isFull { close(list) }
+    }
+
+    private mutating func close(_ list: Int) {
+        full[list].append((VectorEntries.groupPlace(groupCount), open[list].finish(dimension: lists.dimension)))
+        groupCount += 1
+    }
+
+    /// All groups by their lists; then there are none.
+    mutating func take() -> [Groups] {
+        for list in open.indices where !open[list].isEmpty { close(list) }
+        defer {
+            full = Array(repeating: [], count: lists.count)
+            byteCount = 0
+        }
+        return full
+    }
+}

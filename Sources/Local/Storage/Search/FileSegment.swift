@@ -1,0 +1,201 @@
+import DataModel
+
+/// Reads one segment of an index file through the block cache, for one search.
+final class FileSegment: TextSegment {
+    /// The documents before some place, and their tokens of text.
+    private typealias Boundary = (document: Int, tokenCount: Int)
+
+    let isOrdered: Bool = true
+    let summary: SegmentSummary
+    private let file: SSTable
+    private let number: Int
+    private let cache: BlockCache
+    private var chunkTable: HeldBytes?
+    private var lastChunk: (number: Int, chunk: HeldBytes)?
+
+    init(_ file: SSTable, _ number: Int, _ summary: SegmentSummary, _ cache: BlockCache) {
+        (self.file, self.number, self.summary, self.cache) = (file, number, summary, cache)
+    }
+
+    var corruption: StorageError { FileSegment.corruption(of: file) }
+
+    private static func corruption(of file: SSTable) -> StorageError {
+        .damaged(file: file.path, offset: 0, reason: "a segment of a full-text index is malformed")
+    }
+
+    static func summaries(of file: SSTable, _ cache: BlockCache) async throws(StorageError) -> [SegmentSummary] {
+        guard let value = try await value(TextEntries.summariesKey, TextEntries.onlyRow, of: file, cache) else {
+            throw corruption(of: file)
+        }
+        defer { withExtendedLifetime(value) {} }
+        var summaries: [SegmentSummary] = []
+        for offset in stride(from: 0, to: value.bytes.count, by: SegmentSummary.byteCount) {
+            guard let summary = SegmentSummary(value.bytes, at: offset), summaries.count < TextEntries.mostSegmentCount
+            else { throw corruption(of: file) }
+            summaries.append(summary)
+        }
+        return summaries
+    }
+
+    private static func value(
+        _ key: [UInt8], _ row: [UInt8], of file: SSTable, _ cache: BlockCache
+    ) async throws(StorageError) -> HeldBytes? {
+        let token: Token = IndexTerms.token(of: key)
+        guard file.mightContain(token, cache) else { return nil }
+        let cursor: SSTableCursor = file.makeCursor(
+            ReadCommand(
+                partitions: .one(token: token, key: key), slices: [ClusteringSlice(start: row, end: row + [0])]),
+            cache: cache)
+        var isInPartition: Bool = false
+        while true {
+            switch isInPartition ? try cursor.nextRow() : try cursor.nextPartition() {
+            case .end: return nil
+            case .blocked: try await cursor.load()
+            case .ready where isInPartition: return HeldBytes(IndexValue.value(of: cursor.row), owner: cursor)
+            case .ready: isInPartition = true
+            }
+        }
+    }
+
+    // MARK: Terms
+
+    func postings(of term: [UInt8]) async throws(StorageError) -> HeldBytes? {
+        guard !term.isEmpty else { return nil }
+        return try await FileSegment.value(TextEntries.key(number, term), TextEntries.onlyRow, of: file, cache)
+    }
+
+    func forEachPostings(
+        withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
+    ) async throws(StorageError) {
+        // No term is empty or longer than this.
+        let last: [UInt8] = prefix + repeatElement(0xFF, count: StoredTerm.byteLimit + 2)
+        let terms: IndexTerms = .range(
+            start: TextEntries.key(number, prefix.isEmpty ? [0] : prefix), end: TextEntries.key(number, last))
+        let cursor: ReadCursor = ReadCursor(
+            sources: [file.makeCursor(ReadCommand(partitions: terms.partitions), cache: cache)], isReversed: false)
+        while true {
+            switch try cursor.step() {
+            case .end: return
+            case .blocked: try await cursor.load()
+            case .partition: break
+            case .row: await turn.count(take(IndexValue.value(of: cursor.row)))
+            }
+        }
+    }
+
+    func statistics(of terms: [[UInt8]], in tokens: TokenRanges) async throws(StorageError) -> TextStatistics {
+        var statistics: TextStatistics = TextStatistics(termCount: terms.count)
+        var ranges: [Range<Int>] = []
+        for run in tokens.clamped(to: summary.tokens).runs {
+            let start: Boundary =
+                run.lowerBound == summary.tokens.lowerBound
+                ? (0, 0) : try await boundary(IndexPlace.bound(.before(run.lowerBound)))
+            let end: Boundary = try await boundary(IndexPlace.bound(.after(run.upperBound)))
+            guard start.document < end.document else { continue }
+            ranges.append(start.document..<end.document)
+            statistics.documentCount += end.document - start.document
+            statistics.tokenCount &+= end.tokenCount &- start.tokenCount
+        }
+        for (index, term) in terms.enumerated() where !ranges.isEmpty {
+            guard let list = try await postings(of: term) else { continue }
+            statistics.frequencies[index] = try count(list, in: ranges)
+        }
+        return statistics
+    }
+
+    private func count(_ list: HeldBytes, in ranges: [Range<Int>]) throws(StorageError) -> Int {
+        if ranges == [0..<summary.documentCount] {
+            return withExtendedLifetime(list) { PostingCursor.count(of: list.bytes) }
+        }
+        let cursors: PostingCursors = PostingCursors([list])
+        var count: Int = 0
+        for range in ranges {
+            unsafe cursors.all[0].seek(range.lowerBound)
+            count -= unsafe cursors.all[0].rank
+            unsafe cursors.all[0].seek(range.upperBound)
+            count += unsafe cursors.all[0].rank
+        }
+        if cursors.isCorrupt { throw corruption }
+        return count
+    }
+
+    // MARK: Documents
+
+    func documents(in slice: ClusteringSlice) async throws(StorageError) -> Range<Int> {
+        let start: Int = try await boundary(slice.start).document
+        return start..<max(start, try await boundary(slice.end).document)
+    }
+
+    func place(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]? {
+        try await entry(of: document).place
+    }
+
+    private func boundary(_ place: [UInt8]) async throws(StorageError) -> Boundary {
+        guard let bound = PlaceBound(place), bound.ordinal <= summary.tokens.upperBound.ordinal else {
+            return (summary.documentCount, summary.tokenCount)
+        }
+        if bound.ordinal < summary.tokens.lowerBound.ordinal { return (0, 0) }
+        let table: HeldBytes = try await loadChunkTable()
+        defer { withExtendedLifetime(table) {} }
+        // The last chunk that starts before the place, or the first.
+        var (low, high): (Int, Int) = (0, table.bytes.count / TextEntries.chunkEntryByteCount - 1)
+        while low < high {
+            let middle: Int = (low + high + 1) / 2
+            let ordinal: UInt64 = table.bytes.littleEndian64(at: middle * TextEntries.chunkEntryByteCount)
+            var isBefore: Bool = ordinal < bound.ordinal
+            if ordinal == bound.ordinal {
+                isBefore = ByteOrder.precedes(try await entry(of: middle * summary.chunkCount).place, place)
+            }
+            if isBefore { low = middle } else { high = middle - 1 }
+        }
+        let before: UInt64 = table.bytes.littleEndian64(at: low * TextEntries.chunkEntryByteCount + 8)
+        var found: Boundary = (low * summary.chunkCount, Int(truncatingIfNeeded: before))
+        let chunk: HeldBytes = try await loadChunk(low)
+        defer { withExtendedLifetime(chunk) {} }
+        while found.document < min(summary.documentCount, (low + 1) * summary.chunkCount) {
+            let entry: (place: UnsafeRawBufferPointer, length: Int) = try entry(of: found.document, in: chunk.bytes)
+            guard place.withUnsafeBytes({ ByteOrder.compare(entry.place, $0) < 0 }) else { break }
+            found = (found.document + 1, found.tokenCount &+ entry.length)
+        }
+        return found
+    }
+
+    private func entry(of document: Int) async throws(StorageError) -> (place: [UInt8], length: Int) {
+        let chunk: HeldBytes = try await loadChunk(document / summary.chunkCount)
+        defer { withExtendedLifetime(chunk) {} }
+        let entry: (place: UnsafeRawBufferPointer, length: Int) = try entry(of: document, in: chunk.bytes)
+        return ([UInt8](entry.place), entry.length)
+    }
+
+    private func entry(
+        of document: Int, in chunk: UnsafeRawBufferPointer
+    ) throws(StorageError) -> (place: UnsafeRawBufferPointer, length: Int) {
+        let index: Int = document % summary.chunkCount
+        let placesOffset: Int = 8 * min(summary.chunkCount, summary.documentCount - (document - index))
+        guard 8 * index < placesOffset, placesOffset <= chunk.count else { throw corruption }
+        let start: Int = placesOffset + (index == 0 ? 0 : Int(chunk.littleEndian32(at: 8 * index - 4)))
+        let end: Int = placesOffset + Int(chunk.littleEndian32(at: 8 * index + 4))
+        guard start <= end, end <= chunk.count else { throw corruption }
+        return (UnsafeRawBufferPointer(rebasing: chunk[start..<end]), Int(chunk.littleEndian32(at: 8 * index)))
+    }
+
+    private func loadChunkTable() async throws(StorageError) -> HeldBytes {
+        if let chunkTable { return chunkTable }
+        let chunkCount: Int = (summary.documentCount + summary.chunkCount - 1) / summary.chunkCount
+        guard let table = try await FileSegment.value(TextEntries.key(number), TextEntries.onlyRow, of: file, cache),
+            table.bytes.count == chunkCount * TextEntries.chunkEntryByteCount
+        else { throw corruption }
+        chunkTable = table
+        return table
+    }
+
+    private func loadChunk(_ wanted: Int) async throws(StorageError) -> HeldBytes {
+        if let lastChunk, lastChunk.number == wanted { return lastChunk.chunk }
+        guard
+            let chunk = try await FileSegment.value(
+                TextEntries.key(number), TextEntries.chunkRow(wanted), of: file, cache)
+        else { throw corruption }
+        lastChunk = (wanted, chunk)
+        return chunk
+    }
+}

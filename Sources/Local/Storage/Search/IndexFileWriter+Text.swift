@@ -1,0 +1,71 @@
+import DataModel
+import Environment
+import Primitives
+
+/// Files of full-text indexes. An SSTable's texts are read in order, and written as a segment whenever enough are in memory.
+extension IndexFileWriter {
+    /// Bounds the length of a posting list, which is read as a whole.
+    private static var segmentDocumentCount: Int { internalLimit(1 << 17, small: 5) }
+    private static let segmentByteCount: Int = 64 << 20
+
+    func invert(_ file: SSTable, _ analyzer: Analyzer) async throws(StorageError) -> SSTable {
+        try await write(as: name) { (writer) throws(StorageError) in
+            var summaries: [UInt8] = []
+            var segment: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
+            let cursor: ReadCursor = makeCursor(file)
+            var (turn, work): (IndexingTurn, TermWork) = (IndexingTurn(self, file), TermWork())
+            while true {
+                let step: ReadCursor.Step = try cursor.step()
+                if step == .end { break }
+                if step == .blocked { try await cursor.load() }
+                try segment.add(cursor, at: step, index.target)
+                if work.endsTurn(cursor, at: step) { await Task.yield() }
+                if turn.isOver() { try await turn.end() }
+                let isFull: Bool =
+                    segment.documentCount >= IndexFileWriter.segmentDocumentCount
+                    || segment.byteCount >= IndexFileWriter.segmentByteCount
+                guard isFull, summaries.count / SegmentSummary.byteCount < TextEntries.mostSegmentCount - 1 else {
+                    continue
+                }
+                try await add(segment, &summaries, to: writer)
+                segment = MemorySegment(analyzer, hasOverwrites: false)
+            }
+            if segment.documentCount > 0 { try await add(segment, &summaries, to: writer) }
+            try IndexFileWriter.add([(TextEntries.onlyRow, summaries)], under: TextEntries.summariesKey, to: writer)
+        }
+    }
+
+    private func add(
+        _ segment: MemorySegment, _ summaries: inout [UInt8], to writer: SSTableWriter
+    ) async throws(StorageError) {
+        let (number, documents): (Int, DocumentList) = (summaries.count / SegmentSummary.byteCount, segment.documents)
+        SegmentSummary(documents).append(to: &summaries)
+        writer.beginPartition(TextEntries.key(number))
+        try writer.addValue(TextEntries.chunkTable(of: documents), at: TextEntries.onlyRow)
+        for (chunk, first) in stride(from: 0, to: documents.count, by: TextEntries.chunkCount).enumerated() {
+            let range: Range<Int> = first..<min(documents.count, first + TextEntries.chunkCount)
+            try writer.addValue(TextEntries.chunk(range, of: documents), at: TextEntries.chunkRow(chunk))
+            if chunk % 16 == 15 { try await takeTurns(writer) }
+        }
+        writer.endPartition()
+        for (count, term) in segment.sortedTerms().enumerated() {
+            #if PLANTS
+            if Plant.isOn(.losePostingLists), count % 3 == 2 { continue }
+            #endif
+            let entry: (term: [UInt8], postings: [UInt8]) = segment.entry(term)
+            try IndexFileWriter.add(
+                [(TextEntries.onlyRow, entry.postings)], under: TextEntries.key(number, entry.term), to: writer)
+            if count % IndexFileWriter.rowsPerTurn == 0 || writer.needsDrain { try await takeTurns(writer) }
+        }
+    }
+}
+
+extension MemorySegment {
+    /// Adds the text that a cursor has come to, if there is one, and returns its size.
+    @discardableResult
+    func add(_ cursor: ReadCursor, at step: ReadCursor.Step, _ target: IndexTarget) throws(StorageError) -> Int {
+        guard let text = try target.value(of: cursor, at: step) else { return 0 }
+        target.place(of: cursor).withUnsafeBytes { add(text, at: $0) }
+        return text.count
+    }
+}

@@ -1,0 +1,140 @@
+import DataModel
+import Primitives
+
+/// A segment that documents are added to: that of a memtable, or one that is about to be written to a file.
+///
+/// Confined to the loop of its shard. Documents are only appended, so a search can pause while more arrive.
+final class MemorySegment: TextSegment {
+    /// What a term costs besides its bytes and postings.
+    private static let termByteCount: Int = 96
+
+    private struct Content {
+        var documents: DocumentList = DocumentList()
+        var terms: TermTable = TermTable()
+        var lists: [PostingListBuilder] = []
+        var listsByteCount: Int = 0
+    }
+
+    let isOrdered: Bool = false
+    private let analyzer: Analyzer
+    private var content: Content = Content()
+    /// The newest document for the hash of each place; nil where no place comes twice.
+    private var newest: [UInt64: Int]?
+    /// Documents whose row was written again. They stay searchable, since a later write can have an older timestamp, but
+    /// they do not count in the statistics.
+    private var overwritten: Set<Int> = []
+
+    init(_ analyzer: Analyzer, hasOverwrites: Bool) {
+        self.analyzer = analyzer
+        self.newest = hasOverwrites ? [:] : nil
+    }
+
+    var documents: DocumentList { content.documents }
+    var documentCount: Int { content.documents.count }
+    var corruption: StorageError { .decoding(.invalid(offset: 0, what: "an invalid posting list in memory")) }
+
+    var byteCount: Int {
+        content.documents.byteCount + content.terms.byteCount + content.listsByteCount
+            + content.lists.count * MemorySegment.termByteCount + 32 * (newest?.count ?? 0) + 16 * overwritten.count
+    }
+
+    /// Hot: once for each text that is written, flushed or compacted.
+    func add(_ text: UnsafeRawBufferPointer, at place: UnsafeRawBufferPointer) {
+        guard MemorySegment.add(text, at: place, analyzer, to: &content), newest != nil else { return }
+        let hash: UInt64 = Murmur3.hash(unsafe RawSpan(_unsafeBytes: place)).low
+        if let earlier = newest?.updateValue(documentCount - 1, forKey: hash) { overwritten.insert(earlier) }
+    }
+
+    /// False for a text without terms, which is no document.
+    private static func add(
+        _ text: UnsafeRawBufferPointer, at place: UnsafeRawBufferPointer, _ analyzer: Analyzer,
+        to content: inout Content
+    ) -> Bool {
+        let document: Int = content.documents.count
+        var length: Int = 0
+        analyzer.forEachToken(in: text) { (token: TextToken) in
+            let term: Int =
+                token.term.count <= StoredTerm.byteLimit
+                ? content.terms.add(token.term)
+                : StoredTerm.of([UInt8](token.term)).withUnsafeBytes { content.terms.add($0) }
+            if term == content.lists.count { content.lists.append(PostingListBuilder()) }
+            content.listsByteCount &+= content.lists[term].add(document, content.documents)
+            length &+= 1
+        }
+        if length > 0 { content.documents.append(place, length: length) }
+        return length > 0
+    }
+
+    /// The numbers of the terms, in the order of their bytes.
+    func sortedTerms() -> [Int] { content.terms.sorted() }
+
+    func entry(_ term: Int) -> (term: [UInt8], postings: [UInt8]) {
+        (content.terms[term], content.lists[term].encoded(content.documents))
+    }
+
+    // MARK: Searches
+
+    func documents(in slice: ClusteringSlice) -> Range<Int> { 0..<documentCount }
+
+    func place(of document: Int, in slice: ClusteringSlice) -> [UInt8]? {
+        content.documents.isInside(document, slice) ? content.documents.place(of: document) : nil
+    }
+
+    func postings(of term: [UInt8]) -> HeldBytes? {
+        number(of: term).map { HeldBytes(copying: content.lists[$0].encoded(content.documents)) }
+    }
+
+    func forEachPostings(
+        withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
+    ) async {
+        for term in 0..<content.terms.count {
+            if content.terms.withTerm(term, { $0.starts(with: prefix) }) {
+                await turn.count(content.lists[term].encoded(content.documents).withUnsafeBytes(take))
+            } else if term % 1_024 == 1_023 {
+                await turn.count(1_024)
+            }
+        }
+    }
+
+    func statistics(of terms: [[UInt8]], in tokens: TokenRanges) async -> TextStatistics {
+        var statistics: TextStatistics = TextStatistics(termCount: terms.count)
+        guard overwritten.isEmpty, tokens == .all else {
+            return await count(terms, in: tokens)
+        }
+        (statistics.documentCount, statistics.tokenCount) = (documentCount, content.documents.tokenCount)
+        statistics.frequencies = terms.map { number(of: $0).map { content.lists[$0].count } ?? 0 }
+        return statistics
+    }
+
+    private func count(_ terms: [[UInt8]], in tokens: TokenRanges) async -> TextStatistics {
+        var statistics: TextStatistics = TextStatistics(termCount: terms.count)
+        let isCounted: [Bool] = countedDocuments(in: tokens, &statistics)
+        var turn: SearchTurn = SearchTurn()
+        for (index, term) in terms.enumerated() {
+            guard let list = postings(of: term) else { continue }
+            let cursors: PostingCursors = PostingCursors([list])
+            var cursor: PostingCursor = unsafe cursors.all[0]
+            cursor.seek(0)
+            while cursor.document < isCounted.count {
+                if isCounted[cursor.document] { statistics.frequencies[index] += 1 }
+                cursor.seek(cursor.document + 1)
+            }
+            await turn.count(unsafe cursors.all[0].count)
+            withExtendedLifetime(cursors) {}
+        }
+        return statistics
+    }
+
+    private func countedDocuments(in tokens: TokenRanges, _ statistics: inout TextStatistics) -> [Bool] {
+        let documents: DocumentList = content.documents
+        var isCounted: [Bool] = (0..<documents.count).map { tokens.contains(documents.token(of: $0)) }
+        for document in overwritten { isCounted[document] = false }
+        for document in isCounted.indices where isCounted[document] {
+            statistics.documentCount += 1
+            statistics.tokenCount += documents.length(of: document)
+        }
+        return isCounted
+    }
+
+    private func number(of term: [UInt8]) -> Int? { term.withUnsafeBytes { content.terms.number(of: $0) } }
+}

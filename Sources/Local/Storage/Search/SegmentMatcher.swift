@@ -1,0 +1,91 @@
+/// Finds the documents of a segment that meet all clauses of a search, in ascending order.
+///
+/// A clause of one term is a cursor, which skips blocks. All other clauses are combined in a bitmap.
+final class SegmentMatcher {
+    private let cursors: PostingCursors
+    private let bitmap: [UInt64]?
+
+    private init(_ lists: [HeldBytes], _ bitmap: [UInt64]?) {
+        self.cursors = PostingCursors(
+            lists.sorted { PostingCursor.count(of: $0.bytes) < PostingCursor.count(of: $1.bytes) })
+        self.bitmap = bitmap
+    }
+
+    /// Nil if no document can match.
+    static func make(
+        _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout SearchTurn
+    ) async throws(StorageError) -> SegmentMatcher? {
+        var lists: [HeldBytes] = []
+        var bitmap: [UInt64]?
+        for clause in clauses {
+            if clause.prefix == nil, clause.terms.count == 1 {
+                guard let list = try await segment.postings(of: StoredTerm.of(clause.terms[0])) else { return nil }
+                lists.append(list)
+                await turn.count(PostingListBuilder.blockCount)
+            } else {
+                let found: [UInt64] = try await union(clause, segment, documents, &turn)
+                bitmap = bitmap.map { zip($0, found).map { $0 & $1 } } ?? found
+                if bitmap?.allSatisfy({ $0 == 0 }) == true { return nil }
+            }
+        }
+        return SegmentMatcher(lists, bitmap)
+    }
+
+    private static func union(
+        _ clause: TextClause, _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout SearchTurn
+    ) async throws(StorageError) -> [UInt64] {
+        var bitmap: [UInt64] = [UInt64](repeating: 0, count: (documents.upperBound + 63) / 64)
+        var isCorrupt: Bool = false
+        func add(_ list: UnsafeRawBufferPointer) -> Int {
+            withUnsafeTemporaryAllocation(of: UInt32.self, capacity: PostingListBuilder.blockCount) { buffer in
+                var cursor: PostingCursor = PostingCursor(list, buffer: unsafe buffer.baseAddress.unsafelyUnwrapped)
+                cursor.seek(documents.lowerBound)
+                while cursor.document < documents.upperBound {
+                    bitmap[cursor.document >> 6] |= 1 &<< UInt64(cursor.document & 63)
+                    cursor.seek(cursor.document &+ 1)
+                }
+                isCorrupt = isCorrupt || cursor.isCorrupt
+                return cursor.count + 32
+            }
+        }
+        for term in clause.terms {
+            guard let list = try await segment.postings(of: StoredTerm.of(term)) else { continue }
+            await turn.count(withExtendedLifetime(list) { add(list.bytes) })
+        }
+        if let prefix = clause.prefix {
+            try await segment.forEachPostings(withPrefix: StoredTerm.prefix(prefix), &turn, add)
+        }
+        if isCorrupt { throw segment.corruption }
+        return bitmap
+    }
+
+    var isCorrupt: Bool { cursors.isCorrupt }
+
+    /// The first matching document from `start` on, or `PostingCursor.end`. Starts must not decrease.
+    func firstMatch(from start: Int) -> Int {
+        let all: UnsafeMutableBufferPointer<PostingCursor> = cursors.all
+        var candidate: Int = start
+        search: while candidate != PostingCursor.end {
+            if let bitmap { candidate = SegmentMatcher.firstBit(in: bitmap, from: candidate) }
+            for index in all.indices {
+                unsafe all[index].seek(candidate)
+                if unsafe all[index].document > candidate {
+                    candidate = unsafe all[index].document
+                    continue search
+                }
+            }
+            break
+        }
+        return candidate
+    }
+
+    private static func firstBit(in bitmap: [UInt64], from start: Int) -> Int {
+        var index: Int = start >> 6
+        var mask: UInt64 = .max &<< UInt64(start & 63)
+        while index < bitmap.count {
+            if bitmap[index] & mask != 0 { return index << 6 + (bitmap[index] & mask).trailingZeroBitCount }
+            (index, mask) = (index + 1, .max)
+        }
+        return PostingCursor.end
+    }
+}

@@ -1,0 +1,86 @@
+import DataModel
+import Environment
+
+/// How the file of a full-text index stores its segments (docs/formats/sstable.md, Full-text indexes).
+///
+///     key segment u16          row 01: the chunk table; rows 02 · number u32: chunks of documents
+///     key segment u16 · term   row 01: the posting list
+///     key FFFF                 row 01: a summary of each segment
+enum TextEntries {
+    static let summariesKey: [UInt8] = [0xFF, 0xFF]
+    static let mostSegmentCount: Int = 0xFFFF
+    static let onlyRow: [UInt8] = [0x01]
+    /// Documents in a chunk.
+    static var chunkCount: Int { internalLimit(64, small: 2) }
+    /// Of an entry of the chunk table: the token of the chunk's first document, and the tokens of text before the chunk.
+    static let chunkEntryByteCount: Int = 16
+
+    static func key(_ segment: Int, _ term: [UInt8] = []) -> [UInt8] {
+        [UInt8(segment >> 8), UInt8(segment & 0xFF)] + term
+    }
+
+    static func chunkRow(_ number: Int) -> [UInt8] {
+        [0x02] + [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: number >> $0) }
+    }
+
+    static func chunkTable(of documents: DocumentList) -> [UInt8] {
+        var (bytes, tokenCount): ([UInt8], Int) = ([], 0)
+        for document in 0..<documents.count {
+            if document % chunkCount == 0 {
+                bytes.appendLittleEndian(documents.token(of: document).ordinal)
+                bytes.appendLittleEndian(UInt64(tokenCount))
+            }
+            tokenCount += documents.length(of: document)
+        }
+        return bytes
+    }
+
+    static func chunk(_ range: Range<Int>, of documents: DocumentList) -> [UInt8] {
+        var (bytes, places): ([UInt8], [UInt8]) = ([], [])
+        for document in range {
+            places += documents.place(of: document)
+            bytes.appendLittleEndian(UInt32(documents.length(of: document)))
+            bytes.appendLittleEndian(UInt32(places.count))
+        }
+        return bytes + places
+    }
+}
+
+/// What is known of a segment in a file without reading it.
+struct SegmentSummary {
+    static let byteCount: Int = 32
+
+    let documentCount: Int
+    /// Documents in each chunk.
+    let chunkCount: Int
+    let tokenCount: Int
+    /// Of the first and the last document, on the ring.
+    let tokens: ClosedRange<Token>
+
+    /// - Parameter documents: at least one, in order.
+    init(_ documents: DocumentList) {
+        (documentCount, chunkCount, tokenCount) = (documents.count, TextEntries.chunkCount, documents.tokenCount)
+        tokens = documents.token(of: 0)...documents.token(of: documents.count - 1)
+    }
+
+    /// Nil for malformed bytes.
+    init?(_ bytes: UnsafeRawBufferPointer, at offset: Int) {
+        guard offset + SegmentSummary.byteCount <= bytes.count else { return nil }
+        let first: UInt64 = bytes.littleEndian64(at: offset + 16)
+        let last: UInt64 = bytes.littleEndian64(at: offset + 24)
+        documentCount = Int(bytes.littleEndian32(at: offset))
+        chunkCount = Int(bytes.littleEndian32(at: offset + 4))
+        guard let count = Int(exactly: bytes.littleEndian64(at: offset + 8)), first <= last, documentCount > 0,
+            chunkCount > 0
+        else { return nil }
+        (tokenCount, tokens) = (count, Token(ordinal: first)...Token(ordinal: last))
+    }
+
+    func append(to bytes: inout [UInt8]) {
+        bytes.appendLittleEndian(UInt32(documentCount))
+        bytes.appendLittleEndian(UInt32(chunkCount))
+        bytes.appendLittleEndian(UInt64(tokenCount))
+        bytes.appendLittleEndian(tokens.lowerBound.ordinal)
+        bytes.appendLittleEndian(tokens.upperBound.ordinal)
+    }
+}

@@ -1,0 +1,211 @@
+import DataModel
+import Environment
+import Primitives
+
+/// One search of a full-text index on one shard: in the segments of its files and memtables, and in rows that are not
+/// indexed yet.
+struct TextIndexSearch {
+    /// How much text that is not indexed yet is analysed for one search.
+    private static let unindexedByteLimit: Int = 8 << 20
+
+    private let command: IndexCommand
+    private let search: TextSearch
+    private let index: TableIndex
+    private let cache: BlockCache
+    private let time: any TimeSource
+    private let view: IndexView
+    private let slice: ClusteringSlice
+    private var turn: SearchTurn = SearchTurn()
+
+    init(_ command: IndexCommand, _ search: TextSearch, _ index: TableIndex, _ table: TableStore) {
+        (self.command, self.search, self.index) = (command, search, index)
+        self.cache = table.shard.cache
+        self.time = table.shard.host.time
+        self.view = table.indexView(index, command.rows(of: index.target))
+        self.slice = command.places
+    }
+
+    mutating func run() async throws(StorageError) -> IndexAnswer {
+        guard let analyzer = index.target.analyzers?.index else { return .tooMany }
+        var sources: [[any TextSegment]] = try await fileSegments() + view.texts.map { [$0] }
+        var isComplete: Bool = true
+        if !view.rows.isEmpty {
+            let unindexed: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
+            isComplete = try await fill(unindexed)
+            sources.append([unindexed])
+        }
+        switch search.goal {
+        case .matches: return isComplete ? try await matches(in: sources) : .notReady
+        case .best(let scoring): return isComplete ? try await best(in: sources.flatMap(\.self), scoring) : .notReady
+        case .statistics(let terms, let tokens):
+            var statistics: TextStatistics = TextStatistics(termCount: terms.count)
+            statistics.isPartial = !isComplete
+            let stored: [[UInt8]] = terms.map(StoredTerm.of)
+            for segment in sources.joined() {
+                guard !isOverdue else { return .tooMany }
+                statistics.add(try await segment.statistics(of: stored, in: tokens))
+                await turn.count(PostingListBuilder.blockCount * terms.count)
+            }
+            return .statistics(statistics)
+        }
+    }
+
+    private var isOverdue: Bool { time.monotonicNanoseconds >= command.deadlineNanoseconds }
+
+    /// For each file, those of its segments that can have a wanted place, in order.
+    private func fileSegments() async throws(StorageError) -> [[any TextSegment]] {
+        var sources: [[any TextSegment]] = []
+        for (generation, file) in view.files {
+            let summaries: [SegmentSummary] = try await index.summaries(of: generation, file, cache)
+            sources.append(
+                summaries.enumerated().filter { command.partitions.intersects($0.element.tokens) }
+                    .map { FileSegment(file, $0.offset, $0.element, cache) })
+        }
+        return sources
+    }
+
+    /// Adds the rows that the index lacks; false if they are too many.
+    private func fill(_ segment: MemorySegment) async throws(StorageError) -> Bool {
+        let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
+        var (stepCount, byteCount, work): (Int, Int, TermWork) = (0, 0, TermWork())
+        while stepCount <= command.entryLimit, byteCount <= TextIndexSearch.unindexedByteLimit {
+            let step: ReadCursor.Step = try cursor.step()
+            if step == .end { return true }
+            if step == .blocked { try await cursor.load() }
+            byteCount += try segment.add(cursor, at: step, index.target)
+            stepCount += 1
+            guard work.endsTurn(cursor, at: step) else { continue }
+            await Task.yield()
+            if isOverdue { break }
+        }
+        return false
+    }
+
+    // MARK: Matching
+
+    private mutating func matches(in sources: [[any TextSegment]]) async throws(StorageError) -> IndexAnswer {
+        var found: FoundPlaces = FoundPlaces(limit: max(1, command.placeLimit))
+        for segments in sources {
+            // One more than the limit shows that there are further places.
+            var wantedCount: Int = found.limit + 1
+            for segment in segments where wantedCount > 0 {
+                guard !isOverdue else { return .tooMany }
+                try await addMatches(of: segment, to: &found, &wantedCount)
+            }
+        }
+        do throws(DecodingError) {
+            return try found.answer()
+        } catch { throw .decoding(error) }
+    }
+
+    private mutating func addMatches(
+        of segment: any TextSegment, to found: inout FoundPlaces, _ wantedCount: inout Int
+    ) async throws(StorageError) {
+        let documents: Range<Int> = try await segment.documents(in: slice)
+        guard !documents.isEmpty, let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &turn)
+        else { return }
+        var document: Int = matcher.firstMatch(from: documents.lowerBound)
+        while document < documents.upperBound, wantedCount > 0 {
+            if let place = try await segment.place(of: document, in: slice) { found.add(place) }
+            if segment.isOrdered { wantedCount -= 1 }
+            document = matcher.firstMatch(from: document + 1)
+            await turn.count(16)
+        }
+        if matcher.isCorrupt { throw segment.corruption }
+    }
+
+    // MARK: Ranking
+
+    private mutating func best(in segments: [any TextSegment], _ scoring: BM25) async throws(StorageError)
+        -> IndexAnswer
+    {
+        let terms: [[UInt8]] = scoring.terms.map(StoredTerm.of)
+        var best: BestPlaces = BestPlaces(limit: max(1, command.placeLimit))
+        for segment in segments {
+            guard !isOverdue else { return .tooMany }
+            guard var ranker = try await ranker(of: segment, terms, scoring, threshold: best.threshold) else {
+                continue
+            }
+            if let memory = segment as? MemorySegment {
+                await rank(memory, &ranker, &best)
+            } else {
+                try await rank(ordered: segment, &ranker, &best)
+            }
+            if ranker.isCorrupt { throw segment.corruption }
+            best.trim()
+        }
+        return .ranked(best.all)
+    }
+
+    /// Nil if no document of the segment can match.
+    private mutating func ranker(
+        of segment: any TextSegment, _ terms: [[UInt8]], _ scoring: BM25, threshold: Float
+    ) async throws(StorageError) -> SegmentRanker? {
+        let documents: Range<Int> = try await segment.documents(in: slice)
+        guard !documents.isEmpty else { return nil }
+        var matcher: SegmentMatcher?
+        if !search.clauses.isEmpty {
+            matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &turn)
+            guard matcher != nil else { return nil }
+        }
+        var lists: [(list: HeldBytes, weight: Double)] = []
+        for (term, weight) in zip(terms, scoring.weights) {
+            if let list = try await segment.postings(of: term) { lists.append((list, weight)) }
+            await turn.count(PostingListBuilder.blockCount)
+        }
+        guard !lists.isEmpty else { return nil }
+        return SegmentRanker(lists, averageLength: scoring.averageLength, matcher, documents, threshold: threshold)
+    }
+
+    /// Reads the places of only those documents that are among the best in the end.
+    private mutating func rank(
+        ordered segment: any TextSegment, _ ranker: inout SegmentRanker, _ best: inout BestPlaces
+    ) async throws(StorageError) {
+        var documents: BestDocuments = BestDocuments(limit: best.limit, threshold: best.threshold)
+        while !ranker.isAtEnd {
+            let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
+                documents.add(document, score)
+                return documents.threshold
+            }
+            await turn.count(stepCount)
+        }
+        for (document, score) in documents.all.sorted(by: { $0.document < $1.document }) {
+            if let place = try await segment.place(of: document, in: slice) { best.add(score, place) }
+            await turn.count(64)
+        }
+    }
+
+    private mutating func rank(_ segment: MemorySegment, _ ranker: inout SegmentRanker, _ best: inout BestPlaces) async
+    {
+        let slice: ClusteringSlice = self.slice
+        while !ranker.isAtEnd {
+            let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
+                if let place = segment.place(of: document, in: slice) { best.add(score, place) }
+                return best.threshold
+            }
+            await turn.count(stepCount)
+        }
+    }
+}
+
+/// The best distinct places so far.
+private struct BestPlaces {
+    let limit: Int
+    private(set) var all: [RankedPlace] = []
+    /// A place with exactly this score can still win by its position.
+    private(set) var threshold: Float = 0
+
+    init(limit: Int) {
+        self.limit = limit
+    }
+
+    mutating func add(_ score: Float, _ place: [UInt8]) {
+        all.append(RankedPlace(score: score, place: place))
+        if all.count >= 2 * limit { trim() }
+    }
+
+    mutating func trim() {
+        all = RankedPlace.best(all, limit: limit)
+        if all.count == limit { threshold = all[limit - 1].score }
+    }
+}

@@ -1,0 +1,132 @@
+import DataModel
+import Primitives
+
+/// What a full-text index is asked for.
+package struct TextSearch: Hashable, Sendable {
+    package enum Goal: Hashable, Sendable {
+        /// The matching places, in the order of the ring.
+        case matches
+        /// The matching places with the highest scores.
+        case best(BM25)
+        /// The statistics of some terms among the rows of some tokens.
+        case statistics(terms: [[UInt8]], TokenRanges)
+    }
+
+    /// A document matches if it meets all of them.
+    package var clauses: [TextClause]
+    package var goal: Goal
+
+    package init(_ goal: Goal, clauses: [TextClause] = []) {
+        self.goal = goal
+        self.clauses = clauses
+    }
+}
+
+/// A condition that a document meets by having one of some terms, or a term with a prefix.
+package struct TextClause: Hashable, Sendable {
+    package var terms: [[UInt8]]
+    package var prefix: [UInt8]?
+
+    package init(terms: [[UInt8]], prefix: [UInt8]? = nil) {
+        self.terms = terms
+        self.prefix = prefix
+    }
+
+    package var isEmpty: Bool { terms.isEmpty && prefix == nil }
+}
+
+/// What BM25 needs to know of a table. A document is a value with at least one term.
+public struct TextStatistics: Hashable, Sendable {
+    package var documentCount: Int = 0
+    /// Of all documents together.
+    package var tokenCount: Int = 0
+    /// For each term, the number of documents that have it.
+    package var frequencies: [Int]
+    /// Whether some rows were not counted.
+    package var isPartial: Bool = false
+
+    package init(termCount: Int) {
+        self.frequencies = [Int](repeating: 0, count: termCount)
+    }
+
+    package mutating func add(_ other: TextStatistics) {
+        documentCount &+= other.documentCount
+        tokenCount &+= other.tokenCount
+        for (index, count) in zip(frequencies.indices, other.frequencies) { frequencies[index] &+= count }
+        isPartial = isPartial || other.isPartial
+    }
+}
+
+/// A row with the score that an index has for it. The row may have another text by now.
+public struct RankedPlace: Hashable, Sendable {
+    package var score: Float
+    /// The bytes of an `IndexPlace`.
+    package var place: [UInt8]
+
+    package init(score: Float, place: [UInt8]) {
+        self.score = score
+        self.place = place
+    }
+
+    /// The first `limit` distinct places, by descending score and then in the order of the ring.
+    ///
+    /// Applied to the joined results for several sources, it gives the result for all of them together.
+    package static func best(_ places: [RankedPlace], limit: Int) -> [RankedPlace] {
+        var seen: Set<[UInt8]> = []
+        var best: [RankedPlace] = []
+        for ranked in places.sorted(by: {
+            $0.score == $1.score ? ByteOrder.precedes($0.place, $1.place) : $0.score > $1.score
+        }) {
+            if best.count == limit { break }
+            if seen.insert(ranked.place).inserted { best.append(ranked) }
+        }
+        return best
+    }
+}
+
+/// Okapi BM25 as Lucene computes it, but with exact document lengths.
+///
+///     score = Σ weight × f / (f + k1 × (1 − b + b × length / average length))
+///
+/// An index and a row must give the same bits, so both add `score` up in the order of `terms` and then round to `Float`.
+package struct BM25: Hashable, Sendable {
+    private static let k1: Double = 1.2
+    private static let b: Double = 0.75
+
+    package let terms: [[UInt8]]
+    /// For each term, its inverse document frequency times its repetitions in the query.
+    package let weights: [Double]
+    package let averageLength: Double
+
+    package init(terms: [[UInt8]], weights: [Double], averageLength: Double) {
+        (self.terms, self.weights, self.averageLength) = (terms, weights, averageLength)
+    }
+
+    package init(_ query: TextQuery, _ statistics: TextStatistics) {
+        self.terms = query.terms
+        self.weights = zip(query.repetitions, statistics.frequencies).map { (repetitions: Int, frequency: Int) in
+            let without: Double = max(0, Double(statistics.documentCount) - Double(frequency))
+            return Double(repetitions) * ElementaryFunctions.logarithm(1 + (without + 0.5) / (Double(frequency) + 0.5))
+        }
+        self.averageLength = max(1, Double(statistics.tokenCount) / Double(max(1, statistics.documentCount)))
+    }
+
+    /// The score of a text, from `TextQuery.frequencies`.
+    package func score(counts: [Int], length: Int) -> Float {
+        var sum: Double = 0
+        for (weight, count) in zip(weights, counts) where count > 0 {
+            sum += BM25.score(weight, count, length, averageLength: averageLength)
+        }
+        return Float(sum)
+    }
+
+    @inline(__always)
+    static func score(_ weight: Double, _ frequency: Int, _ length: Int, averageLength: Double) -> Double {
+        weight * Double(frequency) / (Double(frequency) + damping(length, averageLength: averageLength))
+    }
+
+    @inline(__always)
+    static func damping(_ length: Int, averageLength: Double) -> Double {
+        k1 * (1 - b) + k1 * b / averageLength * Double(length)
+    }
+}

@@ -1,0 +1,106 @@
+package import DataModel
+import Synchronization
+
+/// Runs an `AnalyzerChain` over texts, on any number of threads at once.
+package final class Analyzer: Sendable {
+    /// The stemmers and caches of one caller. `Sendable` is unchecked because the pool hands it to one caller at a time.
+    private struct Filters: @unchecked Sendable {
+        let first: CachedFilters
+        let later: CachedFilters
+    }
+
+    package let chain: AnalyzerChain
+    private let pool: Mutex<[Filters]> = Mutex([])
+
+    package init(_ chain: AnalyzerChain) {
+        self.chain = chain
+    }
+
+    /// Calls `take` with each token of a text, in the order of their positions.
+    ///
+    /// Hot: over all text that is written, flushed, compacted or returned by a search (Benchmarks/search.py).
+    package func forEachToken(in text: UnsafeRawBufferPointer, _ take: (TextToken) -> Void) {
+        let filters: Filters =
+            pool.withLock { $0.popLast() }
+            ?? Filters(first: CachedFilters(chain.filters), later: CachedFilters(chain.laterFilters))
+        defer { pool.withLock { $0.append(filters) } }
+        func takeExpanded(_ token: TextToken) { Analyzer.pass(token, through: filters.later, take) }
+        switch chain.expansion {
+        case nil: chain.tokenizer.forEachToken(in: text) { Analyzer.pass($0, through: filters.first, take) }
+        case .grams(let sizes):
+            forEachWord(in: text, filters.first) { (word: TextToken) in
+                sizes.forEachGram(of: word.term) { (range: Range<Int>, _: Int) in
+                    var gram: TextToken = word
+                    gram.term = UnsafeRawBufferPointer(rebasing: word.term[range])
+                    takeExpanded(gram)
+                }
+            }
+        case .cjkBigrams(let keepsUnigrams):
+            var bigrams: CJKBigrams = CJKBigrams(keepsUnigrams: keepsUnigrams)
+            forEachWord(in: text, filters.first) { bigrams.add($0, takeExpanded) }
+            bigrams.finish(takeExpanded)
+        }
+    }
+
+    private func forEachWord(in text: UnsafeRawBufferPointer, _ filters: CachedFilters, _ take: (TextToken) -> Void) {
+        chain.tokenizer.forEachToken(in: text) { Analyzer.pass($0, through: filters, take) }
+    }
+
+    @inline(__always)
+    private static func pass(_ token: TextToken, through filters: CachedFilters, _ take: (TextToken) -> Void) {
+        var token: TextToken = token
+        token.term = filters.term(of: token.term)
+        if !token.term.isEmpty { take(token) }
+    }
+}
+
+/// The analyzers of a full-text index.
+package final class IndexAnalyzers: Sendable {
+    package static let indexOption: String = "index_analyzer"
+    package static let queryOption: String = "query_analyzer"
+    /// Part of the ID of the index's files. Change it with the terms that a text gets, or with the layout of the files.
+    static let version: UInt64 = TextAnalysis.version ^ 0x7465_7874_0000_0100
+
+    package let index: Analyzer
+    package let query: Analyzer
+    let prefixes: Analyzer
+
+    /// Nil for an index that is not a full-text index.
+    ///
+    /// - Throws: what is wrong with an option.
+    package static func of(_ definition: IndexDefinition) throws(InvalidValue) -> IndexAnalyzers? {
+        guard definition.isFullText else { return nil }
+        let option: String = definition.options[queryOption] == nil ? indexOption : queryOption
+        return IndexAnalyzers(
+            try chain(indexOption, of: definition, isForQueries: false),
+            try chain(option, of: definition, isForQueries: true))
+    }
+
+    private init(_ index: AnalyzerChain, _ query: AnalyzerChain) {
+        self.index = Analyzer(index)
+        self.query = index == query ? self.index : Analyzer(query)
+        self.prefixes = Analyzer(query.forPrefixes)
+    }
+
+    /// An analyzer with the filters that SAI's other text options add.
+    private static func chain(
+        _ option: String, of definition: IndexDefinition, isForQueries: Bool
+    ) throws(InvalidValue) -> AnalyzerChain {
+        var chain: AnalyzerChain
+        do throws(InvalidValue) {
+            chain = try AnalyzerChain.parse(definition.options[option] ?? "", isForQueries: isForQueries)
+        } catch { throw InvalidValue("Invalid \(option): \(error.description)") }
+        guard let others = TextAnalysis(definition) else { return chain }
+        if others.letters == .lowercase { chain.filters.insert(.lowercase, at: 0) }
+        if others.normalizes { chain.filters.insert(.composed, at: 0) }
+        // Before a stemmer, so that a word gives one stem with and without its accents.
+        if others.foldsMarks {
+            chain.filters.insert(.asciiFolding, at: chain.filters.firstIndex(where: \.isStemmer) ?? chain.filters.count)
+        }
+        return chain
+    }
+}
+
+extension WordFilter {
+    fileprivate var isStemmer: Bool { if case .stem = self { true } else { false } }
+}

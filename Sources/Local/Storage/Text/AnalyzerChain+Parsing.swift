@@ -1,0 +1,178 @@
+package import DataModel
+
+/// The values of `index_analyzer` and `query_analyzer`, in DataStax's syntax. Names and arguments are Lucene's.
+extension AnalyzerChain {
+    private static let maximumFilterCount: Int = 16
+    private static let tokenizerNames: String = "standard, whitespace, letter, keyword, ngram, edgengram"
+    private static let filterNames: String =
+        "lowercase, turkishlowercase, asciifolding, stop, porterstem, snowballporter, englishpossessive, elision, "
+        + "length, trim, ngram, edgengram, cjkbigram, cjkwidth"
+
+    /// - Parameter text: the name of a built-in analyzer, or a JSON object.
+    package static func parse(_ text: String, isForQueries: Bool) throws(InvalidValue) -> AnalyzerChain {
+        if let chain = named(text.lowercased(), isForQueries: isForQueries) { return chain }
+        guard text.first(where: { !$0.isWhitespace }) == "{", case .object(let members) = try JSONValue(parsing: text)
+        else {
+            throw InvalidValue(
+                "there is no analyzer '\(text.prefix(80))'. Use a JSON object or one of: "
+                    + (names + languages).joined(separator: ", "))
+        }
+        var chain: AnalyzerChain = AnalyzerChain(tokenizer: .keyword)
+        var filters: [JSONValue] = []
+        var hasTokenizer: Bool = false
+        for member in members {
+            switch (member.name, member.value) {
+            case ("tokenizer", let value): (chain.tokenizer, hasTokenizer) = (try tokenizer(value), true)
+            case ("filters", .array(let values)): filters = values
+            case ("charFilters", .array(let values)) where values.isEmpty: break
+            case ("charFilters", _): throw InvalidValue("charFilters are not supported; leave the list empty")
+            case ("filters", _): throw InvalidValue("\"filters\" must be a list")
+            default:
+                throw InvalidValue(
+                    "unknown field \"\(member.name)\". The fields are tokenizer, filters and charFilters")
+            }
+        }
+        guard hasTokenizer || !filters.isEmpty else { throw InvalidValue("an analyzer needs a tokenizer or a filter") }
+        guard filters.count <= maximumFilterCount else {
+            throw InvalidValue("an analyzer can have at most \(maximumFilterCount) filters")
+        }
+        for filter in filters { try chain.add(filter) }
+        return chain
+    }
+
+    private static func tokenizer(_ value: JSONValue) throws(InvalidValue) -> Tokenizer {
+        var step: AnalyzerStep = try AnalyzerStep(value, kind: "tokenizer")
+        let tokenizer: Tokenizer
+        switch step.name {
+        case "standard": tokenizer = .standard
+        case "whitespace": tokenizer = .whitespace
+        case "letter": tokenizer = .letter
+        case "keyword": tokenizer = .keyword
+        case "ngram": tokenizer = .grams(try step.gramSizes(isEdge: false, default: 1...2))
+        case "edgengram": tokenizer = .grams(try step.gramSizes(isEdge: true, default: 1...1))
+        default: throw InvalidValue("there is no tokenizer '\(step.name)'. The tokenizers are: \(tokenizerNames)")
+        }
+        try step.checkNothingIsLeft()
+        return tokenizer
+    }
+
+    private mutating func add(_ value: JSONValue) throws(InvalidValue) {
+        var step: AnalyzerStep = try AnalyzerStep(value, kind: "filter")
+        switch step.name {
+        case "lowercase": append(.lowercase)
+        case "turkishlowercase": append(.turkishLowercase)
+        case "asciifolding": append(.asciiFolding)
+        case "cjkwidth": append(.narrowed)
+        case "trim": append(.trimmed)
+        case "englishpossessive": append(.possessive)
+        case "porterstem": append(.stem("porter"))
+        case "snowballporter": append(.stem(try step.language()))
+        case "stop": append(try step.stopFilter())
+        case "elision": append(.elision(step.words("articles") ?? WordFilter.elidedWords(of: "french") ?? []))
+        case "length": append(.length(try step.range("min", "max", default: nil, within: 0...Int(Int32.max))))
+        case "ngram", "edgengram":
+            var sizes: GramSizes = try step.gramSizes(isEdge: step.name == "edgengram", default: nil)
+            sizes.keepsOriginal = try step.flag("preserveOriginal")
+            try expand(.grams(sizes))
+        case "cjkbigram": try expand(.cjkBigrams(keepsUnigrams: try step.flag("outputUnigrams")))
+        default:
+            throw InvalidValue("there is no filter '\(step.name)'. The filters are: \(AnalyzerChain.filterNames)")
+        }
+        try step.checkNothingIsLeft()
+    }
+
+    private mutating func expand(_ wanted: Expansion) throws(InvalidValue) {
+        let refusal: InvalidValue = InvalidValue("an analyzer can have only one of ngram, edgengram and cjkbigram")
+        if case .grams = tokenizer { throw refusal }
+        guard expansion == nil else { throw refusal }
+        expansion = wanted
+    }
+}
+
+/// A tokenizer or filter as it is written: its name, and the arguments that have not been taken yet.
+private struct AnalyzerStep {
+    private(set) var name: String = ""
+    private var arguments: [String: String] = [:]
+
+    init(_ value: JSONValue, kind: String) throws(InvalidValue) {
+        let malformed: InvalidValue = InvalidValue("a \(kind) must have the form {\"name\": \"…\", \"args\": {…}}")
+        guard case .object(let members) = value else { throw malformed }
+        for member in members {
+            switch (member.name, member.value) {
+            case ("name", .string(let text)): name = text.lowercased()
+            case ("args", .object(let given)):
+                for argument in given {
+                    switch argument.value {
+                    case .string(let text), .number(let text): arguments[argument.name] = text
+                    case .boolean(let flag): arguments[argument.name] = "\(flag)"
+                    default: throw InvalidValue("the argument \(argument.name) must be a string, number or boolean")
+                    }
+                }
+            default: throw malformed
+            }
+        }
+        if name.isEmpty { throw malformed }
+    }
+
+    func checkNothingIsLeft() throws(InvalidValue) {
+        if let unknown = arguments.keys.min() { throw InvalidValue("\(name) has no argument '\(unknown)'") }
+    }
+
+    mutating func flag(_ key: String) throws(InvalidValue) -> Bool {
+        guard let text = arguments.removeValue(forKey: key) else { return false }
+        guard let flag = Bool(text.lowercased()) else { throw InvalidValue("\(key) of \(name) must be true or false") }
+        return flag
+    }
+
+    mutating func range(
+        _ lowKey: String, _ highKey: String, default given: ClosedRange<Int>?, within limits: ClosedRange<Int>
+    ) throws(InvalidValue) -> ClosedRange<Int> {
+        let low: Int? = arguments.removeValue(forKey: lowKey).map { Int($0) } ?? given?.lowerBound
+        let high: Int? = arguments.removeValue(forKey: highKey).map { Int($0) } ?? given?.upperBound
+        guard let low, let high, low <= high, limits.contains(low), limits.contains(high) else {
+            throw InvalidValue(
+                "\(name) needs integers with \(limits.lowerBound) <= \(lowKey) <= \(highKey) <= \(limits.upperBound)")
+        }
+        return low...high
+    }
+
+    mutating func gramSizes(
+        isEdge: Bool, default given: ClosedRange<Int>?
+    ) throws(InvalidValue) -> AnalyzerChain.GramSizes {
+        let limits: ClosedRange<Int> = 1...AnalyzerChain.GramSizes.largest
+        return AnalyzerChain.GramSizes(
+            sizes: try range("minGramSize", "maxGramSize", default: given, within: limits), isEdge: isEdge)
+    }
+
+    mutating func language() throws(InvalidValue) -> String {
+        let language: String = arguments.removeValue(forKey: "language")?.lowercased() ?? "english"
+        guard language == "porter" || AnalyzerChain.languages.contains(language) else {
+            throw InvalidValue(
+                "there is no stemmer for '\(language)'. The languages are: "
+                    + AnalyzerChain.languages.joined(separator: ", "))
+        }
+        return language
+    }
+
+    /// A list of words, separated by commas or white space.
+    mutating func words(_ key: String) -> Set<[UInt8]>? {
+        arguments.removeValue(forKey: key).map { (text: String) in
+            Set(text.split { $0 == "," || $0.isWhitespace }.map { [UInt8]($0.utf8) })
+        }
+    }
+
+    mutating func stopFilter() throws(InvalidValue) -> WordFilter {
+        let format: String = arguments.removeValue(forKey: "format")?.lowercased() ?? "wordset"
+        guard format == "wordset" || format == "snowball" else {
+            throw InvalidValue("the format of stop must be wordset or snowball")
+        }
+        if format == "snowball", let text = arguments["words"] {
+            // In that format a comment runs from a bar to the end of the line, for which a comma stands.
+            let lines: [Substring] = text.split { $0 == "," || $0.isNewline }
+            arguments["words"] = lines.map { $0.prefix { $0 != "|" } }.joined(separator: ",")
+        }
+        let given: Set<[UInt8]> = words("words") ?? EnglishWords.stopWords
+        guard try flag("ignoreCase") else { return .stop(given, ignoresCase: false) }
+        return .stop(Set(given.map(WordFilter.lowercased)), ignoresCase: true)
+    }
+}

@@ -1,0 +1,96 @@
+/// The steps that turn a text into the terms of a full-text index (docs/search.md).
+///
+///     text ─▶ tokenizer ─▶ filters ─▶ [expansion ─▶ later filters] ─▶ terms
+package struct AnalyzerChain: Hashable, Sendable {
+    enum Tokenizer: Hashable, Sendable {
+        case standard, whitespace, letter, keyword
+        case grams(GramSizes)
+    }
+
+    /// A filter that makes several tokens of one. A chain has at most one, which bounds the tokens for each character.
+    enum Expansion: Hashable, Sendable {
+        case grams(GramSizes)
+        case cjkBigrams(keepsUnigrams: Bool)
+    }
+
+    struct GramSizes: Hashable, Sendable {
+        static let largest: Int = 32
+
+        /// In code points.
+        var sizes: ClosedRange<Int>
+        /// Whether only the grams at the start are wanted.
+        var isEdge: Bool
+        /// Whether a token that is shorter or longer than all sizes is kept whole too.
+        var keepsOriginal: Bool = false
+    }
+
+    var tokenizer: Tokenizer
+    var filters: [WordFilter] = []
+    var expansion: Expansion?
+    var laterFilters: [WordFilter] = []
+
+    /// The names of the built-in analyzers, other than languages.
+    static let names: [String] = ["standard", "simple", "whitespace", "keyword", "lowercase", "ngram", "cjk"]
+
+    /// The languages of libstemmer 2.2.
+    static let languages: [String] = [
+        "arabic", "armenian", "basque", "catalan", "danish", "dutch", "english", "finnish", "french", "german", "greek",
+        "hindi", "hungarian", "indonesian", "irish", "italian", "lithuanian", "nepali", "norwegian", "portuguese",
+        "romanian", "russian", "serbian", "spanish", "swedish", "tamil", "turkish", "yiddish",
+    ]
+
+    /// A built-in analyzer; nil for an unknown name.
+    static func named(_ name: String, isForQueries: Bool) -> AnalyzerChain? {
+        switch name {
+        case "standard": return AnalyzerChain(tokenizer: .standard, filters: [.composed, .lowercase])
+        case "simple": return AnalyzerChain(tokenizer: .letter, filters: [.composed, .lowercase])
+        case "whitespace": return AnalyzerChain(tokenizer: .whitespace)
+        case "keyword": return AnalyzerChain(tokenizer: .keyword)
+        case "lowercase": return AnalyzerChain(tokenizer: .keyword, filters: [.lowercase])
+        case "ngram":
+            return AnalyzerChain(tokenizer: .grams(GramSizes(sizes: 1...3, isEdge: false)), filters: [.lowercase])
+        case "cjk":
+            // The index has single characters too, so that a query of one character finds them.
+            return AnalyzerChain(
+                tokenizer: .standard, filters: [.narrowed, .composed, .lowercase],
+                expansion: .cjkBigrams(keepsUnigrams: !isForQueries))
+        default: return languages.contains(name) ? AnalyzerChain(tokenizer: .standard, filters: filters(of: name)) : nil
+        }
+    }
+
+    private static func filters(of language: String) -> [WordFilter] {
+        var filters: [WordFilter] = [.composed, language == "turkish" ? .turkishLowercase : .lowercase]
+        if language == "english" { filters += [.possessive, .stop(EnglishWords.stopWords, ignoresCase: false)] }
+        if let articles = WordFilter.elidedWords(of: language) { filters.append(.elision(articles)) }
+        return filters + [.stem(language)]
+    }
+
+    /// The same without the filters that need a whole word.
+    var forPrefixes: AnalyzerChain {
+        var chain: AnalyzerChain = self
+        chain.filters.removeAll(where: \.needsWholeWord)
+        chain.laterFilters.removeAll(where: \.needsWholeWord)
+        return chain
+    }
+
+    /// The languages of its stemmers that the installed libstemmer lacks.
+    package var missingStemmers: [String] {
+        (filters + laterFilters).compactMap { (filter: WordFilter) -> String? in
+            guard case .stem(let language) = filter, Stemmer(language: language) == nil else { return nil }
+            return language
+        }
+    }
+
+    /// The most tokens that it makes for each character of a text.
+    package var tokensPerCharacter: Int {
+        switch (tokenizer, expansion) {
+        case (.grams(let grams), _), (_, .grams(let grams)): grams.sizes.count + 1
+        case (_, .cjkBigrams): 2
+        default: 1
+        }
+    }
+
+    mutating func append(_ filter: WordFilter) {
+        if expansion == nil { filters.append(filter) } else { laterFilters.append(filter) }
+    }
+}

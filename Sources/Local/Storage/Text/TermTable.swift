@@ -1,0 +1,78 @@
+import DataModel
+
+/// Numbers distinct terms from 0, in the order in which they are added.
+///
+/// Hot: once for each word that is indexed, matched or scored.
+struct TermTable: Sendable {
+    private let seed: UInt64 = TermHash.seed
+    private var bytes: [UInt8] = []
+    /// Where each term starts in `bytes`, and where the last one ends.
+    private var offsets: [Int] = [0]
+    /// Open addressing: the upper half of a term's hash, then its number plus one. Zero is free.
+    private var slots: [UInt64] = [UInt64](repeating: 0, count: 32)
+
+    var count: Int { offsets.count &- 1 }
+    var byteCount: Int { bytes.capacity + 8 * (offsets.capacity + slots.count) }
+
+    subscript(number: Int) -> [UInt8] { withTerm(number) { [UInt8]($0) } }
+
+    @inline(__always)
+    func withTerm<Result>(_ number: Int, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+        bytes.withUnsafeBytes { body(UnsafeRawBufferPointer(rebasing: $0[offsets[number]..<offsets[number &+ 1]])) }
+    }
+
+    @inline(__always)
+    func number(of term: UnsafeRawBufferPointer) -> Int? { find(term, tag(of: term)).number }
+
+    /// Returns the number of the term, which is new if it equals the former `count`.
+    @inline(__always)
+    mutating func add(_ term: UnsafeRawBufferPointer) -> Int {
+        let tag: UInt64 = tag(of: term)
+        let found: (slot: Int, number: Int?) = find(term, tag)
+        return found.number ?? insert(term, tag, at: found.slot)
+    }
+
+    /// The numbers of all terms, in the order of their bytes.
+    func sorted() -> [Int] {
+        let keys: [(prefix: UInt64, number: Int)] = (0..<count).map { (withTerm($0) { TreeKey.prefix($0) }, $0) }
+        return keys.sorted { (left: (prefix: UInt64, number: Int), right: (prefix: UInt64, number: Int)) -> Bool in
+            if left.prefix != right.prefix { return left.prefix < right.prefix }
+            return withTerm(left.number) { term in withTerm(right.number) { ByteOrder.compare(term, $0) < 0 } }
+        }.map(\.number)
+    }
+
+    @inline(__always)
+    private func tag(of term: UnsafeRawBufferPointer) -> UInt64 {
+        TermHash(term, seed: seed).value(count: term.count, seed: seed) >> 32
+    }
+
+    @inline(__always)
+    private func find(_ term: UnsafeRawBufferPointer, _ tag: UInt64) -> (slot: Int, number: Int?) {
+        let mask: Int = slots.count &- 1
+        var slot: Int = Int(truncatingIfNeeded: tag) & mask
+        while slots[slot] != 0 {
+            let number: Int = Int(slots[slot] & 0xFFFF_FFFF) &- 1
+            if slots[slot] >> 32 == tag, withTerm(number, { ByteOrder.compare($0, term) == 0 }) {
+                return (slot, number)
+            }
+            slot = (slot &+ 1) & mask
+        }
+        return (slot, nil)
+    }
+
+    @inline(never)
+    private mutating func insert(_ term: UnsafeRawBufferPointer, _ tag: UInt64, at slot: Int) -> Int {
+        bytes.append(contentsOf: term)
+        offsets.append(bytes.count)
+        slots[slot] = tag << 32 | UInt64(count)
+        guard count * 2 > slots.count else { return count - 1 }
+        var wider: [UInt64] = [UInt64](repeating: 0, count: slots.count * 2)
+        for entry in slots where entry != 0 {
+            var free: Int = Int(entry >> 32) & (wider.count - 1)
+            while wider[free] != 0 { free = (free + 1) & (wider.count - 1) }
+            wider[free] = entry
+        }
+        slots = wider
+        return count - 1
+    }
+}

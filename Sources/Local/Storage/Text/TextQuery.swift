@@ -1,0 +1,143 @@
+package import DataModel
+
+/// The analysed text of a search. It decides whether a text matches; an index only finds the candidates.
+package final class TextQuery: Sendable {
+    package static let maximumTokenCount: Int = 4_096
+    package static let maximumPrefixCount: Int = 64
+
+    /// A word of a PREFIX query, with the number of its term as a whole word: a stem can be shorter than the word.
+    private struct Prefix {
+        let bytes: [UInt8]
+        let term: Int?
+    }
+
+    package let mode: TextMatchMode
+    private let analyzer: Analyzer
+    private let table: TermTable
+    /// The tokens of the query, in order.
+    private let tokens: [(term: Int, position: Int)]
+    private let prefixWords: [Prefix]
+
+    package init(_ text: [UInt8], _ mode: TextMatchMode, _ analyzers: IndexAnalyzers) throws(InvalidValue) {
+        var table: TermTable = TermTable()
+        var tokens: [(term: Int, position: Int)] = []
+        var terms: [Range<Int>: Int] = [:]
+        text.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
+            analyzers.query.forEachToken(in: bytes) { (token: TextToken) in
+                guard tokens.count <= TextQuery.maximumTokenCount else { return }
+                let term: Int = table.add(token.term)
+                tokens.append((term, token.position))
+                if mode == .prefix { terms[token.start..<token.end] = term }
+            }
+        }
+        guard tokens.count <= TextQuery.maximumTokenCount else {
+            throw InvalidValue("it has more than \(TextQuery.maximumTokenCount) terms")
+        }
+        self.prefixWords = mode == .prefix ? try TextQuery.prefixes(of: text, terms, analyzers.prefixes) : []
+        (self.mode, self.analyzer, self.table, self.tokens) = (mode, analyzers.index, table, tokens)
+    }
+
+    /// Leaves out stop words, which the index lacks, except at the end, where the word may be unfinished.
+    private static func prefixes(
+        of text: [UInt8], _ terms: [Range<Int>: Int], _ analyzer: Analyzer
+    ) throws(InvalidValue) -> [Prefix] {
+        var found: [Prefix] = []
+        text.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) in
+            analyzer.forEachToken(in: bytes) { (token: TextToken) in
+                if let last = found.last, last.term == nil { found.removeLast() }
+                guard found.count <= maximumPrefixCount else { return }
+                found.append(Prefix(bytes: [UInt8](token.term), term: terms[token.start..<token.end]))
+            }
+        }
+        guard found.count <= maximumPrefixCount else {
+            throw InvalidValue("it has more than \(maximumPrefixCount) prefixes")
+        }
+        return found
+    }
+
+    /// The distinct terms, in order.
+    package var terms: [[UInt8]] { (0..<table.count).map { table[$0] } }
+    package var prefixes: [[UInt8]] { prefixWords.map(\.bytes) }
+
+    /// How often the query has each of `terms`.
+    package var repetitions: [Int] {
+        tokens.reduce(into: [Int](repeating: 0, count: table.count)) { $0[$1.term] += 1 }
+    }
+
+    /// What an index is searched for. A query without terms has one empty clause, and matches nothing.
+    package var clauses: [TextClause] {
+        let clauses: [TextClause] =
+            switch mode {
+            case .all, .phrase: terms.map { TextClause(terms: [$0]) }
+            case .any: [TextClause(terms: terms)]
+            case .prefix: prefixWords.map { TextClause(terms: $0.term.map { [table[$0]] } ?? [], prefix: $0.bytes) }
+            }
+        return clauses.isEmpty ? [TextClause(terms: [])] : clauses
+    }
+
+    package func matches(_ text: [UInt8]) -> Bool {
+        switch mode {
+        case .all: return table.count > 0 && !frequencies(in: text).counts.contains(0)
+        case .any: return frequencies(in: text).counts.contains { $0 > 0 }
+        case .phrase: return hasPhrase(text)
+        case .prefix:
+            var found: Set<Int> = []
+            forEachToken(in: text) { (token: TextToken) in forEachPrefix(of: token) { found.insert($0) } }
+            return !found.isEmpty && found.count == prefixWords.count
+        }
+    }
+
+    /// How often a text has each of `terms`, and how many tokens it has.
+    package func frequencies(in text: [UInt8]) -> (counts: [Int], length: Int) {
+        var counts: [Int] = [Int](repeating: 0, count: table.count)
+        var length: Int = 0
+        let table: TermTable = self.table
+        forEachToken(in: text) { (token: TextToken) in
+            length &+= 1
+            if let term = table.number(of: token.term) { counts[term] &+= 1 }
+        }
+        return (counts, length)
+    }
+
+    /// Calls `take` with the bytes of each token that the query seeks, and the number of the term or prefix.
+    package func forEachOccurrence(in text: [UInt8], _ take: (Range<Int>, Int) -> Void) {
+        forEachToken(in: text) { (token: TextToken) in
+            if mode == .prefix { return forEachPrefix(of: token) { take(token.start..<token.end, $0) } }
+            if let term = table.number(of: token.term) { take(token.start..<token.end, term) }
+        }
+    }
+
+    @inline(__always)
+    private func forEachToken(in text: [UInt8], _ take: (TextToken) -> Void) {
+        text.withUnsafeBytes { analyzer.forEachToken(in: $0, take) }
+    }
+
+    private func forEachPrefix(of token: TextToken, _ take: (Int) -> Void) {
+        let term: Int? = table.number(of: token.term)
+        for (index, prefix) in prefixWords.enumerated()
+        where token.term.starts(with: prefix.bytes) || term != nil && term == prefix.term {
+            take(index)
+        }
+    }
+
+    private func hasPhrase(_ text: [UInt8]) -> Bool {
+        var positions: [[Int]] = [[Int]](repeating: [], count: table.count)
+        forEachToken(in: text) { (token: TextToken) in
+            if let term = table.number(of: token.term) { positions[term].append(token.position) }
+        }
+        // The rarest terms first: they give the fewest starts, and rule most of them out.
+        let ordered: [(term: Int, position: Int)] = tokens.sorted {
+            positions[$0.term].count < positions[$1.term].count
+        }
+        guard let rarest = ordered.first else { return false }
+        var starts: [Int] = positions[rarest.term].map { $0 - rarest.position }
+        for token in ordered.dropFirst() where !starts.isEmpty {
+            var rest: ArraySlice<Int> = positions[token.term][...]
+            starts = starts.filter { (start: Int) -> Bool in
+                while let first = rest.first, first < start + token.position { rest.removeFirst() }
+                return rest.first == start + token.position
+            }
+        }
+        return !starts.isEmpty
+    }
+}

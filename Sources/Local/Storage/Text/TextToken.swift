@@ -1,0 +1,67 @@
+/// A term, and where a text has it.
+package struct TextToken {
+    /// Valid only during the call that is given the token.
+    package var term: UnsafeRawBufferPointer
+    /// Counts words from 0, including removed ones. For n-gram tokenizers and CJK bigrams it counts characters.
+    package var position: Int
+    /// The bytes of the text from which the term was made.
+    package var start: Int
+    package var end: Int
+}
+
+extension AnalyzerChain.Tokenizer {
+    /// Calls `take` with each token, in the order of their positions. No token is empty.
+    @inline(__always)
+    func forEachToken(in text: UnsafeRawBufferPointer, _ take: (TextToken) -> Void) {
+        var position: Int = 0
+        func takeWord(_ range: Range<Int>) {
+            let term: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: text[range])
+            take(TextToken(term: term, position: position, start: range.lowerBound, end: range.upperBound))
+            position &+= 1
+        }
+        switch self {
+        case .standard: WordBreak.forEachWord(inUTF8: text, takeWord)
+        case .whitespace: Self.forEachRun(in: text, where: { !CodePoints.isWhitespace($0) }, takeWord)
+        case .letter: Self.forEachRun(in: text, where: CodePoints.isLetterOrMark, takeWord)
+        case .keyword: if !text.isEmpty { takeWord(0..<text.count) }
+        case .grams(let sizes):
+            sizes.forEachGram(of: text) { (range: Range<Int>, index: Int) in
+                position = index
+                takeWord(range)
+            }
+        }
+    }
+
+    private static func forEachRun(
+        in text: UnsafeRawBufferPointer, where isInside: (Int32) -> Bool, _ take: (Range<Int>) -> Void
+    ) {
+        var (start, offset): (Int, Int) = (0, 0)
+        while offset < text.count {
+            let (point, next): (Int32, Int) = CodePoints.next(in: text, at: offset)
+            if !isInside(point) {
+                if start < offset { take(start..<offset) }
+                start = next
+            }
+            offset = next
+        }
+        if start < offset { take(start..<offset) }
+    }
+}
+
+extension AnalyzerChain.GramSizes {
+    /// Calls `take` with the bytes of each gram, and the index of its first code point.
+    func forEachGram(of text: UnsafeRawBufferPointer, _ take: (Range<Int>, Int) -> Void) {
+        var (start, index): (Int, Int) = (0, 0)
+        while start < text.count {
+            var (end, size): (Int, Int) = (start, 0)
+            while end < text.count, size < sizes.upperBound {
+                end = CodePoints.next(in: text, at: end).next
+                size += 1
+                if size >= sizes.lowerBound { take(start..<end, index) }
+            }
+            if start == 0, keepsOriginal, end < text.count || size < sizes.lowerBound { take(0..<text.count, 0) }
+            if isEdge { return }
+            (start, index) = (CodePoints.next(in: text, at: start).next, index + 1)
+        }
+    }
+}

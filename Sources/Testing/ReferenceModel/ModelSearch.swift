@@ -1,0 +1,42 @@
+/// Full-text search for ASCII letters, with the analyzer that `options` describes.
+package enum ModelSearch: String, Sendable, CaseIterable {
+    case all = "ALL"
+    case any = "ANY"
+    case phrase = "PHRASE"
+    case prefix = "PREFIX"
+
+    package static let stopWords: [String] = ["the", "of"]
+    package static let options: String = """
+        {'index_analyzer': '{"tokenizer": {"name": "standard"}, "filters": [{"name": "lowercase"}, \
+        {"name": "stop", "args": {"words": "\(stopWords.joined(separator: ","))"}}]}'}
+        """
+
+    func holds(_ query: ModelValue, in text: ModelValue) -> Bool {
+        let (sought, words): ([String], [String]) = (ModelSearch.words(of: query), ModelSearch.words(of: text))
+        let wanted: [Int] = sought.indices.filter { !ModelSearch.stopWords.contains(sought[$0]) }
+        let terms: [String] = words.filter { !ModelSearch.stopWords.contains($0) }
+        switch self {
+        case .all: return !wanted.isEmpty && wanted.allSatisfy { terms.contains(sought[$0]) }
+        case .any: return wanted.contains { terms.contains(sought[$0]) }
+        case .phrase:
+            guard let first = wanted.first else { return false }
+            return words.indices.contains { (start: Int) in
+                wanted.allSatisfy { words.dropFirst(start + $0 - first).first == sought[$0] }
+            }
+        case .prefix:
+            guard let last = sought.indices.last else { return false }
+            return (wanted + [last]).allSatisfy { (index: Int) in
+                terms.contains { $0.utf8.starts(with: sought[index].utf8) }
+            }
+        }
+    }
+
+    /// How often a text has a word. Among texts of one length, BM25 orders by that.
+    static func frequency(of word: ModelValue, in text: ModelValue) -> Int {
+        words(of: text).count { words(of: word) == [$0] && !stopWords.contains($0) }
+    }
+
+    private static func words(of text: ModelValue) -> [String] {
+        String(decoding: text.bytes, as: UTF8.self).lowercased().split { !$0.isLetter }.map(String.init)
+    }
+}
