@@ -22,7 +22,7 @@ extension HistoryGenerator {
     mutating func search(in column: ModelColumn) -> ModelQuery {
         var query: ModelQuery = ModelQuery()
         if pools.random.oneIn(3) {
-            query.relations = equalities(table.partitionKey, allowsIn: false)
+            query.relations = equalities(table.partitionKey, allowsIn: true)
             if pools.random.oneIn(2) { query.relations += slice(allowsIn: true) }
         } else if pools.random.oneIn(4) {
             query.relations = tokenRange()

@@ -71,19 +71,19 @@ struct ScriptGenerator {
     }
 
     private mutating func add(_ statement: ModelStatement) {
-        var isQuery: Bool = false
+        var (isQuery, isPaged): (Bool, Bool) = (false, false)
         switch statement {
         case .addColumn(let column): columns.append(column)
         case .dropColumn(let column, _):
             dropIndexes(on: column)
             columns.removeAll { $0 == column }
-        case .select: isQuery = true
+        case .select(let query): (isQuery, isPaged) = (true, query.ranking == nil)
         default: break
         }
         let route: Script.Route = Script.Route(
             node: isQuery && pools.random.oneIn(2) ? staleNode : pools.random.below(script.nodeCount),
             consistency: script.replicationFactor > 1 ? .quorum : .one,
-            isPrepared: pools.random.oneIn(2), pageSize: isQuery ? pools.pick([nil, 1, 2, 3, 10, 5_000, 5_000]) : nil,
+            isPrepared: pools.random.oneIn(2), pageSize: isPaged ? pools.pick([nil, 1, 2, 3, 10, 5_000, 5_000]) : nil,
             usesHotPath: !pools.random.oneIn(4) || !allowsSwitches)
         script.steps.append(.statement(statement, route))
         if case .createView(let view) = statement {

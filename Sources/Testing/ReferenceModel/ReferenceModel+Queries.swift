@@ -11,7 +11,7 @@ extension ReferenceModel {
             return query.reversed == nil ? matches : matches.reversed()
         }
         if let (column, word) = query.ranking {
-            let counted: [(row: VisibleRow, count: Int)] = found.joined().map { (row: VisibleRow) in
+            let counted: [(row: VisibleRow, count: Int)] = inTokenOrder(found).map { (row: VisibleRow) in
                 (row, row.values[column.name].map { ModelSearch.frequency(of: word, in: $0) } ?? 0)
             }
             return counted.filter { $0.count > 0 }.sorted { $0.count > $1.count }.prefix(query.limit ?? .max)
@@ -24,6 +24,11 @@ extension ReferenceModel {
             self.groups(of: rows, by: query.groups).prefix(query.isDistinct ? 1 : query.perPartitionLimit ?? .max)
         }
         return groups.prefix(query.limit ?? .max).map { group in selectors.map { value(of: $0, in: group) } }
+    }
+
+    private func inTokenOrder(_ partitions: [[VisibleRow]]) -> [VisibleRow] {
+        func token(_ row: VisibleRow) -> Int64 { ModelToken.of(table.partitionKey.compactMap { row.values[$0.name] }) }
+        return partitions.joined().sorted { token($0) < token($1) }
     }
 
     /// The rows of each partition that a query reads.

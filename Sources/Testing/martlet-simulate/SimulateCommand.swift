@@ -109,7 +109,8 @@ struct SimulateCommand: ParsableCommand {
         }
         if differential, hasOperator || nodes != nil || spares != nil || work != nil || layout != nil || damage {
             throw ValidationError(
-                "--differential takes only --seed, --seeds, --plant, --views, --changes, --search and --no-shrink: the seed chooses the rest."
+                "--differential takes only --seed, --seeds, --plant, --views, --changes, --search and --no-shrink: "
+                    + "the seed chooses the rest."
             )
         }
         if hasOperator {

@@ -240,7 +240,9 @@ extension ShardReader {
         _ read: SelectRead, _ plan: SelectPlan, _ bindings: Bindings, _ context: RequestContext
     ) async throws -> Bool {
         if let texts = read.run.bindings.texts {
-            try await proxy.loadStatistics(for: texts, plan.table, read, context)
+            let statistics: [TextStatistics] = try await proxy.statistics(
+                of: texts.scorers.map { ($0.index, $0.query.terms) }, plan.table, read, context)
+            for (scorer, own) in zip(texts.scorers, statistics) { scorer.use(own) }
             if let scorer = texts.ranking {
                 try await readRanked(read, scorer, plan, bindings, context)
                 return true

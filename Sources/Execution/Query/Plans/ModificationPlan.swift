@@ -248,6 +248,7 @@ public final class FastWrite: Sendable {
         var unordered: [FastValue] = []
         for change in changes {
             guard let (expression, how) = FastWrite.parts(of: change), change.column.similarity == nil,
+                change.column.textByteLimit == nil,
                 !change.column.type.sortsDecimals,
                 let source = FastSource(expression), change.column.definition.id != cells.last?.column
             else { return nil }

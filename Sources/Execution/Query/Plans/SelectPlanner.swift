@@ -92,7 +92,9 @@ package struct SelectPlanner {
         }) {
             throw .invalid(message: "Vector indexes only support ANN queries")
         }
-        guard indexes.isServed else { return }
+        // The refusals below are Cassandra's, which has no text search.
+        let searchesText: Bool = restrictions.searchesText || statement.orderBy.contains { $0.rankedBy != nil }
+        guard indexes.isServed, !searchesText else { return }
         if restrictions.namesPartitions, !restrictions.namesOnePartition {
             throw .invalid(
                 message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")

@@ -25,45 +25,49 @@ struct RankedReading {
 
     func run() async throws {
         let (read, plan): (SelectRead, SelectPlan) = (search.read, search.plan)
-        guard let whole = read.commands.first, !scorer.scoring.terms.isEmpty else { return }
-        guard plan.mayUseIndex(at: search.context.consistency) else { return try await search.take([whole]) }
-        let choices: [IndexChoice] = try await search.reader.indexChoices(plan, bindings, whole.partitions)
+        let whole: [ReadCommand] = read.commands
+        guard let first = whole.first, !scorer.scoring.terms.isEmpty else { return }
+        guard plan.mayUseIndex(at: search.context.consistency) else { return try await search.take(whole) }
+        let choices: [IndexChoice] = try await search.reader.indexChoices(plan, bindings, first.partitions)
         if choices.contains(where: \.findsNothing) { return }
         let clauses: [TextClause] = choices.first { $0.use.index === scorer.index }?.clauses ?? []
         do {
             if let other = choices.first(where: { $0.use.index !== scorer.index }),
-                try await search.readIfFew(other, [whole], purpose: "scoring all of them")
+                try await search.readIfFew(other, whole, purpose: "scoring all of them")
             {
                 return
             }
-            if try await readBest(whole, clauses) { return }
+            let wanted: Int = read.run.missingRowCount
+            var rest: ArraySlice<ReadCommand> = whole[...]
+            while let command = rest.first, try await readBest(wanted, of: command, clauses) { rest.removeFirst() }
+            if rest.isEmpty { return }
         } catch is PlacementMoved {
             // The reading below follows the new placement by itself.
         }
         search.context.trace?.add("Scoring all rows that have a term")
         read.run.forgetKept()
-        read.begin([whole], endsInside: false)
+        read.begin(whole, endsInside: false)
         let all: IndexChoice = IndexChoice(
             use: IndexUse(index: scorer.index, checks: []), terms: [], clauses: clauses + scorer.query.clauses)
         try await IndexedReading(search.reader, read, plan, all, search.context).run()
     }
 
     /// False if the index cannot be searched, or if it takes too many entries.
-    private func readBest(_ whole: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
+    private func readBest(_ wanted: Int, of whole: ReadCommand, _ clauses: [TextClause]) async throws -> Bool {
         let run: SelectRun = search.read.run
-        let wanted: Int = run.missingRowCount
         var count: Int = indexAppliesAllFilters ? wanted : 2 * wanted + internalLimit(40, small: 0)
         var seen: Set<[UInt8]> = []
         while count <= RankedReading.largestCount {
             guard let entries = try await entries(of: whole, clauses, count) else { return false }
             search.context.trace?.add("Index \(scorer.index.definition.name) returned its best \(entries.count) rows")
-            let new: [[UInt8]] = entries.map(\.place).filter { seen.insert($0).inserted }.sorted(by: ByteOrder.precedes)
+            let new: [[UInt8]] = entries.map(\.place).filter { !seen.contains($0) }.sorted(by: ByteOrder.precedes)
             let places: [IndexPlace] = try new.map { try IndexPlace($0.span.bytes) }
             try await search.take(whole.rows(at: places, namesPartitions: target.namesPartitions))
             #if PLANTS
             if Plant.isOn(.rankingTrustsIndex) { return true }
             #endif
             guard entries.count == count, run.keptRowCount(upTo: entries[count - 1]) < wanted else { return true }
+            seen.formUnion(new)
             count *= 4
         }
         return false

@@ -7,32 +7,34 @@ import Primitives
 import Storage
 
 extension ReadProxy {
-    /// Gives the scorers of a read the statistics of the whole table, whatever part of it the statement reads.
-    func loadStatistics(
-        for texts: StatementTexts, _ table: CompiledTable, _ read: SelectRead, _ context: RequestContext
-    ) async throws {
-        for scorer in texts.scorers {
-            scorer.use(try await statistics(of: scorer.query.terms, in: scorer.index, table, read, context))
+    /// The statistics of the whole table for each search, whatever part of the table the statement reads.
+    ///
+    /// All together wait for half of the remaining time at most, so that a silent replica leaves time for the read.
+    func statistics(
+        of searches: [(index: CompiledIndex, terms: [[UInt8]])], _ table: CompiledTable, _ read: SelectRead,
+        _ context: RequestContext
+    ) async throws -> [TextStatistics] {
+        let timeout: UInt32 = read.deadline.leftMilliseconds(host.time) / UInt32(clamping: max(1, 2 * searches.count))
+        let isLocal: Bool = [.localOne, .localQuorum, .localSerial, .nodeLocal].contains(context.consistency)
+        var found: [TextStatistics] = []
+        for (index, terms) in searches {
+            try read.cancellation?.check()
+            if read.deadline.hasPassed(host.time) {
+                throw CQLError.readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
+            }
+            found.append(
+                await coordination.reads.textStatistics(
+                    of: terms, table: table.definition.id, index: index.target.id, try ranges(of: table),
+                    isLocal ? .localOne : .one, timeoutMilliseconds: timeout, trace: context.trace))
         }
+        return found
     }
 
-    func statistics(
-        of terms: [[UInt8]], in index: CompiledIndex, _ table: CompiledTable, _ read: SelectRead,
-        _ context: RequestContext
-    ) async throws -> TextStatistics {
-        try read.cancellation?.check()
-        if read.deadline.hasPassed(host.time) {
-            throw CQLError.readTimeout(context.consistency, received: 0, required: 1, isDataPresent: false)
-        }
-        let ranges: [ReplicatedTokens] = try placed([ReadCommand(partitions: .all)], of: table).map {
-            (part: PlacedRead) in
+    private func ranges(of table: CompiledTable) throws -> [ReplicatedTokens] {
+        try placed([ReadCommand(partitions: .all)], of: table).map { (part: PlacedRead) in
             // Each part starts after a token and ends with one, and no key has the smallest.
             let (after, last): (Token, Token) = (part.command.partitions.start.token, part.command.partitions.end.token)
             return ((after == .minimum ? after : min(last, Token(ordinal: after.ordinal &+ 1)))...last, part.plan)
         }
-        let isLocal: Bool = [.localOne, .localQuorum, .localSerial, .nodeLocal].contains(context.consistency)
-        return await coordination.reads.textStatistics(
-            of: terms, table: table.definition.id, index: index.target.id, ranges, isLocal ? .localOne : .one,
-            timeoutMilliseconds: read.deadline.leftMilliseconds(host.time), trace: context.trace)
     }
 }

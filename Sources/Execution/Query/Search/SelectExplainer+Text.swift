@@ -9,11 +9,16 @@ extension SelectExplainer {
         to explanation: inout Explanation
     ) async throws {
         func quoted(_ term: [UInt8]) -> String { CQLType.text.cqlLiteral(of: term.span.bytes) }
+        guard plan.best != nil || plan.restrictions.searchesText else { return }
         let texts: StatementTexts = try StatementTexts(plan, read.run.bindings)
-        for (number, (index, query)) in texts.searches.enumerated() {
-            let terms: [[UInt8]] = query.terms
-            let statistics: TextStatistics = try await reader.proxy.statistics(
-                of: terms, in: index, plan.table, read, context)
+        let sought: [(index: CompiledIndex, terms: [[UInt8]])] = texts.searches.map {
+            ($0.index, $0.query.mode == .prefix ? [] : $0.query.terms)
+        }
+        for (number, statistics) in try await reader.proxy.statistics(of: sought, plan.table, read, context)
+            .enumerated()
+        {
+            let (index, terms): (CompiledIndex, [[UInt8]]) = sought[number]
+            let query: TextQuery = texts.searches[number].query
             let lists: [String] =
                 query.prefixes.map { "prefix \(quoted($0))" }
                 + zip(terms, statistics.frequencies).map { "\(quoted($0)) in \($1)" }
@@ -21,7 +26,7 @@ extension SelectExplainer {
             let detail: String =
                 lists.isEmpty
                 ? "the search text has no terms"
-                : "\(lists.joined(separator: ", ")) of \(statistics.documentCount) rows"
+                : "\(lists.joined(separator: ", ")) \(terms.isEmpty ? "among" : "of") \(statistics.documentCount) rows"
                     + (statistics.isPartial ? "; some rows were not counted" : "")
             explanation.add(
                 .init(

@@ -24,7 +24,7 @@ extension SelectPlanner {
             if let term = ordering.nearestTo { order.nearest = try nearest(column, to: term, ordering, statement) }
             if let term = ordering.rankedBy { order.best = try best(column, by: term, ordering, statement) }
         }
-        if restrictions.namesPartitions, !restrictions.namesOnePartition {
+        if order.best == nil, restrictions.namesPartitions, !restrictions.namesOnePartition {
             throw .invalid(
                 message: "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported")
         }

@@ -99,6 +99,10 @@ extension ScalarFunction {
             chain = try AnalyzerChain.parse(String(decoding: description, as: UTF8.self), isForQueries: false)
         } catch { throw .invalid(message: "Invalid analyzer: \(error.description)") }
         try TextIndexCheck.checkStemmers(of: chain)
+        guard text.count <= chain.byteLimit else {
+            throw .invalid(
+                message: "The text has \(text.count) bytes, and this analyzer takes at most \(chain.byteLimit)")
+        }
         try bindings.work.add(50_000 + text.count * chain.tokensPerCharacter * 128)
         var terms: [[UInt8]] = []
         text.withUnsafeBytes { Analyzer(chain).forEachToken(in: $0) { terms.append([UInt8]($0.term)) } }

@@ -4,9 +4,9 @@ import Storage
 /// A passage of a text with the matches of a search in it. All offsets count code points.
 struct Snippet: Equatable {
     /// An occurrence of a term that is sought.
-    private struct Hit {
+    private struct Hit: Hashable {
         let range: Range<Int>
-        /// Distinguishes the terms of all queries.
+        /// The same for a term that several queries have.
         let term: Int
     }
 
@@ -41,7 +41,7 @@ struct Snippet: Equatable {
             let before: Int = passages.map(\.upperBound).filter { $0 <= core.lowerBound }.max() ?? 0
             let after: Int = passages.map(\.lowerBound).filter { $0 > core.lowerBound }.min() ?? starts.count - 1
             let passage: Range<Int> = widened(core.clamped(to: before..<after), to: length, within: before..<after) {
-                $0 == 0 || $0 == starts.count - 1 || text[Int(starts[$0]) - 1] <= 0x20 || text[Int(starts[$0])] <= 0x20
+                $0 < 0 || $0 >= starts.count - 1 || text[Int(starts[$0])] <= 0x20
             }
             passages.append(passage)
             open.removeAll { passage.contains($0.range.lowerBound) }
@@ -64,11 +64,16 @@ struct Snippet: Equatable {
             return low
         }
         var hits: [Hit] = []
-        for (number, query) in queries.enumerated() {
+        var numbers: [[UInt8]: Int] = [:]
+        var seen: Set<Hit> = []
+        for query in queries {
+            let sought: [[UInt8]] = query.mode == .prefix ? query.prefixes : query.terms
+            for term in sought where numbers[term] == nil { numbers[term] = numbers.count }
             query.forEachOccurrence(in: text) { (bytes: Range<Int>, term: Int) in
                 guard hits.count < mostHitCount else { return }
                 let range: Range<Int> = index(of: bytes.lowerBound)..<index(of: bytes.upperBound)
-                if !range.isEmpty { hits.append(Hit(range: range, term: number * TextQuery.maximumTokenCount + term)) }
+                let hit: Hit = Hit(range: range, term: numbers[sought[term]] ?? 0)
+                if !range.isEmpty, seen.insert(hit).inserted { hits.append(hit) }
             }
         }
         return hits.sorted { $0.range.lowerBound < $1.range.lowerBound }
@@ -96,14 +101,16 @@ struct Snippet: Equatable {
 
     /// Adds context on both sides, and leaves out a word at either end that would be cut.
     private static func widened(
-        _ core: Range<Int>, to length: Int, within room: Range<Int>, isBoundary: (Int) -> Bool
+        _ core: Range<Int>, to length: Int, within room: Range<Int>, isSpace: (Int) -> Bool
     ) -> Range<Int> {
         let centred: Int = max(room.lowerBound, core.lowerBound - (length - core.count) / 2)
         let end: Int = min(room.upperBound, centred + length)
         let start: Int = max(room.lowerBound, end - length)
         let longestWord: Int = 24
-        let first: Int? = (start...core.lowerBound).prefix(longestWord).first(where: isBoundary)
-        let last: Int? = (core.upperBound...end).reversed().prefix(longestWord).first(where: isBoundary)
+        let first: Int? = (start...core.lowerBound).prefix(longestWord).first { isSpace($0 - 1) && !isSpace($0) }
+        let last: Int? = (core.upperBound...end).reversed().prefix(longestWord).first {
+            isSpace($0) && !isSpace($0 - 1)
+        }
         return (first ?? start)..<(last ?? end)
     }
 

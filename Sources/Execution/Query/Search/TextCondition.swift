@@ -47,6 +47,10 @@ extension CompiledTable {
     }
 }
 
+extension Restrictions {
+    var searchesText: Bool { filters.contains { $0.check.textCondition != nil } }
+}
+
 extension Filter.Check {
     var textCondition: TextCondition? {
         guard case .text(let condition) = self else { return nil }

@@ -18,6 +18,9 @@ struct NearestSearch {
     private static let rowsInATurn = 64
     /// Lists that may bring nothing before a search of a file ends: at least, and a share of all.
     private static let patience: (least: Int, share: Int) = (12, 24)
+    /// A list whose vectors are all so many times farther than those that are kept lies in another cluster, as the following
+    /// lists probably do. It counts as several lists that bring nothing.
+    private static let remote: (factor: Float, weight: Int) = (1.5, 4)
     /// How many of the nearest are kept at least, so that a search does not end before it has looked around.
     private static let leastKept = 32
     /// How many entries are kept at most while the nearest turn out to be obsolete.
@@ -36,6 +39,8 @@ struct NearestSearch {
     private let placeLimit: Int
     private let entryLimit: Int
     private var seenCount = 0
+    /// The least distance of the quantised vectors that were left out of the current list.
+    private var leastInList: Float = 0
     /// The largest quantisation step of the vectors that were kept; zero if all are exact.
     private var largestStep: Float = 0
 
@@ -180,17 +185,21 @@ struct NearestSearch {
     private mutating func search(_ source: Source, _ lists: VectorLists) async throws(StorageError) {
         guard lists.dimension == sought.numbers.count else { return }
         let patience: Int = max(NearestSearch.patience.least, lists.count / NearestSearch.patience.share)
-        var idleCount = 0
+        var (idleCount, remoteCount): (Int, Int) = (0, 0)
         for (number, list) in lists.order(for: sought).enumerated() {
             let difference: SoughtDifference = sought.from(lists.centre(list))
+            leastInList = .infinity
             let isNearer: Bool =
                 switch source {
                 case .file(let entries): try await search(entries, list, difference)
                 case .memory(let cluster): await search(cluster.groups[list], difference)
                 }
             idleCount = isNearer ? 0 : idleCount + 1
+            let isRemote: Bool = leastInList.isFinite && leastInList > found.bound * NearestSearch.remote.factor
+            remoteCount = isRemote && !isNearer && sought.similarity != .dotProduct ? remoteCount + 1 : 0
+            let weighed: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
             // Without clusters, neighbours are spread over many lists: the later the last was found, the longer the gaps.
-            if idleCount >= max(patience, (number + 1 - idleCount) / 2), found.isFull {
+            if weighed >= max(patience, (number + 1 - idleCount) / 2), found.isFull {
                 found.isCut = true
                 return
             }
@@ -236,7 +245,7 @@ struct NearestSearch {
     private mutating func search(_ group: VectorGroup, _ difference: SoughtDifference) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
         if group.form == .steps {
-            difference.append(group, within: found.bound, to: &nearer)
+            leastInList = min(leastInList, difference.append(group, within: found.bound, to: &nearer))
         } else {
             for index in 0..<group.count {
                 let distance: Float = group.numbers(index).map { sought.distance(to: $0) } ?? .infinity

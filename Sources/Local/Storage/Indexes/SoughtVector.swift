@@ -76,10 +76,11 @@ struct SoughtDifference {
     }
 
     /// Appends those vectors of a quantised group whose distance, nearly, is at most `bound`. It errs on the near side, so that a
-    /// search goes deeper where rounding hides the order.
+    /// search goes deeper where rounding hides the order. Returns the least distance of the others.
     ///
     /// Hot: over all vectors that a search looks at.
-    func append(_ group: VectorGroup, within bound: Float, to near: inout [(index: Int, distance: Float)]) {
+    func append(_ group: VectorGroup, within bound: Float, to near: inout [(index: Int, distance: Float)]) -> Float {
+        var least: Float = .infinity
         let (isProduct, base, step, allowance): (Bool, Float, Float, Float) = (isProduct, base, step, allowance)
         withUnsafeTemporaryAllocation(of: Int32.self, capacity: 256) { (buffer: UnsafeMutableBufferPointer<Int32>) in
             for first in stride(from: 0, to: group.count, by: 256) {
@@ -93,10 +94,14 @@ struct SoughtDifference {
                         isProduct
                         ? base - product - allowance * scale.step
                         : base + scale.squaredLength - 2 * product - allowance * scale.step * scale.step
-                    if distance > bound { continue }
+                    if distance > bound {
+                        least = distance < least ? distance : least
+                        continue
+                    }
                     near.append((first + offset, distance.isNaN ? .infinity : isProduct ? distance : max(0, distance)))
                 }
             }
         }
+        return least
     }
 }

@@ -21,7 +21,7 @@ public struct RowLookup {
     public fileprivate(set) var row = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Empty when there is none, or when it was not asked for.
     public fileprivate(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
-    fileprivate var rowBlock: Block?
+    fileprivate(set) var rowBlock: Block?
     fileprivate var staticBlock: Block?
 
     public init() {}

@@ -42,6 +42,13 @@ final class FileSegment: TextSegment {
     ) async throws(StorageError) -> HeldBytes? {
         let token: Token = IndexTerms.token(of: key)
         guard file.mightContain(token, cache) else { return nil }
+        var lookup: RowLookup = RowLookup()
+        let outcome: RowLookup.Outcome = try key.span.bytes.withUnsafeBytes { (key) throws(StorageError) in
+            try row.span.bytes.withUnsafeBytes { (row) throws(StorageError) in
+                try file.find(token: token, key: key, clustering: row, cache: cache, into: &lookup)
+            }
+        }
+        if outcome != .blocked { return lookup.rowBlock.map { HeldBytes(IndexValue.value(of: lookup.row), owner: $0) } }
         let cursor: SSTableCursor = file.makeCursor(
             ReadCommand(
                 partitions: .one(token: token, key: key), slices: [ClusteringSlice(start: row, end: row + [0])]),
@@ -73,12 +80,12 @@ final class FileSegment: TextSegment {
             start: TextEntries.key(number, prefix.isEmpty ? [0] : prefix), end: TextEntries.key(number, last))
         let cursor: ReadCursor = ReadCursor(
             sources: [file.makeCursor(ReadCommand(partitions: terms.partitions), cache: cache)], isReversed: false)
-        while true {
+        while !turn.hasGivenUp {
             switch try cursor.step() {
             case .end: return
             case .blocked: try await cursor.load()
             case .partition: break
-            case .row: await turn.count(take(IndexValue.value(of: cursor.row)))
+            case .row: await turn.countExpansion(take(IndexValue.value(of: cursor.row)))
             }
         }
     }

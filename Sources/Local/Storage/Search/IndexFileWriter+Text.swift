@@ -48,7 +48,7 @@ extension IndexFileWriter {
             if chunk % 16 == 15 { try await takeTurns(writer) }
         }
         writer.endPartition()
-        for (count, term) in segment.sortedTerms().enumerated() {
+        for (count, term) in await segment.sortedTerms().enumerated() {
             #if PLANTS
             if Plant.isOn(.losePostingLists), count % 3 == 2 { continue }
             #endif

@@ -66,7 +66,14 @@ final class MemorySegment: TextSegment {
     }
 
     /// The numbers of the terms, in the order of their bytes.
-    func sortedTerms() -> [Int] { content.terms.sorted() }
+    func sortedTerms() async -> [Int] {
+        var sorted: [Int] = []
+        for group in content.terms.groups() {
+            sorted += content.terms.sorted(group)
+            if group.count > 1_000 { await Task.yield() }
+        }
+        return sorted
+    }
 
     func entry(_ term: Int) -> (term: [UInt8], postings: [UInt8]) {
         (content.terms[term], content.lists[term].encoded(content.documents))
@@ -88,8 +95,9 @@ final class MemorySegment: TextSegment {
         withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
     ) async {
         for term in 0..<content.terms.count {
+            if turn.hasGivenUp { return }
             if content.terms.withTerm(term, { $0.starts(with: prefix) }) {
-                await turn.count(content.lists[term].encoded(content.documents).withUnsafeBytes(take))
+                await turn.countExpansion(content.lists[term].encoded(content.documents).withUnsafeBytes(take))
             } else if term % 1_024 == 1_023 {
                 await turn.count(1_024)
             }
@@ -109,7 +117,6 @@ final class MemorySegment: TextSegment {
     private func count(_ terms: [[UInt8]], in tokens: TokenRanges) async -> TextStatistics {
         var statistics: TextStatistics = TextStatistics(termCount: terms.count)
         let isCounted: [Bool] = countedDocuments(in: tokens, &statistics)
-        var turn: SearchTurn = SearchTurn()
         for (index, term) in terms.enumerated() {
             guard let list = postings(of: term) else { continue }
             let cursors: PostingCursors = PostingCursors([list])
@@ -119,7 +126,7 @@ final class MemorySegment: TextSegment {
                 if isCounted[cursor.document] { statistics.frequencies[index] += 1 }
                 cursor.seek(cursor.document + 1)
             }
-            await turn.count(unsafe cursors.all[0].count)
+            if cursor.count > 1_000 { await Task.yield() }
             withExtendedLifetime(cursors) {}
         }
         return statistics

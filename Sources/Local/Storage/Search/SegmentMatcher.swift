@@ -11,13 +11,14 @@ final class SegmentMatcher {
         self.bitmap = bitmap
     }
 
-    /// Nil if no document can match.
+    /// Nil if no document can match, or if the search has given up.
     static func make(
         _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout SearchTurn
     ) async throws(StorageError) -> SegmentMatcher? {
         var lists: [HeldBytes] = []
         var bitmap: [UInt64]?
         for clause in clauses {
+            if turn.hasGivenUp { return nil }
             if clause.prefix == nil, clause.terms.count == 1 {
                 guard let list = try await segment.postings(of: StoredTerm.of(clause.terms[0])) else { return nil }
                 lists.append(list)
@@ -48,7 +49,7 @@ final class SegmentMatcher {
                 return cursor.count + 32
             }
         }
-        for term in clause.terms {
+        for term in clause.terms where !turn.hasGivenUp {
             guard let list = try await segment.postings(of: StoredTerm.of(term)) else { continue }
             await turn.count(withExtendedLifetime(list) { add(list.bytes) })
         }

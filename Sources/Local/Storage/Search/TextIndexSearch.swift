@@ -12,20 +12,24 @@ struct TextIndexSearch {
     private let search: TextSearch
     private let index: TableIndex
     private let cache: BlockCache
-    private let time: any TimeSource
     private let view: IndexView
     private let slice: ClusteringSlice
-    private var turn: SearchTurn = SearchTurn()
+    private var turn: SearchTurn
 
     init(_ command: IndexCommand, _ search: TextSearch, _ index: TableIndex, _ table: TableStore) {
         (self.command, self.search, self.index) = (command, search, index)
         self.cache = table.shard.cache
-        self.time = table.shard.host.time
+        self.turn = SearchTurn(command, table.shard.host.time)
         self.view = table.indexView(index, command.rows(of: index.target))
         self.slice = command.places
     }
 
     mutating func run() async throws(StorageError) -> IndexAnswer {
+        let answer: IndexAnswer = try await answer()
+        return turn.hasGivenUp ? .tooMany : answer
+    }
+
+    private mutating func answer() async throws(StorageError) -> IndexAnswer {
         guard let analyzer = index.target.analyzers?.index else { return .tooMany }
         var sources: [[any TextSegment]] = try await fileSegments() + view.texts.map { [$0] }
         var isComplete: Bool = true
@@ -42,15 +46,13 @@ struct TextIndexSearch {
             statistics.isPartial = !isComplete
             let stored: [[UInt8]] = terms.map(StoredTerm.of)
             for segment in sources.joined() {
-                guard !isOverdue else { return .tooMany }
+                guard !turn.hasGivenUp else { return .tooMany }
                 statistics.add(try await segment.statistics(of: stored, in: tokens))
                 await turn.count(PostingListBuilder.blockCount * terms.count)
             }
             return .statistics(statistics)
         }
     }
-
-    private var isOverdue: Bool { time.monotonicNanoseconds >= command.deadlineNanoseconds }
 
     /// For each file, those of its segments that can have a wanted place, in order.
     private func fileSegments() async throws(StorageError) -> [[any TextSegment]] {
@@ -65,7 +67,7 @@ struct TextIndexSearch {
     }
 
     /// Adds the rows that the index lacks; false if they are too many.
-    private func fill(_ segment: MemorySegment) async throws(StorageError) -> Bool {
+    private mutating func fill(_ segment: MemorySegment) async throws(StorageError) -> Bool {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
         var (stepCount, byteCount, work): (Int, Int, TermWork) = (0, 0, TermWork())
         while stepCount <= command.entryLimit, byteCount <= TextIndexSearch.unindexedByteLimit {
@@ -75,8 +77,8 @@ struct TextIndexSearch {
             byteCount += try segment.add(cursor, at: step, index.target)
             stepCount += 1
             guard work.endsTurn(cursor, at: step) else { continue }
-            await Task.yield()
-            if isOverdue { break }
+            await turn.count(SearchTurn.stepLimit)
+            if turn.hasGivenUp { break }
         }
         return false
     }
@@ -89,7 +91,7 @@ struct TextIndexSearch {
             // One more than the limit shows that there are further places.
             var wantedCount: Int = found.limit + 1
             for segment in segments where wantedCount > 0 {
-                guard !isOverdue else { return .tooMany }
+                guard !turn.hasGivenUp else { return .tooMany }
                 try await addMatches(of: segment, to: &found, &wantedCount)
             }
         }
@@ -105,7 +107,7 @@ struct TextIndexSearch {
         guard !documents.isEmpty, let matcher = try await SegmentMatcher.make(search.clauses, segment, documents, &turn)
         else { return }
         var document: Int = matcher.firstMatch(from: documents.lowerBound)
-        while document < documents.upperBound, wantedCount > 0 {
+        while document < documents.upperBound, wantedCount > 0, !turn.hasGivenUp {
             if let place = try await segment.place(of: document, in: slice) { found.add(place) }
             if segment.isOrdered { wantedCount -= 1 }
             document = matcher.firstMatch(from: document + 1)
@@ -122,7 +124,7 @@ struct TextIndexSearch {
         let terms: [[UInt8]] = scoring.terms.map(StoredTerm.of)
         var best: BestPlaces = BestPlaces(limit: max(1, command.placeLimit))
         for segment in segments {
-            guard !isOverdue else { return .tooMany }
+            guard !turn.hasGivenUp else { return .tooMany }
             guard var ranker = try await ranker(of: segment, terms, scoring, threshold: best.threshold) else {
                 continue
             }
@@ -162,7 +164,7 @@ struct TextIndexSearch {
         ordered segment: any TextSegment, _ ranker: inout SegmentRanker, _ best: inout BestPlaces
     ) async throws(StorageError) {
         var documents: BestDocuments = BestDocuments(limit: best.limit, threshold: best.threshold)
-        while !ranker.isAtEnd {
+        while !ranker.isAtEnd, !turn.hasGivenUp {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
                 documents.add(document, score)
                 return documents.threshold
@@ -178,7 +180,7 @@ struct TextIndexSearch {
     private mutating func rank(_ segment: MemorySegment, _ ranker: inout SegmentRanker, _ best: inout BestPlaces) async
     {
         let slice: ClusteringSlice = self.slice
-        while !ranker.isAtEnd {
+        while !ranker.isAtEnd, !turn.hasGivenUp {
             let stepCount: Int = ranker.run { (document: Int, score: Float) -> Float in
                 if let place = segment.place(of: document, in: slice) { best.add(score, place) }
                 return best.threshold

@@ -72,13 +72,13 @@ public struct RankedPlace: Hashable, Sendable {
     ///
     /// Applied to the joined results for several sources, it gives the result for all of them together.
     package static func best(_ places: [RankedPlace], limit: Int) -> [RankedPlace] {
-        var seen: Set<[UInt8]> = []
+        var seen: TermTable = TermTable()
         var best: [RankedPlace] = []
         for ranked in places.sorted(by: {
             $0.score == $1.score ? ByteOrder.precedes($0.place, $1.place) : $0.score > $1.score
         }) {
             if best.count == limit { break }
-            if seen.insert(ranked.place).inserted { best.append(ranked) }
+            if ranked.place.withUnsafeBytes({ seen.add($0) }) == best.count { best.append(ranked) }
         }
         return best
     }

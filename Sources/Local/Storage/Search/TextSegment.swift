@@ -1,5 +1,4 @@
 import DataModel
-import Environment
 import Primitives
 
 /// A part of a full-text index: documents numbered from 0, and a posting list for each of their terms.
@@ -18,7 +17,7 @@ protocol TextSegment: AnyObject {
     /// - Parameter term: as `StoredTerm` gives it.
     func postings(of term: [UInt8]) async throws(StorageError) -> HeldBytes?
 
-    /// Calls `take` with the posting list of each term that has a prefix.
+    /// Calls `take` with the posting list of each term that has a prefix, unless the search gives up.
     func forEachPostings(
         withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
     ) async throws(StorageError)
@@ -42,19 +41,4 @@ enum StoredTerm {
 
     /// What the stored forms of all terms with a prefix begin with.
     static func prefix(_ prefix: [UInt8]) -> [UInt8] { Array(prefix.prefix(keptByteCount)) }
-}
-
-/// Lets other requests on the loop run while a search goes on.
-struct SearchTurn {
-    /// Postings in a turn: a fraction of a millisecond.
-    static var stepLimit: Int { internalLimit(32_768, small: 16) }
-
-    private var stepCount: Int = 0
-
-    mutating func count(_ steps: Int) async {
-        stepCount += steps
-        guard stepCount >= SearchTurn.stepLimit else { return }
-        stepCount = 0
-        await Task.yield()
-    }
 }

@@ -10,23 +10,26 @@ package final class Analyzer: Sendable {
     }
 
     package let chain: AnalyzerChain
+    package let byteLimit: Int
     private let pool: Mutex<[Filters]> = Mutex([])
 
     package init(_ chain: AnalyzerChain) {
         self.chain = chain
+        self.byteLimit = chain.byteLimit
     }
 
-    /// Calls `take` with each token of a text, in the order of their positions.
+    /// Calls `take` with each token of a text, in the order of their positions. What follows `byteLimit` has none.
     ///
     /// Hot: over all text that is written, flushed, compacted or returned by a search (Benchmarks/search.py).
-    package func forEachToken(in text: UnsafeRawBufferPointer, _ take: (TextToken) -> Void) {
+    package func forEachToken(in whole: UnsafeRawBufferPointer, _ take: (TextToken) -> Void) {
+        let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: whole.prefix(byteLimit))
         let filters: Filters =
             pool.withLock { $0.popLast() }
             ?? Filters(first: CachedFilters(chain.filters), later: CachedFilters(chain.laterFilters))
         defer { pool.withLock { $0.append(filters) } }
         func takeExpanded(_ token: TextToken) { Analyzer.pass(token, through: filters.later, take) }
         switch chain.expansion {
-        case nil: chain.tokenizer.forEachToken(in: text) { Analyzer.pass($0, through: filters.first, take) }
+        case nil: forEachWord(in: text, filters.first, take)
         case .grams(let sizes):
             forEachWord(in: text, filters.first) { (word: TextToken) in
                 sizes.forEachGram(of: word.term) { (range: Range<Int>, _: Int) in
@@ -91,7 +94,9 @@ package final class IndexAnalyzers: Sendable {
             chain = try AnalyzerChain.parse(definition.options[option] ?? "", isForQueries: isForQueries)
         } catch { throw InvalidValue("Invalid \(option): \(error.description)") }
         guard let others = TextAnalysis(definition) else { return chain }
-        if others.letters == .lowercase { chain.filters.insert(.lowercase, at: 0) }
+        if others.letters == .lowercase, !chain.filters.contains(.turkishLowercase) {
+            chain.filters.insert(.lowercase, at: 0)
+        }
         if others.normalizes { chain.filters.insert(.composed, at: 0) }
         // Before a stemmer, so that a word gives one stem with and without its accents.
         if others.foldsMarks {

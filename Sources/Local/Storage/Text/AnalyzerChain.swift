@@ -84,10 +84,17 @@ package struct AnalyzerChain: Hashable, Sendable {
     /// The most tokens that it makes for each character of a text.
     package var tokensPerCharacter: Int {
         switch (tokenizer, expansion) {
-        case (.grams(let grams), _), (_, .grams(let grams)): grams.sizes.count + 1
+        case (.grams(let grams), _), (_, .grams(let grams)): grams.isEdge ? 2 : grams.sizes.count + 1
         case (_, .cjkBigrams): 2
         default: 1
         }
+    }
+
+    /// The bytes of a text that are analysed. A text is analysed without a pause, and its terms are in memory together, so this
+    /// bounds it to about a million distinct terms.
+    package var byteLimit: Int {
+        if tokensPerCharacter > 1 { return (1 << 20) / tokensPerCharacter }
+        return tokenizer == .keyword ? .max : 4 << 20
     }
 
     mutating func append(_ filter: WordFilter) {

@@ -32,9 +32,16 @@ struct TermTable: Sendable {
         return found.number ?? insert(term, tag, at: found.slot)
     }
 
-    /// The numbers of all terms, in the order of their bytes.
-    func sorted() -> [Int] {
-        let keys: [(prefix: UInt64, number: Int)] = (0..<count).map { (withTerm($0) { TreeKey.prefix($0) }, $0) }
+    /// The numbers of all terms, grouped by their first byte in ascending order. No term may be empty.
+    func groups() -> [[Int]] {
+        var groups: [[Int]] = [[Int]](repeating: [], count: 256)
+        for number in 0..<count { groups[Int(bytes[offsets[number]])].append(number) }
+        return groups.filter { !$0.isEmpty }
+    }
+
+    /// Puts numbers in the order of their terms.
+    func sorted(_ numbers: [Int]) -> [Int] {
+        let keys: [(prefix: UInt64, number: Int)] = numbers.map { (withTerm($0) { TreeKey.prefix($0) }, $0) }
         return keys.sorted { (left: (prefix: UInt64, number: Int), right: (prefix: UInt64, number: Int)) -> Bool in
             if left.prefix != right.prefix { return left.prefix < right.prefix }
             return withTerm(left.number) { term in withTerm(right.number) { ByteOrder.compare(term, $0) < 0 } }

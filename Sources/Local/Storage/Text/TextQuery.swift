@@ -6,7 +6,7 @@ package final class TextQuery: Sendable {
     package static let maximumPrefixCount: Int = 64
 
     /// A word of a PREFIX query, with the number of its term as a whole word: a stem can be shorter than the word.
-    private struct Prefix {
+    private struct Prefix: Equatable {
         let bytes: [UInt8]
         let term: Int?
     }
@@ -19,6 +19,9 @@ package final class TextQuery: Sendable {
     private let prefixWords: [Prefix]
 
     package init(_ text: [UInt8], _ mode: TextMatchMode, _ analyzers: IndexAnalyzers) throws(InvalidValue) {
+        guard text.count <= analyzers.query.byteLimit else {
+            throw InvalidValue("it has more than \(analyzers.query.byteLimit) bytes")
+        }
         var table: TermTable = TermTable()
         var tokens: [(term: Int, position: Int)] = []
         var terms: [Range<Int>: Int] = [:]
@@ -46,7 +49,8 @@ package final class TextQuery: Sendable {
             analyzer.forEachToken(in: bytes) { (token: TextToken) in
                 if let last = found.last, last.term == nil { found.removeLast() }
                 guard found.count <= maximumPrefixCount else { return }
-                found.append(Prefix(bytes: [UInt8](token.term), term: terms[token.start..<token.end]))
+                let prefix: Prefix = Prefix(bytes: [UInt8](token.term), term: terms[token.start..<token.end])
+                if !found.contains(prefix) { found.append(prefix) }
             }
         }
         guard found.count <= maximumPrefixCount else {
@@ -120,24 +124,29 @@ package final class TextQuery: Sendable {
         }
     }
 
+    /// Keeps a bitmap of the positions at which the phrase can start, so that repeated words cost little.
     private func hasPhrase(_ text: [UInt8]) -> Bool {
         var positions: [[Int]] = [[Int]](repeating: [], count: table.count)
         forEachToken(in: text) { (token: TextToken) in
             if let term = table.number(of: token.term) { positions[term].append(token.position) }
         }
-        // The rarest terms first: they give the fewest starts, and rule most of them out.
-        let ordered: [(term: Int, position: Int)] = tokens.sorted {
-            positions[$0.term].count < positions[$1.term].count
-        }
-        guard let rarest = ordered.first else { return false }
-        var starts: [Int] = positions[rarest.term].map { $0 - rarest.position }
-        for token in ordered.dropFirst() where !starts.isEmpty {
-            var rest: ArraySlice<Int> = positions[token.term][...]
-            starts = starts.filter { (start: Int) -> Bool in
-                while let first = rest.first, first < start + token.position { rest.removeFirst() }
-                return rest.first == start + token.position
+        guard let first = tokens.first, !positions.contains(where: \.isEmpty) else { return false }
+        var distances: [[Int]] = [[Int]](repeating: [], count: table.count)
+        for token in tokens { distances[token.term].append(token.position - first.position) }
+        let wordCount: Int = (positions.compactMap(\.last).max() ?? 0) / 64 + 1
+        var starts: [UInt64] = [UInt64](repeating: .max, count: wordCount)
+        for term in positions.indices.sorted(by: { positions[$0].count < positions[$1].count }) {
+            var present: [UInt64] = [UInt64](repeating: 0, count: wordCount + 1)
+            for position in positions[term] { present[position >> 6] |= 1 << UInt64(position & 63) }
+            for distance in distances[term] {
+                let (words, bits): (Int, UInt64) = (distance >> 6, UInt64(distance & 63))
+                for index in starts.indices where starts[index] != 0 {
+                    let low: Int = index + words
+                    starts[index] &= low < wordCount ? present[low] >> bits | present[low + 1] << (64 - bits) : 0
+                }
             }
+            if starts.allSatisfy({ $0 == 0 }) { return false }
         }
-        return !starts.isEmpty
+        return true
     }
 }

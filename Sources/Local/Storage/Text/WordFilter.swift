@@ -66,7 +66,8 @@ enum WordFilter: Hashable, Sendable {
         case .lowercase: points = CodePoints.lowercase(points)
         case .turkishLowercase:
             points = CodePoints.lowercase(points.map { $0 == 0x49 ? 0x131 : $0 == 0x130 ? 0x69 : $0 })
-        case .asciiFolding: points = ASCIIFolding.folded(points)
+        // Folding leaves other scripts decomposed, and later steps must see whole letters and syllables.
+        case .asciiFolding: points = CodePoints.composed(ASCIIFolding.folded(points))
         case .composed: points = CodePoints.composed(points)
         case .narrowed: points = CodePoints.narrowed(points)
         case .trimmed:

@@ -106,14 +106,15 @@ final class ClusterUnderTest: @unchecked Sendable {
     // MARK: Statements
 
     /// Runs a statement that changes the schema, on all nodes but one.
-    func change(_ text: String, except missing: Int? = nil) throws {
+    func change(_ text: String, except missing: Int? = nil, formats: Formats = .newest) throws {
         guard let first = nodes.compactMap({ $0 }).first,
             case .schema(let statement) = try first.group.executors[0].parse(text, keyspace: "ks").plan
         else { return }
         tableCount += 1
-        let context = SchemaContext(
+        var context = SchemaContext(
             keyspace: "ks", nowMicroseconds: Int64(world.nowNanoseconds / 1_000),
             newTableID: UUID(high: 9, low: tableCount), dataCenters: ["dc1": 1])
+        context.formats = formats
         let transition = try #require(try SchemaTransition.applying(statement, to: schema, context: context))
         schema = transition.schema
         let changed: Schema = schema

@@ -64,6 +64,53 @@ import Testing
         #expect(try node.rows("SELECT k FROM t ORDER BY body BM25 OF '\(long)b' LIMIT 5") == ["2"])
     }
 
+    @Test func searchesTakeINAndAClusteringOrder() throws {
+        let node = try Self.birds()
+        try node.run("INSERT INTO t (p, k, body) VALUES (1, 9, 'swift')")
+        try node.run("INSERT INTO t (p, k, body) VALUES (2, 8, 'swift')")
+        #expect(try node.rows("SELECT k FROM t WHERE p IN (1, 0) AND body : 'swift'") == ["0", "1", "2", "4", "9"])
+        #expect(try node.rows("SELECT k FROM t WHERE p = 0 AND body : 'swift' ORDER BY k DESC LIMIT 2") == ["4", "2"])
+        #expect(try node.rows("SELECT k FROM t WHERE p IN (1, 0) ORDER BY body BM25 OF 'swift' LIMIT 2") == ["2", "9"])
+    }
+
+    @Test func aTextBeyondTheLimitIsRefusedOrSearchedInItsBeginning() throws {
+        let text = "a " + String(repeating: "b", count: (256 << 10) - 3) + "c"
+        let node = try NodeUnderTest(
+            "CREATE TABLE t (k int PRIMARY KEY, body text)", "INSERT INTO t (k, body) VALUES (1, '\(text)d')",
+            Self.index("ngram"), "INSERT INTO t (k, body) VALUES (2, '\(text)')")
+        #expect(node.message("INSERT INTO t (k, body) VALUES (3, '\(text)d')")?.contains("at most 262144") == true)
+        #expect(try node.rows("SELECT k FROM t WHERE body : PHRASE '\(text.suffix(1_000))'") == ["1", "2"])
+        #expect(try node.rows("SELECT k FROM t WHERE body : 'd'").isEmpty)
+    }
+
+    @Test func aPrefixOfVeryManyTermsFindsTheRowsOfAPartition() throws {
+        let node = try Self.birds()
+        let words = (0..<3_000).map { "h\($0)" }.joined(separator: " ")
+        try node.run("INSERT INTO t (p, k, body) VALUES (0, 9, '\(words)')")
+        try node.run("INSERT INTO t (p, k, body) VALUES (0, 10, 'hz')")
+        try node.flush()
+        #expect(try node.rows("SELECT k FROM t WHERE p = 0 AND body : PREFIX 'h h'") == ["9", "10"])
+    }
+
+    @Test(arguments: [
+        ("turkish", "'case_sensitive': false", "IŞIK İzmir", "ışık izmir"),
+        ("russian", "'ascii': true", "красный", "красная"),
+    ])
+    func textOptionsKeepTheRulesOfALanguage(analyzer: String, option: String, text: String, query: String) throws {
+        let node = try NodeUnderTest(
+            "CREATE TABLE t (k int PRIMARY KEY, body text)", Self.index(analyzer, ", \(option)"),
+            "INSERT INTO t (k, body) VALUES (1, '\(text)')")
+        #expect(try node.rows("SELECT k FROM t WHERE body : '\(query)'") == ["1"])
+    }
+
+    @Test func aTermOfTwoSearchesCountsOnceForSnippets() throws {
+        let node = try Self.birds()
+        try node.run("UPDATE t SET body = 'aa aa xx xx xx bb cc' WHERE p = 0 AND k = 0")
+        let found = try node.row(
+            "SELECT snippets(body, null, 1, 5) FROM t WHERE body : 'aa' ORDER BY body BM25 OF 'aa bb cc' LIMIT 1")
+        #expect(found == "[('bb cc', 15, [(0, 2), (3, 5)])]")
+    }
+
     @Test func scoresFollowLucenesFormula() throws {
         let node = try NodeUnderTest(
             "CREATE TABLE t (k int PRIMARY KEY, body text)", Self.index("standard"),
@@ -137,6 +184,11 @@ import Testing
         let select = "SELECT bm25(body, 'a') FROM t WHERE k = \(own)"
         #expect(try cluster.run(select, on: 0, .one).warnings.isEmpty)
         cluster.kill(2)
+        // A replica that counts as up and is silent leaves time for the read.
+        cluster.nodes[0]?.liveness.set(ClusterUnderTest.id(2), alive: true)
+        let twice = "SELECT bm25(body, 'a'), bm25(body, 'b') FROM t WHERE k = \(own) USING TIMEOUT 1s"
+        #expect(try cluster.run(twice, on: 0, .one).warnings.count == 1)
+        cluster.tell()
         #expect(try cluster.run(select, on: 0, .one).warnings.first?.hasPrefix("BM25 scores are approximate") == true)
     }
 
@@ -147,7 +199,7 @@ import Testing
         )
         #expect(
             try node.row("SELECT snippets(body, 'swift migration', 2, 18) FROM t WHERE p = 0 AND k = 0")
-                == "[('😀 Swifts nest. Far', 0, [(2, 8)]), (' swift migrates.', 47, [(1, 6), (7, 15)])]")
+                == "[('😀 Swifts nest. Far', 0, [(2, 8)]), ('a swift migrates.', 47, [(2, 7), (8, 16)])]")
         #expect(
             try node.row("SELECT snippets(body) FROM t WHERE body : PREFIX 'mar'")
                 == "[('A martin migrating', 0, [(2, 8)])]")
@@ -234,8 +286,10 @@ import Testing
     }
 
     @Test func aClusterWithOlderFormatsRefusesTheIndex() throws {
-        let cluster = try ClusterUnderTest(formats: .groupedReads, "CREATE TABLE t (k int PRIMARY KEY, body text)")
-        let error = #expect(throws: CQLError.self) { try cluster.change(Self.index("standard")) }
+        let cluster = try ClusterUnderTest("CREATE TABLE t (k int PRIMARY KEY, body text)")
+        let error = #expect(throws: CQLError.self) {
+            try cluster.change(Self.index("standard"), formats: .groupedReads)
+        }
         #expect(error?.message.hasPrefix("Full-text indexes cannot be created until") == true)
     }
 }

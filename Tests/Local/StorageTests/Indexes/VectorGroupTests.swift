@@ -59,7 +59,7 @@ import Testing
 
     private static func distances(_ group: VectorGroup, _ difference: SoughtDifference) -> [Float] {
         var near: [(index: Int, distance: Float)] = []
-        difference.append(group, within: .infinity, to: &near)
+        _ = difference.append(group, within: .infinity, to: &near)
         return near.map(\.distance)
     }
 

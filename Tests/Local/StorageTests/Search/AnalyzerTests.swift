@@ -39,6 +39,10 @@ import Testing
 
     @Test(arguments: [
         (json("standard", #"{"name": "lowercase"}"#, #"{"name": "asciifolding"}"#), "Café Ｂ", "cafe|b"),
+        (
+            json("keyword", #"{"name": "asciifolding"}"#, #"{"name": "length", "args": {"min": 2, "max": 2}}"#), "한й",
+            "한й"
+        ),
         (json("whitespace", #"{"name": "porterstem"}"#), "generously dogs", "gener|dog"),
         (json("whitespace", #"{"name": "stop", "args": {"words": "a,B", "ignoreCase": true}}"#), "A b c", "c"),
         (json("whitespace", #"{"name": "stop"}"#), "the The", "The"),
