@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import struct
+import time
 from collections.abc import Callable, Sequence
 
 from indexes import PROCESS, Client, ticks
@@ -16,6 +17,14 @@ LEAST_SECONDS: float = 2.0
 def node_seconds() -> float:
     """The CPU time of all threads of the node."""
     return float(ticks() / os.sysconf("SC_CLK_TCK"))
+
+
+def wait_until_idle() -> None:
+    """Waits for flushes and compactions to end, without starting any."""
+    before: int = -2
+    while (now := ticks()) - before > 1:
+        before = now
+        time.sleep(0.5)
 
 
 def node_megabytes() -> int:

@@ -1,7 +1,8 @@
 """Full-text search beside tantivy and SQLite's FTS5: search.py PORT PROCESS ADMIN-PORT MARTLET DATA-FOLDER [COUNT]
 
-Needs numpy and tantivy. A document has about 80 words, drawn by Zipf's law from 200,000. A query has one to four words of a
-document, any of which may match, and asks for the IDs of the ten best. All engines lowercase and stem English, in one thread.
+Needs numpy and tantivy. A document has about 85 words, drawn by Zipf's law from 200,000. A query has one to four
+words of a document, any of which may match, and asks for the IDs of the ten best. All engines lowercase and stem
+English, in one thread.
 """
 
 import importlib
@@ -10,7 +11,7 @@ import pathlib
 import sqlite3
 import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from indexes import ROWS, Client, number, settle, size
@@ -30,7 +31,9 @@ def draw() -> tuple[list[str], list[str]]:
     """The documents and the queries."""
     random: Any = numpy.random.default_rng(1)
     syllables: list[str] = [a + b for a in "bdfgklmnprtvz" for b in "aiou"]
-    spellings = ("".join(parts) + "k" for length in range(1, 5) for parts in itertools.product(syllables, repeat=length))
+    spellings: Iterator[str] = (
+        "".join(parts) + "k" for length in range(1, 5) for parts in itertools.product(syllables, repeat=length)
+    )
     words: Any = numpy.array(list(itertools.islice(spellings, WORD_COUNT)), dtype=object)
     shares: Any = numpy.cumsum(1 / numpy.arange(1, WORD_COUNT + 1))
     documents: list[str] = []

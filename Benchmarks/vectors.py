@@ -1,7 +1,8 @@
 """Vector search beside usearch: vectors.py PORT PROCESS ADMIN-PORT MARTLET DATA-FOLDER [COUNT [VECTORS.npy]]
 
-Needs numpy and usearch. Without a file, the vectors are synthetic: 128 dimensions, in 200 Gaussian clusters. 300 further
-vectors are the queries. usearch gets the smallest search width that reaches Martlet's recall, or 0.99 if that is lower.
+Needs numpy and usearch. Without a file, the vectors are synthetic: 128 dimensions, in 200 Gaussian clusters.
+300 further vectors are the queries. usearch gets the smallest search width that reaches a recall of 0.99, or
+Martlet's if that is lower.
 """
 
 import importlib
@@ -11,7 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from indexes import ROWS, Client, number, settle
-from probe import ids, node_seconds, rate, report
+from probe import ids, node_seconds, rate, report, wait_until_idle
 
 numpy: Any = importlib.import_module("numpy")
 usearch: Any = importlib.import_module("usearch.index")
@@ -59,7 +60,11 @@ def measure_martlet(vectors: Any, queries: Any, nearest: list[set[int]]) -> floa
     load(range(early))
     settle()
     load(range(early, len(vectors)))
+    wait_until_idle()
     built: float = node_seconds() - start
+    # The first searches start the clustering of the rows in memory.
+    recall(search, nearest)
+    wait_until_idle()
     found: float = recall(search, nearest)
     speed: int = rate(search, QUERY_COUNT, node_seconds)
     report("vectors", who="martlet, rows in memory", count=len(vectors), recall=round(found, 4), rate=speed)

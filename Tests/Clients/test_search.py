@@ -97,3 +97,19 @@ def test_langchain_searches_bodies_and_vectors(session, new_name):
     assert found(body_search=["swifts", "nest"]) == [texts[2]]
     assert found(body_search="nest", filter={"kind": "a"}) == [texts[1]]
     assert found(body_search="owl") == []
+
+
+def test_functions_of_users_keep_their_names(make_node):
+    node = make_node(user_defined_functions_enabled="true").start()
+    with connections.connected(node) as session:
+        session.execute(connections.CREATE_KEYSPACE)
+        session.set_keyspace(connections.KEYSPACE)
+        session.execute("CREATE TABLE t (k int PRIMARY KEY, body text)")
+        session.execute("CREATE INDEX ON t (body) USING 'sai' WITH OPTIONS = {'index_analyzer': 'standard'}")
+        session.execute("INSERT INTO t (k, body) VALUES (1, 'swift')")
+        for signature in ("sai_analyze(a text, b text)", "bm25(a text)"):
+            session.execute(
+                f"CREATE FUNCTION {signature} CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return 7;'"
+            )
+        row = session.execute("SELECT sai_analyze(body, 'standard'), bm25(body), bm25(body, 'swift') FROM t").one()
+        assert row[:2] == (7, 7) and 0 < row[2] < 1

@@ -27,7 +27,12 @@ struct IndexChoice {
 
 extension SelectPlan {
     /// An index lacks what is accepted but not yet committed; only a read of the partition completes that.
-    func mayUseIndex(at level: Consistency) -> Bool { !(level.isSerial && restrictions.namesPartitions) }
+    ///
+    /// An index is searched for one partition after the other, so a text search with a long IN reads its partitions instead.
+    func mayUseIndex(for read: SelectRead) -> Bool {
+        if read.commands.count > 64, best != nil || restrictions.searchesText { return false }
+        return !(read.consistency.isSerial && restrictions.namesPartitions)
+    }
 }
 
 extension ShardReader {

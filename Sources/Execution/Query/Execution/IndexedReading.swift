@@ -254,7 +254,7 @@ extension ShardReader {
             try await NearestReading(self, read, plan, nearest, bindings, context).run()
             return true
         }
-        guard plan.mayUseIndex(at: context.consistency), let first = read.commands.first?.partitions,
+        guard plan.mayUseIndex(for: read), let first = read.commands.first?.partitions,
             let choice = try await indexChoices(plan, bindings, first).first
         else { return false }
         context.trace?.add("Searching index \(choice.use.index.definition.name)")

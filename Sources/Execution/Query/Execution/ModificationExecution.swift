@@ -287,10 +287,8 @@ package struct ModificationExecution {
                     "Invalid vector for indexed column \(column.name): it contains NaN or infinity, or is all zeros "
                     + "with cosine similarity")
         }
-        if let limit = column.textByteLimit, let count = value.bytes?.count, count > limit {
-            throw .invalid(
-                message: "The text for column \(column.name) has \(count) bytes, and its full-text index takes at most "
-                    + "\(limit). Split the text into several rows")
+        if let limit = column.textByteLimit, let text = value.bytes {
+            try TextIndexCheck.check(text, of: column, limit: limit, bindings.work)
         }
         guard column.isMultiCell else {
             if let bytes = value.bytes { cells.append(live(column, bytes)) } else { cells.append(dead(column)) }

@@ -29,7 +29,7 @@ struct SelectExplainer {
         }
         try await addTerms(plan, read, context, depth, to: &explanation)
         if let first = read.commands.first?.partitions, !plan.table.isComputed,
-            plan.mayUseIndex(at: context.consistency)
+            plan.mayUseIndex(for: read)
         {
             depth = try await addIndexes(
                 explained, reader.bindings(values, context), first, depth, to: &explanation)

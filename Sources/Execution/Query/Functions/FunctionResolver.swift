@@ -43,7 +43,10 @@ final class FunctionResolver: Sendable {
         _ arguments: [FunctionArgument], receiver: CQLType?
     ) throws(CQLError) -> ScalarFunction {
         var candidates: [ScalarFunction] = overloads.map(\.callable)
-        if name.keyspace == nil {
+        // Users may have had a function of this name before the native one existed.
+        let hidesNative: Bool =
+            name.name == "sai_analyze" && candidates.contains { $0.argumentTypes.count == arguments.count }
+        if name.keyspace == nil, !hidesNative {
             // A generic native function that refuses these arguments is not a candidate.
             candidates += others + ((try? ScalarFunctions.candidates(name.name, arguments, receiver)) ?? [])
         }

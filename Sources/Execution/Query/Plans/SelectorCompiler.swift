@@ -242,8 +242,9 @@ package struct SelectorCompiler {
 
     private mutating func call(_ name: QualifiedName, _ arguments: [Selector]) throws(CQLError) -> CompiledItem {
         let overloads: [UserFunction] = binder.markers.functions.overloads(of: name, in: table.keyspace)
+        let isOverloaded: Bool = overloads.contains { $0.definition.signature.argumentTypes.count == arguments.count }
+        if !isOverloaded, let item = try textCall(name, arguments) { return item }
         if !overloads.isEmpty { return try call(name, among: overloads, arguments) }
-        if let item = try textCall(name, arguments) { return item }
         if AggregateFunctions.isName(name) { return try aggregateCall(name, arguments) }
         let operands = try self.operands(arguments)
         let function: ScalarFunction

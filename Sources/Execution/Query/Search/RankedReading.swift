@@ -27,7 +27,7 @@ struct RankedReading {
         let (read, plan): (SelectRead, SelectPlan) = (search.read, search.plan)
         let whole: [ReadCommand] = read.commands
         guard let first = whole.first, !scorer.scoring.terms.isEmpty else { return }
-        guard plan.mayUseIndex(at: search.context.consistency) else { return try await search.take(whole) }
+        guard plan.mayUseIndex(for: read) else { return try await search.take(whole) }
         let choices: [IndexChoice] = try await search.reader.indexChoices(plan, bindings, first.partitions)
         if choices.contains(where: \.findsNothing) { return }
         let clauses: [TextClause] = choices.first { $0.use.index === scorer.index }?.clauses ?? []

@@ -2,7 +2,8 @@ import CQL
 import DataModel
 import Storage
 
-/// Refuses a full-text index on a column that cannot have one, or with invalid analyzers.
+/// Refuses a full-text index on a column that cannot have one, or with invalid analyzers, and texts that are too long
+/// for their index.
 enum TextIndexCheck {
     static let equalsOption: String = "equals_behaviour_when_analyzed"
     static let options: [String] = [IndexAnalyzers.indexOption, IndexAnalyzers.queryOption, equalsOption]
@@ -29,6 +30,22 @@ enum TextIndexCheck {
         }
         try checkStemmers(of: analyzers.index.chain)
         try checkStemmers(of: analyzers.query.chain)
+    }
+
+    /// Replicas analyse all texts of a mutation without a pause, so those of a request may be almost four times the limit together.
+    static func check(_ text: [UInt8], of column: CompiledColumn, limit: Int, _ work: WorkMeter) throws(CQLError) {
+        guard text.count <= limit else {
+            throw .invalid(
+                message:
+                    "The text for column \(column.name) has \(text.count) bytes, and its full-text index takes at most "
+                    + "\(limit). Split the text into several rows")
+        }
+        do throws(CQLError) {
+            try work.add(text.count * (WorkMeter.limit / 4 / limit))
+        } catch {
+            throw .invalid(
+                message: "The request has too much text for the full-text index of column \(column.name); split it")
+        }
     }
 
     static func checkStemmers(of chain: AnalyzerChain) throws(CQLError) {

@@ -5,7 +5,7 @@ import Primitives
 /// One search of a full-text index on one shard: in the segments of its files and memtables, and in rows that are not
 /// indexed yet.
 struct TextIndexSearch {
-    /// How much text that is not indexed yet is analysed for one search.
+    /// How much text that is not indexed yet is analysed for one search, and how much memory its terms may take.
     private static let unindexedByteLimit: Int = 8 << 20
 
     private let command: IndexCommand
@@ -70,7 +70,7 @@ struct TextIndexSearch {
     private mutating func fill(_ segment: MemorySegment) async throws(StorageError) -> Bool {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
         var (stepCount, byteCount, work): (Int, Int, TermWork) = (0, 0, TermWork())
-        while stepCount <= command.entryLimit, byteCount <= TextIndexSearch.unindexedByteLimit {
+        while stepCount <= command.entryLimit, max(byteCount, segment.byteCount) <= TextIndexSearch.unindexedByteLimit {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return true }
             if step == .blocked { try await cursor.load() }

@@ -83,6 +83,26 @@ import Testing
         #expect(try node.rows("SELECT k FROM t WHERE body : 'd'").isEmpty)
     }
 
+    @Test func aLongINFindsAndRanksWithoutTheIndex() throws {
+        let node = try Self.birds()
+        let keys = "p IN (\((0..<65).map(String.init).joined(separator: ", ")))"
+        #expect(try node.rows("SELECT k FROM t WHERE \(keys) AND body : 'swift'") == ["0", "1", "2", "4"])
+        #expect(try node.rows("SELECT k FROM t WHERE \(keys) ORDER BY body BM25 OF 'swift' LIMIT 2") == ["2", "1"])
+        #expect(
+            try !node.rows("EXPLAIN SELECT k FROM t WHERE \(keys) AND body : 'swift'").joined().contains("Index lookup")
+        )
+    }
+
+    @Test func theTextsOfABatchAreLimitedTogether() throws {
+        let node = try Self.birds(analyzer: "ngram")
+        let text = String(repeating: "b", count: 250_000)
+        func batch(_ count: Int) -> String {
+            "BEGIN UNLOGGED BATCH \((0..<count).map { "INSERT INTO t (p, k, body) VALUES (1, \($0), '\(text)');" }.joined()) APPLY BATCH"
+        }
+        #expect(node.message(batch(5))?.contains("too much text") == true)
+        #expect(node.message(batch(3)) == nil)
+    }
+
     @Test func aPrefixOfVeryManyTermsFindsTheRowsOfAPartition() throws {
         let node = try Self.birds()
         let words = (0..<3_000).map { "h\($0)" }.joined(separator: " ")
