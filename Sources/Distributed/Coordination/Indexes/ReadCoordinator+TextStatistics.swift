@@ -26,6 +26,7 @@ extension ReadCoordinator {
             let searches: [AwaitedSearch] = shares.map { (share: (node: NodeID, ranges: [ReplicatedTokens])) in
                 var command: IndexCommand = IndexCommand(index: index, terms: [], partitions: .all, placeLimit: 0)
                 command.text = TextSearch(.statistics(terms: terms, TokenRanges(share.ranges.map(\.tokens))))
+                command.deadlineNanoseconds = host.time.monotonicNanoseconds + UInt64(timeout) * 1_000_000
                 return search(share.node, PlaceRequest(table: table, command: command), timeout, trace)
             }
             let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeout))) {

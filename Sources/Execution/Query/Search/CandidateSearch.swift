@@ -54,7 +54,9 @@ struct CandidateSearch: @unchecked Sendable {
     }
 
     /// Searches what a command reads: all of it at once, or part by part where a node does not answer.
-    func answers(to search: IndexCommand, _ command: ReadCommand) async throws -> [IndexAnswer] {
+    func answers(to wanted: IndexCommand, _ command: ReadCommand) async throws -> [IndexAnswer] {
+        var search: IndexCommand = wanted
+        search.deadlineNanoseconds = read.deadline.nanoseconds
         try read.cancellation?.check()
         let parts: [Part] = try parts(of: [command])
         let plans: [ReplicaPlan] = parts.compactMap(\.replicas)

@@ -5,8 +5,10 @@ import Primitives
 /// One search of a full-text index on one shard: in the segments of its files and memtables, and in rows that are not
 /// indexed yet.
 struct TextIndexSearch {
-    /// How much text that is not indexed yet is analysed for one search, and how much memory its terms may take.
-    private static let unindexedByteLimit: Int = 8 << 20
+    /// How much text that is not indexed yet is analysed for one search, at one token for each character. With more, scanning the
+    /// table costs less than indexing it for each request.
+    private static let unindexedByteLimit: Int = 1 << 20
+    private static let unindexedMemoryLimit: Int = 8 << 20
 
     private let command: IndexCommand
     private let search: TextSearch
@@ -35,7 +37,8 @@ struct TextIndexSearch {
         var isComplete: Bool = true
         if !view.rows.isEmpty {
             let unindexed: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
-            isComplete = try await fill(unindexed)
+            isComplete = try await fill(
+                unindexed, byteLimit: TextIndexSearch.unindexedByteLimit / analyzer.chain.tokensPerCharacter)
             sources.append([unindexed])
         }
         switch search.goal {
@@ -67,10 +70,12 @@ struct TextIndexSearch {
     }
 
     /// Adds the rows that the index lacks; false if they are too many.
-    private mutating func fill(_ segment: MemorySegment) async throws(StorageError) -> Bool {
+    private mutating func fill(_ segment: MemorySegment, byteLimit: Int) async throws(StorageError) -> Bool {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
         var (stepCount, byteCount, work): (Int, Int, TermWork) = (0, 0, TermWork())
-        while stepCount <= command.entryLimit, max(byteCount, segment.byteCount) <= TextIndexSearch.unindexedByteLimit {
+        while stepCount <= command.entryLimit, byteCount <= byteLimit,
+            segment.byteCount <= TextIndexSearch.unindexedMemoryLimit
+        {
             let step: ReadCursor.Step = try cursor.step()
             if step == .end { return true }
             if step == .blocked { try await cursor.load() }
