@@ -76,10 +76,13 @@ struct PostingCursor {
 
     private var weight: Double = 0
     private var averageLength: Double = 1
+    private var slope: Double = 0
     /// The least damping per occurrence in the last block.
     private var lastDamping: Double = 0
     /// No document of the list has a higher score.
     private(set) var highestScore: Double = 0
+    /// No document in the current block has a higher score.
+    private(set) var highestScoreInBlock: Double = 0
 
     /// - Parameter buffer: room for the documents of a block.
     init(_ list: UnsafeRawBufferPointer, buffer: UnsafeMutablePointer<UInt32>) {
@@ -99,30 +102,33 @@ struct PostingCursor {
     /// Prepares the scores. Call it before the cursor moves.
     mutating func weigh(_ weight: Double, averageLength: Double) {
         guard !isCorrupt else { return }
-        (self.weight, self.averageLength) = (weight, averageLength)
+        (self.weight, self.averageLength, slope) = (weight, averageLength, BM25.slope(averageLength: averageLength))
         lastDamping = .infinity
         for index in 0..<(count - lastBlock * PostingListBuilder.blockCount) {
-            let damping: Double = BM25.damping(number(lengths, index), averageLength: averageLength)
+            let damping: Double = BM25.damping(number(lengths, index), slope: slope)
             lastDamping = min(lastDamping, damping / Double(number(frequencies, index) &+ 1))
         }
         var least: Double = lastDamping
         for block in 0..<lastBlock { least = min(least, leastDamping(of: block)) }
         highestScore = weight / (1 + least)
+        boundBlock()
     }
 
     /// Moves to the first block that can have a document from `target` on, without decoding it.
     @inline(__always)
     mutating func skip(to target: Int) {
+        if blockEnd >= target { return }
         while blockEnd < target {
             block &+= 1
             blockEnd = block > lastBlock ? PostingCursor.end : lastDocument(of: block)
         }
+        boundBlock()
     }
 
-    /// No document in the current block has a higher score.
     @inline(__always)
-    var highestScoreInBlock: Double {
-        block > lastBlock ? 0 : weight / (1 + (block == lastBlock ? lastDamping : leastDamping(of: block)))
+    private mutating func boundBlock() {
+        highestScoreInBlock =
+            block > lastBlock ? 0 : weight / (1 + (block == lastBlock ? lastDamping : leastDamping(of: block)))
     }
 
     /// Moves to the first document from `target` on.
@@ -140,13 +146,26 @@ struct PostingCursor {
         document = unsafe Int(documents[index])
     }
 
+    /// After `seek`, passes documents up to `last` that score less than `least`, and returns their number. It stays in the block.
+    @inline(__always)
+    mutating func passScores(below least: Double, through last: Int) -> Int {
+        let first: Int = index
+        while document <= last, document < blockEnd {
+            let frequency: Double = Double(number(frequencies, index) &+ 1)
+            if weight * frequency >= least * (frequency + BM25.damping(number(lengths, index), slope: slope)) { break }
+            index &+= 1
+            document = unsafe Int(documents[index])
+        }
+        return index &- first
+    }
+
     /// The number of documents before the current one.
     var rank: Int { document == PostingCursor.end ? count : decodedBlock * PostingListBuilder.blockCount + index }
 
     /// Of the current document.
     @inline(__always)
     var score: Double {
-        BM25.score(weight, number(frequencies, index) &+ 1, number(lengths, index), averageLength: averageLength)
+        BM25.score(weight, number(frequencies, index) &+ 1, number(lengths, index), slope: slope)
     }
 
     @inline(__always)

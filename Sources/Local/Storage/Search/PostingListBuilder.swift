@@ -48,9 +48,10 @@ struct PostingListBuilder {
         let before: Int = blocks.capacity + skips.capacity
         PostingListBuilder.append(tail, from: firstFree, documents, to: &blocks)
         let average: Double = documents.averageLength
+        let slope: Double = BM25.slope(averageLength: average)
         var least: Double = .infinity
         for posting in tail {
-            let damping: Double = BM25.damping(documents.length(of: Int(posting >> 32)), averageLength: average)
+            let damping: Double = BM25.damping(documents.length(of: Int(posting >> 32)), slope: slope)
             least = min(least, damping / Double(posting & 0xFFFF_FFFF))
         }
         firstFree = UInt32(tail[tail.count - 1] >> 32) + 1

@@ -67,22 +67,29 @@ struct SegmentRanker {
                 bound += unsafe all[index].highestScoreInBlock
             }
             stepCount &+= 1 &+ all.count &- optionalCount
-            if bound < least { next = last &+ 1 } else { stepCount &+= score(through: last, least, all, take) }
+            if bound < least { next = last &+ 1 } else { stepCount &+= score(through: last, least, bound, all, take) }
         }
         return stepCount
     }
 
     /// Scores documents up to `last`, or until the threshold rises.
+    ///
+    /// - Parameter bound: the sum of the highest scores that the terms have up to there. A document cannot compete if one term
+    ///   falls short of its highest score by more than `bound - least`, so the cursor of that term passes it.
     @inline(__always)
     private mutating func score(
-        through last: Int, _ least: Double, _ all: UnsafeMutableBufferPointer<PostingCursor>,
+        through last: Int, _ least: Double, _ bound: Double, _ all: UnsafeMutableBufferPointer<PostingCursor>,
         _ take: (Int, Float) -> Float
     ) -> Int {
         var stepCount: Int = 0
         while next <= last, stepCount < 4_096 {
             var document: Int = PostingCursor.end
             for index in optionalCount..<all.count {
-                unsafe all[index].seek(next)
+                if unsafe all[index].document < next {
+                    let needed: Double = unsafe all[index].highestScoreInBlock - (bound - least)
+                    unsafe all[index].seek(next)
+                    if needed > 0 { stepCount &+= unsafe all[index].passScores(below: needed, through: last) }
+                }
                 document = min(document, unsafe all[index].document)
             }
             stepCount &+= 1 &+ all.count &- optionalCount

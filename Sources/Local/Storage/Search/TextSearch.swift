@@ -113,20 +113,22 @@ package struct BM25: Hashable, Sendable {
 
     /// The score of a text, from `TextQuery.frequencies`.
     package func score(counts: [Int], length: Int) -> Float {
+        let slope: Double = BM25.slope(averageLength: averageLength)
         var sum: Double = 0
         for (weight, count) in zip(weights, counts) where count > 0 {
-            sum += BM25.score(weight, count, length, averageLength: averageLength)
+            sum += BM25.score(weight, count, length, slope: slope)
         }
         return Float(sum)
     }
 
     @inline(__always)
-    static func score(_ weight: Double, _ frequency: Int, _ length: Int, averageLength: Double) -> Double {
-        weight * Double(frequency) / (Double(frequency) + damping(length, averageLength: averageLength))
+    static func score(_ weight: Double, _ frequency: Int, _ length: Int, slope: Double) -> Double {
+        weight * Double(frequency) / (Double(frequency) + damping(length, slope: slope))
     }
 
     @inline(__always)
-    static func damping(_ length: Int, averageLength: Double) -> Double {
-        k1 * (1 - b) + k1 * b / averageLength * Double(length)
-    }
+    static func damping(_ length: Int, slope: Double) -> Double { k1 * (1 - b) + slope * Double(length) }
+
+    /// What each token of a document adds to its damping.
+    static func slope(averageLength: Double) -> Double { k1 * b / averageLength }
 }

@@ -45,8 +45,21 @@ package final class Analyzer: Sendable {
         }
     }
 
+    /// The tokenizer stays some words ahead of the filters, so that their cache entries are prefetched.
     private func forEachWord(in text: UnsafeRawBufferPointer, _ filters: CachedFilters, _ take: (TextToken) -> Void) {
-        chain.tokenizer.forEachToken(in: text) { Analyzer.pass($0, through: filters, take) }
+        let lead: Int = 8
+        withUnsafeTemporaryAllocation(of: TextToken.self, capacity: lead) { waiting in
+            var count: Int = 0
+            chain.tokenizer.forEachToken(in: text) { (word: TextToken) in
+                filters.prefetch(word.term)
+                if count >= lead { Analyzer.pass(unsafe waiting[count % lead], through: filters, take) }
+                unsafe waiting.initializeElement(at: count % lead, to: word)
+                count &+= 1
+            }
+            for index in max(0, count - lead)..<count {
+                Analyzer.pass(unsafe waiting[index % lead], through: filters, take)
+            }
+        }
     }
 
     @inline(__always)

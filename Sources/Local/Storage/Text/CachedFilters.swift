@@ -1,3 +1,5 @@
+import CPrefetch
+
 /// Applies a list of filters to words, and remembers the results for short words, since most words of a text are frequent ones.
 ///
 /// Hot: once for each word that is analysed. It has one user at a time.
@@ -44,7 +46,16 @@ final class CachedFilters {
             start: entry + CachedFilters.termOffset, count: Int(entry.load(fromByteOffset: 25, as: UInt8.self)))
     }
 
-    /// The same without the cache.
+    /// Prepares a later call of `term(of:)`.
+    @inline(__always)
+    func prefetch(_ word: UnsafeRawBufferPointer) {
+        guard !isEmpty, word.count <= TermHash.exactByteCount else { return }
+        let entry: UnsafeMutableRawPointer = entry(TermHash(word, seed: seed), word.count)
+        unsafe martlet_prefetch_line(entry)
+        unsafe martlet_prefetch_line(entry + (CachedFilters.entryByteCount - 1))
+    }
+
+    /// The term of a word, without the cache.
     func filtered(_ word: [UInt8]) -> [UInt8] {
         filters.reduce(word) { $0.isEmpty ? $0 : $1.filter.apply(to: $0, $1.stemmer) }
     }

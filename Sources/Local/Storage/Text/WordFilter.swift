@@ -51,7 +51,8 @@ enum WordFilter: Hashable, Sendable {
     func applyToASCII(_ word: [UInt8], _ stemmer: Stemmer?) -> [UInt8]? {
         guard word.allSatisfy({ $0 < 0x80 }) else { return nil }
         switch self {
-        case .lowercase: return word.map { $0 &- 0x41 < 26 ? $0 | 0x20 : $0 }
+        case .lowercase:
+            return word.contains { $0 &- 0x41 < 26 } ? word.map { $0 &- 0x41 < 26 ? $0 | 0x20 : $0 } : word
         case .asciiFolding, .composed, .narrowed: return word
         case .possessive, .elision: return word.contains(0x27) ? nil : word
         case .stop(let words, ignoresCase: false): return words.contains(word) ? [] : word
