@@ -30,19 +30,22 @@ extension ReadCoordinator {
                 return search(share.node, PlaceRequest(table: table, command: command), timeout, trace)
             }
             let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeout))) {
-                for search in searches { search.finish(.tooMany) }
+                for search in searches { search.finish(.failed("it did not answer in time")) }
             }
             defer { timer.cancel() }
             for (share, search) in zip(shares, searches) {
-                if case .statistics(let part) = await search.wait() {
-                    total.add(part)
-                } else {
+                switch await search.wait() {
+                case .counted(let part): total.add(part)
+                case .failed(let cause):
+                    trace?.add("No term statistics from \(view.messages.traceText(of: share.node)): \(cause)")
                     failed.insert(share.node)
                     open += share.ranges
                 }
             }
         }
-        if !open.isEmpty { total.isPartial = true }
+        guard !open.isEmpty else { return total }
+        trace?.add("The term statistics lack \(open.count) token ranges, of which no replica has answered")
+        total.isPartial = true
         return total
     }
 
@@ -77,7 +80,9 @@ extension ReadCoordinator {
         guard id != view.local else {
             let node: NodeReplica = self.node
             host.background.run("search an index", on: loop) {
-                search.finish((try? await node.places(request)) ?? .tooMany)
+                do {
+                    search.take(try await node.places(request))
+                } catch { search.finish(.failed("\(error)")) }
             }
             return search
         }
@@ -85,8 +90,8 @@ extension ReadCoordinator {
         let link: PeerLink = view.messages.link(to: id, lane: .bulk)
         let outcome: SendOutcome = link.begin(
             .findPlaces, for: search, tag: 0, timeoutMilliseconds: timeoutMilliseconds, placement: 0, trace: trace)
-        guard outcome == .ready else {
-            search.finish(.tooMany)
+        if let failure = outcome.failure(of: id) {
+            search.failed(0, from: id, failure)
             return search
         }
         request.write(to: &link.output)
@@ -95,10 +100,25 @@ extension ReadCoordinator {
     }
 }
 
-/// The answer of one node; `tooMany` for any failure. Confined to its loop; `Sendable` is unchecked for that reason.
-private final class AwaitedSearch: Awaited<IndexAnswer>, ReplyReceiver, @unchecked Sendable {
-    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
-        finish((try? PlaceRequest.readAnswer(body)) ?? .tooMany)
+private enum StatisticsAnswer {
+    case counted(TextStatistics)
+    case failed(String)
+}
+
+/// The answer of one node. Confined to its loop; `Sendable` is unchecked for that reason.
+private final class AwaitedSearch: Awaited<StatisticsAnswer>, ReplyReceiver, @unchecked Sendable {
+    func take(_ answer: IndexAnswer) {
+        guard case .statistics(let statistics) = answer else {
+            return finish(.failed("it does not have the index, or has run out of time"))
+        }
+        finish(.counted(statistics))
     }
-    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { finish(.tooMany) }
+
+    func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
+        do {
+            take(try PlaceRequest.readAnswer(body))
+        } catch { failed(tag, from: node, .malformed(node, "\(error)")) }
+    }
+
+    func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { finish(.failed(failure.description)) }
 }

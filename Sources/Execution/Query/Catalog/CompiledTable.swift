@@ -25,6 +25,8 @@ public final class CompiledColumn: Sendable {
     let similarity: VectorSimilarity?
     /// The bytes that its full-text index analyses; nil without one.
     let textByteLimit: Int?
+    /// Why this node cannot use its full-text index; nil if it can, or without one.
+    let textIndexFailure: CQLError?
     /// The regular expressions of its conditions.
     let patterns: [[UInt8]: CheckPattern]
     /// Whether it is the only clustering column of a dense table, whose values must not be empty.
@@ -39,7 +41,7 @@ public final class CompiledColumn: Sendable {
         self.similarity =
             definition.type.kind == .vector
             ? definition.indexes.first { $0.family == .attached }.map { VectorSimilarity($0) } : nil
-        self.textByteLimit = definition.indexes.lazy.compactMap { try? IndexAnalyzers.of($0)?.index.byteLimit }.first
+        (self.textByteLimit, self.textIndexFailure) = TextIndexCheck.state(of: definition)
         self.mask = definition.mask.map { MaskingFunctions.established($0, for: definition.type, maskFunction) }
         var patterns: [[UInt8]: CheckPattern] = [:]
         for check in definition.checks where check.subject == .regexp {

@@ -40,7 +40,7 @@ package final class CompiledIndex: Sendable {
     /// Whether a condition needs no ALLOW FILTERING for this index: what Cassandra's kinds of indexes say.
     func serves(_ check: Filter.Check) -> Bool {
         if isOfVectors { return false }
-        if target.analyzers != nil { return check.textCondition != nil }
+        if definition.isFullText { return check.textCondition != nil }
         switch (check, definition.part) {
         case (.compare(.equal, _), .whole), (.compare(.equal, _), .full): return target.analysis?.splitsText != true
         case (.compare, .whole), (.between, .whole): return hasRanges
@@ -52,7 +52,7 @@ package final class CompiledIndex: Sendable {
 
     /// What it makes of the text that a condition compares; nil when that is compared as it is.
     func analysis(for condition: Filter) -> TextAnalysis? {
-        guard condition.column === column, let analysis = target.analysis else { return nil }
+        guard condition.column === column, !definition.isFullText, let analysis = target.analysis else { return nil }
         switch (condition.check, definition.part) {
         case (.compare(.equal, _), .whole), (.isIn, .whole): return analysis.splitsText ? nil : analysis
         case (.like, .whole), (.contains, .values), (.containsKey, .keys): return analysis
@@ -75,7 +75,7 @@ package final class CompiledIndex: Sendable {
     /// Whether it finds the rows that a condition admits, though the condition may take ALLOW FILTERING.
     func finds(_ check: Filter.Check) -> Bool {
         if serves(check) { return true }
-        if isOfVectors || target.analysis != nil || target.analyzers != nil { return false }
+        if isOfVectors || target.analysis != nil || definition.isFullText { return false }
         switch check {
         case .compare(let comparison, _): return definition.part == .whole && comparison != .notEqual
         case .isIn, .between: return definition.part == .whole

@@ -210,7 +210,8 @@ package struct WhereAnalyzer {
         switch predicate {
         case .compare(let comparison, let term):
             if comparison != .equal { try checkRange(column.type) }
-            return Filter(column: column, check: Filter.comparisonCheck(column, of: table, comparison, try bound(term)))
+            return Filter(
+                column: column, check: try Filter.comparisonCheck(column, of: table, comparison, try bound(term)))
         case .matches(let mode, let term):
             let value: Expression = try binder.bind(term, to: .text, named: column.name)
             return Filter(column: column, check: try Filter.textCheck(column, of: table, mode, value))

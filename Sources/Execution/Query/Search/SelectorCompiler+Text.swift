@@ -98,7 +98,6 @@ extension ScalarFunction {
         do throws(InvalidValue) {
             chain = try AnalyzerChain.parse(String(decoding: description, as: UTF8.self), isForQueries: false)
         } catch { throw .invalid(message: "Invalid analyzer: \(error.description)") }
-        try TextIndexCheck.checkStemmers(of: chain)
         guard text.count <= chain.byteLimit else {
             throw .invalid(
                 message: "The text has \(text.count) bytes, and this analyzer takes at most \(chain.byteLimit)")

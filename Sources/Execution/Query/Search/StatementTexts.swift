@@ -42,7 +42,7 @@ final class StatementTexts: Sendable {
         let partial: Set<String> = Set(scorers.filter(\.isApproximate).map(\.index.definition.name))
         return partial.sorted().map {
             "BM25 scores are approximate: the statistics of index \($0) lack some rows, because it is still being built "
-                + "or replicas did not answer"
+                + "or replicas did not answer. Trace the query for details"
         }
     }
 }

@@ -25,7 +25,8 @@ package struct TextCondition: Sendable {
 
     /// - Parameter feature: what the statement has used, as its error shows it.
     static func missingIndex(_ feature: String, _ column: CompiledColumn) -> CQLError {
-        .invalid(
+        if let failure = column.textIndexFailure { return failure }
+        return .invalid(
             message: "\(feature) needs a full-text index on column \(column.name). Create one with CREATE INDEX … "
                 + "USING 'sai' WITH OPTIONS = {'index_analyzer': 'standard'}")
     }
@@ -66,7 +67,7 @@ extension Filter {
         if let condition = TextCondition(column, of: table, mode, value) { return .text(condition) }
         let isNormalized: Bool = table.indexes.contains {
             $0.column === column && $0.definition.family == .attached && $0.definition.part == .whole
-                && $0.target.analysis != nil
+                && $0.target.analysis != nil && !$0.definition.isFullText
         }
         guard mode == .all, isNormalized, !column.isPrimaryKey else {
             throw TextCondition.missingIndex("The : operator", column)
@@ -77,10 +78,11 @@ extension Filter {
     /// The check for a comparison. An option of a full-text index makes `=` mean `:`.
     static func comparisonCheck(
         _ column: CompiledColumn, of table: CompiledTable, _ comparison: ComparisonOperator, _ value: Expression
-    ) -> Check {
-        guard comparison == .equal, let condition = TextCondition(column, of: table, .all, value),
-            condition.index.definition.options[TextIndexCheck.equalsOption]?.uppercased() == "MATCH"
-        else { return .compare(comparison, value) }
-        return .text(condition)
+    ) throws(CQLError) -> Check {
+        let isMatch: Bool = column.definition.indexes.contains {
+            $0.isFullText && $0.options[TextIndexCheck.equalsOption]?.uppercased() == "MATCH"
+        }
+        guard comparison == .equal, isMatch else { return .compare(comparison, value) }
+        return try textCheck(column, of: table, .all, value)
     }
 }

@@ -13,7 +13,7 @@ enum TextIndexCheck {
         do throws(InvalidValue) {
             analyzers = try IndexAnalyzers.of(index)
         } catch { throw .invalid(message: error.description) }
-        guard let analyzers else {
+        guard analyzers != nil else {
             guard let given = options.first(where: { index.options[$0] != nil }) else { return }
             throw .invalid(message: "Cannot specify \(given) without an index_analyzer option")
         }
@@ -28,8 +28,20 @@ enum TextIndexCheck {
         if let value = index.options[equalsOption], !["MATCH", "UNSUPPORTED"].contains(value.uppercased()) {
             throw .invalid(message: "Invalid \(equalsOption): \(value). Valid values are: MATCH, UNSUPPORTED")
         }
-        try checkStemmers(of: analyzers.index.chain)
-        try checkStemmers(of: analyzers.query.chain)
+    }
+
+    /// The size limit of a column's full-text index, or why this node cannot use it: CREATE INDEX checks only the node that
+    /// runs it, and a restored index can be from another release.
+    static func state(of column: ColumnDefinition) -> (byteLimit: Int?, failure: CQLError?) {
+        guard let index = column.indexes.first(where: \.isFullText) else { return (nil, nil) }
+        do throws(InvalidValue) {
+            return (try IndexAnalyzers.of(index)?.index.byteLimit, nil)
+        } catch {
+            let message: String =
+                "This node cannot use the full-text index \(index.name) on column \(column.name). \(error.description). "
+                + "Upgrade the node, or drop the index and create it with other options"
+            return (nil, .invalid(message: message))
+        }
     }
 
     /// Replicas analyse all texts of a mutation without a pause, so those of a request may be almost four times the limit together.
@@ -46,10 +58,5 @@ enum TextIndexCheck {
             throw .invalid(
                 message: "The request has too much text for the full-text index of column \(column.name); split it")
         }
-    }
-
-    static func checkStemmers(of chain: AnalyzerChain) throws(CQLError) {
-        guard let missing = chain.missingStemmers.first else { return }
-        throw .invalid(message: "This node's libstemmer has no stemmer for \(missing). Install libstemmer 2.2 or later")
     }
 }

@@ -77,7 +77,8 @@ package struct IndexTarget: Sendable {
         if case .vector(.float, _) = type, index.family == .attached { hasVectors = true }
         self.similarity = hasVectors && !column.type.isMultiCell ? VectorSimilarity(index) : nil
         let isText: Bool = type == .text || type == .ascii
-        // CREATE INDEX has checked the options.
+        // If this node cannot make the analyzers, the index gets another ID, so no other node relies on it. `CompiledColumn`
+        // keeps the error for the statements that need them.
         self.analyzers = isText && !column.type.isMultiCell ? try? IndexAnalyzers.of(index) : nil
         self.analysis = isText && keyType == nil && analyzers == nil ? TextAnalysis(index) : nil
         // Release 1.4 applied a named analyzer even with `analyzed` false.

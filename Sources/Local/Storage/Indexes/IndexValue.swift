@@ -14,14 +14,16 @@ enum IndexValue {
         return writer.array()
     }
 
-    /// The value of a row; empty when it has none.
-    static func value(of row: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        let none = UnsafeRawBufferPointer(start: nil, count: 0)
+    /// The value of a row of `file`.
+    static func value(of row: UnsafeRawBufferPointer, in file: SSTable) throws(StorageError) -> UnsafeRawBufferPointer {
         do throws(DecodingError) {
             var reader = try RowReader(unsafe RawSpan(_unsafeBytes: row))
-            guard let cell = try reader.next(), !cell.isTombstone else { return none }
-            return UnsafeRawBufferPointer(rebasing: row[cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount)])
-        } catch { return none }
+            if let cell = try reader.next(), !cell.isTombstone {
+                return UnsafeRawBufferPointer(
+                    rebasing: row[cell.valueOffset..<(cell.valueOffset &+ cell.valueByteCount)])
+            }
+        } catch { throw .damaged(file: file.path, offset: 0, reason: "a row of an index is malformed: \(error)") }
+        throw .damaged(file: file.path, offset: 0, reason: "a row of an index has no value")
     }
 }
 

@@ -232,9 +232,10 @@ struct NearestSearch {
                     isInPartition = true
                     continue
                 }
-                guard let group = VectorGroup(IndexValue.value(of: cursor.row)),
-                    group.dimension == sought.numbers.count
-                else { continue }
+                let value: UnsafeRawBufferPointer = try IndexValue.value(of: cursor.row, in: entries)
+                guard let group = VectorGroup(value), group.dimension == sought.numbers.count else {
+                    throw .damaged(file: entries.path, offset: 0, reason: "a group of vectors is malformed")
+                }
                 if search(group, difference) { isNearer = true }
                 await count(group.count)
             }

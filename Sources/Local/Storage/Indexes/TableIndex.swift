@@ -73,7 +73,8 @@ final class TableIndex {
             case .blocked: try await cursor.load()
             case .partition: break
             case .row:
-                let centre: [Float] = VectorMath.numbers(IndexValue.value(of: cursor.row), isNormal: false)
+                let centre: [Float] = VectorMath.numbers(
+                    try IndexValue.value(of: cursor.row, in: file), isNormal: false)
                 if centre.isEmpty { continue }
                 dimension = centre.count
                 centres += centre

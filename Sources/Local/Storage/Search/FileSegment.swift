@@ -48,7 +48,10 @@ final class FileSegment: TextSegment {
                 try file.find(token: token, key: key, clustering: row, cache: cache, into: &lookup)
             }
         }
-        if outcome != .blocked { return lookup.rowBlock.map { HeldBytes(IndexValue.value(of: lookup.row), owner: $0) } }
+        if outcome != .blocked {
+            guard let block = lookup.rowBlock else { return nil }
+            return HeldBytes(try IndexValue.value(of: lookup.row, in: file), owner: block)
+        }
         let cursor: SSTableCursor = file.makeCursor(
             ReadCommand(
                 partitions: .one(token: token, key: key), slices: [ClusteringSlice(start: row, end: row + [0])]),
@@ -58,7 +61,8 @@ final class FileSegment: TextSegment {
             switch isInPartition ? try cursor.nextRow() : try cursor.nextPartition() {
             case .end: return nil
             case .blocked: try await cursor.load()
-            case .ready where isInPartition: return HeldBytes(IndexValue.value(of: cursor.row), owner: cursor)
+            case .ready where isInPartition:
+                return HeldBytes(try IndexValue.value(of: cursor.row, in: file), owner: cursor)
             case .ready: isInPartition = true
             }
         }
@@ -85,7 +89,7 @@ final class FileSegment: TextSegment {
             case .end: return
             case .blocked: try await cursor.load()
             case .partition: break
-            case .row: await turn.countExpansion(take(IndexValue.value(of: cursor.row)))
+            case .row: await turn.countExpansion(take(try IndexValue.value(of: cursor.row, in: file)))
             }
         }
     }
@@ -112,7 +116,9 @@ final class FileSegment: TextSegment {
 
     private func count(_ list: HeldBytes, in ranges: [Range<Int>]) throws(StorageError) -> Int {
         if ranges == [0..<summary.documentCount] {
-            return withExtendedLifetime(list) { PostingCursor.count(of: list.bytes) }
+            let count: Int = withExtendedLifetime(list) { PostingCursor.count(of: list.bytes) }
+            guard count > 0, count <= summary.documentCount else { throw corruption }
+            return count
         }
         let cursors: PostingCursors = PostingCursors([list])
         var count: Int = 0

@@ -10,7 +10,13 @@ extension AnalyzerChain {
 
     /// - Parameter text: the name of a built-in analyzer, or a JSON object.
     package static func parse(_ text: String, isForQueries: Bool) throws(InvalidValue) -> AnalyzerChain {
-        if let chain = named(text.lowercased(), isForQueries: isForQueries) { return chain }
+        let chain: AnalyzerChain =
+            if let named = named(text.lowercased(), isForQueries: isForQueries) { named } else { try parse(json: text) }
+        try chain.checkStemmers()
+        return chain
+    }
+
+    private static func parse(json text: String) throws(InvalidValue) -> AnalyzerChain {
         guard text.first(where: { !$0.isWhitespace }) == "{", case .object(let members) = try JSONValue(parsing: text)
         else {
             throw InvalidValue(

@@ -1,3 +1,5 @@
+import DataModel
+
 /// The steps that turn a text into the terms of a full-text index (docs/search.md).
 ///
 ///     text ─▶ tokenizer ─▶ filters ─▶ [expansion ─▶ later filters] ─▶ terms
@@ -73,11 +75,10 @@ package struct AnalyzerChain: Hashable, Sendable {
         return chain
     }
 
-    /// The languages of its stemmers that the installed libstemmer lacks.
-    package var missingStemmers: [String] {
-        (filters + laterFilters).compactMap { (filter: WordFilter) -> String? in
-            guard case .stem(let language) = filter, Stemmer(language: language) == nil else { return nil }
-            return language
+    /// Refuses a chain that needs a stemmer which the installed libstemmer lacks.
+    func checkStemmers() throws(InvalidValue) {
+        for case .stem(let language) in filters + laterFilters where Stemmer(language: language) == nil {
+            throw InvalidValue("this node's libstemmer has no stemmer for \(language). Install libstemmer 2.2 or later")
         }
     }
 

@@ -80,7 +80,26 @@ import Testing
     }
 
     @Test(arguments: AnalyzerChain.languages) func everyLanguageHasAStemmer(language: String) throws {
-        #expect(try AnalyzerChain.parse(language, isForQueries: false).missingStemmers.isEmpty)
+        #expect(try AnalyzerChain.parse(language, isForQueries: false).filters.contains(.stem(language)))
+    }
+
+    @Test func aMissingStemmerIsRefused() {
+        let error = #expect(throws: InvalidValue.self) {
+            try AnalyzerChain(tokenizer: .standard, laterFilters: [.stem("klingon")]).checkStemmers()
+        }
+        #expect(error?.message.contains("no stemmer for klingon") == true)
+    }
+
+    @Test(arguments: [7, 8, 9, 16, 17]) func wordsKeepTheirOrderAndPositions(count: Int) throws {
+        let words = (0..<count).map { "w\($0)" }
+        var found: [String] = []
+        let analyzer = Analyzer(try AnalyzerChain.parse("standard", isForQueries: false))
+        Array(words.joined(separator: " ").utf8).withUnsafeBytes { bytes in
+            analyzer.forEachToken(in: bytes) {
+                found.append("\(String(decoding: $0.term, as: UTF8.self)) \($0.position)")
+            }
+        }
+        #expect(found == words.indices.map { "w\($0) \($0)" })
     }
 
     @Test func theCacheAndTheASCIIShortcutsChangeNoTerm() throws {
