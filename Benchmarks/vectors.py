@@ -1,8 +1,8 @@
 """Vector search beside usearch: vectors.py PORT PROCESS ADMIN-PORT MARTLET DATA-FOLDER [COUNT [VECTORS.npy]]
 
 Needs numpy and usearch. Without a file, the vectors are synthetic: 128 dimensions, in 200 Gaussian clusters.
-300 further vectors are the queries. usearch gets the smallest search width that reaches a recall of 0.99, or
-Martlet's if that is lower.
+300 further vectors are the queries. The search width of usearch grows in steps of a quarter until it reaches a
+recall of 0.99, or Martlet's if that is lower.
 
 The last fifth of the rows is written in small groups, with a search after each. The cost of these searches is the
 node's CPU time until it is idle again, less that of the same writes without searches.
@@ -99,7 +99,9 @@ def measure_writes(table: Table, queries: Any, write_seconds: float) -> None:
         latencies.append(time.perf_counter() - start)
 
     seconds: float = table.write_late_rows(search)
-    sample: range = range(0, len(results), max(1, len(results) // QUERY_COUNT))
+    # Each query once, at times that are spread over the run.
+    rounds: int = len(results) // QUERY_COUNT
+    sample: list[int] = [q + QUERY_COUNT * (q * rounds // QUERY_COUNT) for q in range(min(QUERY_COUNT, len(results)))]
     nearest: list[set[int]] = [
         true_neighbours(table.vectors[: results[index][0]], queries[index % QUERY_COUNT]) for index in sample
     ]

@@ -234,8 +234,8 @@ package final class SelectRun: @unchecked Sendable {
         cursor.skipPartition()
     }
 
-    /// Forgets the rows that are kept for sorting, since they are going to be read again.
-    func forgetKept() { (sorted, sortedByteCount) = ([], 0) }
+    /// Forgets the rows that are kept for sorting, and their tombstones, since they are going to be read again.
+    func forgetKept() { (sorted, sortedByteCount, tombstoneCount, earlierTombstoneCount) = ([], 0, 0, 0) }
 
     /// Whether the last cursor has ended inside of a partition, and the next one may go on in it.
     var isInsidePartition: Bool { isSuspended }

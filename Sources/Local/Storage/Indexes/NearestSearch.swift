@@ -19,7 +19,8 @@ struct NearestSearch {
     /// Lists that may bring nothing before a search of a file ends: at least, and a share of all.
     private static let patience: (least: Int, share: Int) = (12, 24)
     /// A list whose vectors are all so many times farther than those that are kept lies in another cluster, as the following
-    /// lists probably do. It counts as several lists that bring nothing.
+    /// lists probably do. It counts as several lists that bring nothing. Its centre must also be that much farther than the
+    /// first one: a source without a list for the query's cluster has the neighbours scattered over its other lists.
     private static let remote: (factor: Float, weight: Int) = (1.5, 4)
     /// How many of the nearest are kept at least, so that a search does not end before it has looked around.
     private static let leastKept = 32
@@ -184,18 +185,36 @@ struct NearestSearch {
 
     private mutating func search(_ source: Source, _ lists: VectorLists) async throws(StorageError) {
         guard lists.dimension == sought.numbers.count else { return }
+        var searched: Set<Int> = []
+        try await search(source, lists, by: sought, &searched)
+        // The largest products lie far out in the query's direction. But a vector is in the list of its nearest centre, which for
+        // a rare vector is a short one.
+        guard sought.similarity == .dotProduct, searched.count < lists.count else { return }
+        try await search(source, lists, by: SoughtVector(VectorMath.value(sought.numbers), .euclidean), &searched)
+    }
+
+    /// Searches lists in the order of their distance from `guide`, except those in `searched`, until they bring nothing nearer.
+    private mutating func search(
+        _ source: Source, _ lists: VectorLists, by guide: SoughtVector, _ searched: inout Set<Int>
+    ) async throws(StorageError) {
         let patience: Int = max(NearestSearch.patience.least, lists.count / NearestSearch.patience.share)
+        let distances: [Float] = guide.distances(to: lists.centres)
+        let remoteCentre: Float = (distances.min() ?? 0) * NearestSearch.remote.factor
         var (idleCount, remoteCount): (Int, Int) = (0, 0)
-        for (number, list) in lists.order(for: sought).enumerated() {
-            let difference: SoughtDifference = sought.from(lists.centre(list))
+        for (number, list) in ListOrder(distances).enumerated() {
             leastInList = .infinity
-            let isNearer: Bool =
+            var isNearer: Bool = false
+            if searched.insert(list).inserted {
+                let difference: SoughtDifference = sought.from(lists.centre(list))
                 switch source {
-                case .file(let entries): try await search(entries, list, difference)
-                case .memory(let cluster): await search(cluster.groups[list], difference)
+                case .file(let entries): isNearer = try await search(entries, list, difference)
+                case .memory(let cluster): isNearer = await search(cluster.groups[list], difference)
                 }
+            }
             idleCount = isNearer ? 0 : idleCount + 1
-            let isRemote: Bool = leastInList.isFinite && leastInList > found.bound * NearestSearch.remote.factor
+            let isRemote: Bool =
+                leastInList.isFinite && leastInList > found.bound * NearestSearch.remote.factor
+                && distances[list] > remoteCentre
             remoteCount = isRemote && !isNearer && sought.similarity != .dotProduct ? remoteCount + 1 : 0
             let weighed: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
             // Without clusters, neighbours are spread over many lists: the later the last was found, the longer the gaps.

@@ -4,7 +4,7 @@ import Primitives
 /// Lists of vectors that are near each other, each with a centre: a search looks into those whose centres are nearest.
 ///
 /// Centres are found by k-means, twice: first groups, then lists inside each group, so that finding the list of a vector takes
-/// about twice the root of their number of comparisons.
+/// about twice the root of their number of comparisons. Only an outlier is compared with all centres.
 struct VectorLists: Sendable {
     /// Vectors up to this number are one list.
     static let smallestCount = 2_000
@@ -13,12 +13,16 @@ struct VectorLists: Sendable {
     private static let rounds = 6
     /// Points that are looked at before others have their turn.
     private static let pointsPerTurn = 64
+    /// Points of each list from which the usual distance to a centre is estimated.
+    private static let measuredCount: Int = 16
 
     let dimension: Int
     /// One after the other.
     private(set) var centres: [Float] = []
     private var groupCentres: [Float] = []
     private var groups: [Range<Int>] = []
+    /// A vector that is farther than this from the centres of its groups is an outlier.
+    private var outlierDistance: Float = .infinity
 
     var count: Int { dimension == 0 ? 0 : centres.count / dimension }
 
@@ -44,16 +48,25 @@ struct VectorLists: Sendable {
         var generator = SeededGenerator(seed: seed)
         let groupCount: Int = max(1, Int(Double(wanted).squareRoot()))
         let top = await VectorLists.cluster(sample, points, dimension, groupCount, &generator)
+        var distances: [Float] = []
         for members in top.members where !members.isEmpty {
             let share: Int = max(1, wanted * members.count / max(1, points.count))
             let lists = await VectorLists.cluster(sample, members, dimension, share, &generator)
             let start: Int = self.count
             for (index, points) in lists.members.enumerated() where !points.isEmpty {
-                centres += lists.centres[(index * dimension)..<((index + 1) * dimension)]
+                let centre: [Float] = Array(lists.centres[(index * dimension)..<((index + 1) * dimension)])
+                centres += centre
+                distances += points.prefix(VectorLists.measuredCount).map { (point: Int) -> Float in
+                    let vector: [Float] = Array(sample[(point * dimension)..<((point + 1) * dimension)])
+                    return unsafe VectorMath.squaredDistance(vector, centre, dimension)
+                }
             }
             groups.append(start..<self.count)
             groupCentres += VectorLists.mean(sample, members, dimension)
         }
+        distances = distances.filter(\.isFinite).sorted()
+        guard !distances.isEmpty else { return }
+        outlierDistance = max(1.25 * distances[distances.count / 2], distances[distances.count * 9 / 10])
     }
 
     // MARK: Use
@@ -76,23 +89,21 @@ struct VectorLists: Sendable {
                     }
                 }
                 var (best, nearest): (Float, Int) = (.infinity, 0)
-                for group in Set([first.1, second.1]) {
-                    for list in groups[group] {
+                func compare(_ lists: Range<Int>) {
+                    for list in lists {
                         guard let centre = centres.baseAddress else { break }
                         let distance: Float = unsafe VectorMath.squaredDistance(
                             vector, centre + list * dimension, dimension)
                         if distance < best { (best, nearest) = (distance, list) }
                     }
                 }
+                compare(groups[first.1])
+                compare(groups[second.1])
+                // Groups say little about where an outlier belongs, and a search would not look for it there.
+                if best > outlierDistance { compare(0..<count) }
                 return nearest
             }
         }
-    }
-
-    /// All lists, those first whose centres are nearest. For dot products, the largest lie far out in the vector's direction,
-    /// not near it.
-    func order(for sought: SoughtVector) -> ListOrder {
-        ListOrder(sought.distances(to: centres))
     }
 
     // MARK: Clusters

@@ -73,6 +73,55 @@ import Testing
         }
     }
 
+    /// A file has the old topics. Among the newer rows, a few are of those, and no list is made for them.
+    @Test(arguments: ["cosine", "dot_product"]) func rowsOfARareTopicAreFound(similarity: String) throws {
+        var generator = SeededGenerator(seed: 16)
+        func noise() -> [Float] { (0..<64).map { _ in Float(generator.below(2_001) - 1_000) } }
+        let topics = (0..<130).map { _ in noise() }
+        func vector(_ topic: Int) -> [Int] {
+            let numbers = zip(topics[topic], noise()).map { $0 + 0.35 * $1 }
+            let length = numbers.reduce(0) { $0 + $1 * $1 }.squareRoot()
+            return numbers.map { Int($0 / length * 1_000) }
+        }
+        let node = try NodeUnderTest(shards: 1, "CREATE TABLE t (k int PRIMARY KEY, v vector<float, 64>)")
+        try node.run("CREATE INDEX ON t (v) USING 'sai' WITH OPTIONS = {'similarity_function': '\(similarity)'}")
+        let vectors = (0..<23_060).map { vector($0 < 3_060 ? $0 % 30 : 30 + $0 % 100) }
+        for key in vectors.indices {
+            try node.run("INSERT INTO t (k, v) VALUES (\(key), \(vectors[key]))")
+            if key == 2_999 { try node.flush() }
+        }
+        func foundCount() throws -> Int {
+            try (3_000..<3_060).count { key in
+                try node.rows("SELECT k FROM t ORDER BY v ANN OF \(vectors[key]) LIMIT 10").contains("\(key)")
+            }
+        }
+        // The first searches start the clustering of the memtable.
+        _ = try foundCount()
+        try node.pause(.seconds(1))
+        #expect(try foundCount() == 60)
+        try node.flush()
+        #expect(try foundCount() == 60)
+    }
+
+    /// The candidates have all expired, so the search scans, and must not count their tombstones again.
+    @Test func aSearchThatEndsInAScanCountsTombstonesOnce() throws {
+        var limits = QueryLimits()
+        limits.tombstoneWarnCount = 10
+        let cluster = try ClusterUnderTest(
+            nodes: 1, shards: 1, replication: ClusterUnderTest.simple(1), limits: limits,
+            "CREATE TABLE t (k int, c int, v vector<float, 2>, PRIMARY KEY (k, c))")
+        try cluster.change("CREATE INDEX ON t (v) USING 'sai' \(Self.options)")
+        for c in 0..<21_000 {
+            try cluster.run("INSERT INTO t (k, c, v) VALUES (\(c % 7), \(c), [\(c), 0]) USING TTL 600")
+        }
+        try cluster.world.run(for: .seconds(700))
+        func counts(_ clause: String) throws -> [Substring] {
+            try cluster.run("SELECT v FROM t \(clause)").warnings.map { $0.split(separator: " ")[5] }
+        }
+        #expect(try counts("").count == 1)
+        #expect(try counts("ORDER BY v ANN OF [0, 0] LIMIT 1") == counts(""))
+    }
+
     @Test func theLargestDotProductsOfLongVectorsAreFoundInFiles() throws {
         var generator = SeededGenerator(seed: 12)
         let node = try NodeUnderTest("CREATE TABLE t (k int, c int, v vector<float, 2>, PRIMARY KEY (k, c))")
