@@ -34,8 +34,21 @@ extension ReadCoordinator {
             }
             defer { timer.cancel() }
             for (share, search) in zip(shares, searches) {
-                switch await search.wait() {
-                case .counted(let part): total.add(part)
+                let isLast: Bool = patience == ReadCoordinator.statisticsPatienceMilliseconds.last
+                let tried: Set<NodeID> = failed.union([share.node])
+                var answer: StatisticsAnswer = await search.wait()
+                if case .counted(let part) = answer, part.isPartial, !isLast,
+                    share.ranges.contains(where: { !tried.isSuperset(of: liveReplicas($0.plan, level)) })
+                {
+                    answer = .failed("it is still building the index")
+                }
+                switch answer {
+                case .counted(let part):
+                    total.add(part)
+                    guard part.isPartial else { continue }
+                    trace?.add(
+                        "Partial term statistics from \(view.messages.traceText(of: share.node)): it is still building the index"
+                    )
                 case .failed(let cause):
                     trace?.add("No term statistics from \(view.messages.traceText(of: share.node)): \(cause)")
                     failed.insert(share.node)
@@ -56,9 +69,7 @@ extension ReadCoordinator {
         var shares: [(node: NodeID, ranges: [ReplicatedTokens])] = []
         var left: [ReplicatedTokens] = []
         for range in ranges {
-            let alive: UInt64 = range.plan.alive(view.liveness) & range.plan.readRule(level).members
-            let live: [NodeID] = scores.order(range.plan, alive) { view.isBetterAskedLast($0) }.map(
-                range.plan.set.node(at:))
+            let live: [NodeID] = liveReplicas(range.plan, level)
             let fresh: [NodeID] = live.filter { !failed.contains($0) }
             let candidates: [NodeID] = fresh.isEmpty ? live : fresh
             if let index = shares.firstIndex(where: { candidates.contains($0.node) }) {
@@ -71,6 +82,12 @@ extension ReadCoordinator {
         }
         ranges = left
         return shares
+    }
+
+    /// The best first.
+    private func liveReplicas(_ plan: ReplicaPlan, _ level: Consistency) -> [NodeID] {
+        let alive: UInt64 = plan.alive(view.liveness) & plan.readRule(level).members
+        return scores.order(plan, alive) { view.isBetterAskedLast($0) }.map(plan.set.node(at:))
     }
 
     private func search(

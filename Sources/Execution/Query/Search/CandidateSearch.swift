@@ -53,7 +53,8 @@ struct CandidateSearch: @unchecked Sendable {
         if !commands.isEmpty { try await reader.read(commands, endsInside: false, read, plan, context) }
     }
 
-    /// Searches what a command reads: all of it at once, or part by part where a node does not answer.
+    /// Searches what a command reads: all of it at once, or part by part where a node does not answer. The first part
+    /// that cannot be searched ends it.
     func answers(to wanted: IndexCommand, _ command: ReadCommand) async throws -> [IndexAnswer] {
         var search: IndexCommand = wanted
         search.deadlineNanoseconds = read.deadline.nanoseconds
@@ -71,7 +72,9 @@ struct CandidateSearch: @unchecked Sendable {
         for part in parts {
             var own: IndexCommand = search
             own.partitions = part.command.partitions
-            answers.append(try await reader.proxy.places(own, part.replicas, plan.table, read, context))
+            let answer: IndexAnswer = try await reader.proxy.places(own, part.replicas, plan.table, read, context)
+            if answer == .tooMany || answer == .notReady { return [answer] }
+            answers.append(answer)
         }
         return answers
     }

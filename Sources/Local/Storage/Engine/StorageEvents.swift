@@ -10,6 +10,8 @@ package enum StorageEvent: Sendable, Equatable {
     case mergeFailed(table: String, StorageError)
     /// The file of an index could not be made. Searches read the table's file instead, and it is tried again.
     case indexFailed(table: String, index: String, StorageError)
+    /// This node cannot make the analyzers of a full-text index.
+    case analyzerUnusable(table: String, index: String, reason: String)
     /// What was in memory is in no backup, or not in the snapshot that is made before a table is emptied.
     case backupFailed(table: String, StorageError)
     /// The commit log could not be written or synced; when that is final it takes no more writes until the next start.
@@ -48,7 +50,7 @@ package enum StorageEvent: Sendable, Equatable {
         switch self {
         case .flushFailed: .flush
         case .mergeFailed: .merge
-        case .indexFailed: .index
+        case .indexFailed, .analyzerUnusable: .index
         case .backupFailed: .backup
         case .logFailed: .log
         case .fileSetAside, .copyTaken: .damage

@@ -31,6 +31,8 @@ package struct IndexTarget: Sendable {
     package let analysis: TextAnalysis?
     /// Set for a full-text index, which has posting lists instead of terms with places.
     package let analyzers: IndexAnalyzers?
+    /// Why this node cannot make the analyzers of a full-text index. The index then has another ID, so no node relies on it.
+    let analyzerFailure: String?
     private let isStatic: Bool
     /// Whether a row has one term at most, that of a whole value (`writeTerm`).
     package let isPlain: Bool
@@ -77,9 +79,8 @@ package struct IndexTarget: Sendable {
         if case .vector(.float, _) = type, index.family == .attached { hasVectors = true }
         self.similarity = hasVectors && !column.type.isMultiCell ? VectorSimilarity(index) : nil
         let isText: Bool = type == .text || type == .ascii
-        // If this node cannot make the analyzers, the index gets another ID, so no other node relies on it. `CompiledColumn`
-        // keeps the error for the statements that need them.
-        self.analyzers = isText && !column.type.isMultiCell ? try? IndexAnalyzers.of(index) : nil
+        (self.analyzers, self.analyzerFailure) =
+            isText && !column.type.isMultiCell ? IndexTarget.analyzers(of: index) : (nil, nil)
         self.analysis = isText && keyType == nil && analyzers == nil ? TextAnalysis(index) : nil
         // Release 1.4 applied a named analyzer even with `analyzed` false.
         let isVersioned: Bool = analysis != nil || isText && index.options["analyzer_class"] != nil
@@ -92,6 +93,12 @@ package struct IndexTarget: Sendable {
         self.isPlain =
             column.kind == .regular && !column.type.isMultiCell && similarity == nil && analysis == nil && !isSorted
             && analyzers == nil
+    }
+
+    private static func analyzers(of index: IndexDefinition) -> (IndexAnalyzers?, failure: String?) {
+        do throws(InvalidValue) {
+            return (try IndexAnalyzers.of(index), nil)
+        } catch { return (nil, error.description) }
     }
 
     /// Whether its entries are terms with places, which can be written from memory and merged.

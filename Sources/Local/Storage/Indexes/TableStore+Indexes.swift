@@ -12,6 +12,9 @@ extension TableStore {
             // A new field can change the version of the terms, and with it the ID. The index is then rebuilt.
             let target: IndexTarget = IndexTarget(column.index, on: column.column, of: definition)
             guard let index = known.first(where: { $0.id == target.id }) else {
+                if let reason = target.analyzerFailure {
+                    shard.health.report(.analyzerUnusable(table: title, index: column.index.name, reason: reason))
+                }
                 return TableIndex(column, of: definition)
             }
             // Existing entries stay valid: terms leave out trailing null fields.

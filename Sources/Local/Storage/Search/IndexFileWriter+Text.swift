@@ -18,7 +18,9 @@ extension IndexFileWriter {
                 let step: ReadCursor.Step = try cursor.step()
                 if step == .end { break }
                 if step == .blocked { try await cursor.load() }
-                try segment.add(cursor, at: step, index.target)
+                if let text = try index.target.value(of: cursor, at: step) {
+                    index.target.place(of: cursor).withUnsafeBytes { segment.add(text, at: $0) }
+                }
                 if work.endsTurn(cursor, at: step) { await Task.yield() }
                 if turn.isOver() { try await turn.end() }
                 let isFull: Bool =
@@ -57,15 +59,5 @@ extension IndexFileWriter {
                 [(TextEntries.onlyRow, entry.postings)], under: TextEntries.key(number, entry.term), to: writer)
             if count % IndexFileWriter.rowsPerTurn == 0 || writer.needsDrain { try await takeTurns(writer) }
         }
-    }
-}
-
-extension MemorySegment {
-    /// Adds the text that a cursor has come to, if there is one, and returns its size.
-    @discardableResult
-    func add(_ cursor: ReadCursor, at step: ReadCursor.Step, _ target: IndexTarget) throws(StorageError) -> Int {
-        guard let text = try target.value(of: cursor, at: step) else { return 0 }
-        target.place(of: cursor).withUnsafeBytes { add(text, at: $0) }
-        return text.count
     }
 }

@@ -5,6 +5,8 @@ import Primitives
 /// One search of a full-text index on one shard: in the segments of its files and memtables, and in rows that are not
 /// indexed yet.
 struct TextIndexSearch {
+    private typealias UnindexedText = (text: [UInt8], place: [UInt8])
+
     /// How much text that is not indexed yet is analysed for one search, at one token for each character. With more, scanning the
     /// table costs less than indexing it for each request.
     private static let unindexedByteLimit: Int = 1 << 20
@@ -36,9 +38,12 @@ struct TextIndexSearch {
         var sources: [[any TextSegment]] = try await fileSegments() + view.texts.map { [$0] }
         var isComplete: Bool = true
         if !view.rows.isEmpty {
+            let (texts, isAll): ([UnindexedText], Bool) = try await unindexedTexts(
+                byteLimit: TextIndexSearch.unindexedByteLimit / analyzer.chain.tokensPerCharacter)
+            // Only statistics have a use for a part of the rows.
+            if !isAll, !search.goal.isStatistics { return .notReady }
             let unindexed: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
-            isComplete = try await fill(
-                unindexed, byteLimit: TextIndexSearch.unindexedByteLimit / analyzer.chain.tokensPerCharacter)
+            isComplete = await fill(unindexed, with: texts) && isAll
             sources.append([unindexed])
         }
         switch search.goal {
@@ -69,23 +74,37 @@ struct TextIndexSearch {
         return sources
     }
 
-    /// Adds the rows that the index lacks; false if they are too many.
-    private mutating func fill(_ segment: MemorySegment, byteLimit: Int) async throws(StorageError) -> Bool {
+    /// Reads the texts that the index lacks, up to a limit. That costs little beside analysing them.
+    private mutating func unindexedTexts(byteLimit: Int) async throws(StorageError) -> ([UnindexedText], isAll: Bool) {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
-        var (stepCount, byteCount, work): (Int, Int, TermWork) = (0, 0, TermWork())
+        var texts: [UnindexedText] = []
+        var (stepCount, byteCount, placeByteCount): (Int, Int, Int) = (0, 0, 0)
         while stepCount <= command.entryLimit, byteCount <= byteLimit,
-            segment.byteCount <= TextIndexSearch.unindexedMemoryLimit
+            placeByteCount <= TextIndexSearch.unindexedMemoryLimit, !turn.hasGivenUp
         {
             let step: ReadCursor.Step = try cursor.step()
-            if step == .end { return true }
+            if step == .end { return (texts, true) }
             if step == .blocked { try await cursor.load() }
-            byteCount += try segment.add(cursor, at: step, index.target)
+            if let text = try index.target.value(of: cursor, at: step) {
+                let place: [UInt8] = index.target.place(of: cursor)
+                texts.append(([UInt8](text), place))
+                byteCount += text.count
+                placeByteCount += place.count + 96
+            }
             stepCount += 1
-            guard work.endsTurn(cursor, at: step) else { continue }
-            await turn.count(SearchTurn.stepLimit)
-            if turn.hasGivenUp { break }
+            await turn.count(128)
         }
-        return false
+        return (texts, false)
+    }
+
+    /// False if the texts take too much memory or time.
+    private mutating func fill(_ segment: MemorySegment, with texts: [UnindexedText]) async -> Bool {
+        for (text, place) in texts {
+            guard segment.byteCount <= TextIndexSearch.unindexedMemoryLimit, !turn.hasGivenUp else { return false }
+            text.withUnsafeBytes { text in place.withUnsafeBytes { segment.add(text, at: $0) } }
+            await turn.count(text.count + place.count)
+        }
+        return true
     }
 
     // MARK: Matching

@@ -10,6 +10,8 @@ package struct TextSearch: Hashable, Sendable {
         case best(BM25)
         /// The statistics of some terms among the rows of some tokens.
         case statistics(terms: [[UInt8]], TokenRanges)
+
+        var isStatistics: Bool { if case .statistics = self { true } else { false } }
     }
 
     /// A document matches if it meets all of them.

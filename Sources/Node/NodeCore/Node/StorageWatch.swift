@@ -82,6 +82,12 @@ final class StorageWatch: Sendable {
                 .warning, "An index file is missing or incomplete; queries are slower until it is rebuilt",
                 key: "index \(table).\(index)",
                 ["table.name": "\(table)", "index.name": "\(index)", "reason": "\(StorageFailure.words(error))"])
+        case .analyzerUnusable(let table, let index, let reason):
+            say(
+                .error,
+                "This node cannot use a full-text index; upgrade the node, or create the index with other options",
+                key: "analyzer \(table).\(index)",
+                ["table.name": "\(table)", "index.name": "\(index)", "reason": "\(reason)"])
         case .backupFailed(let table, let error):
             warn("A backup or snapshot is incomplete", "backup", table, error)
         case .spaceIsLow(let path, let free):

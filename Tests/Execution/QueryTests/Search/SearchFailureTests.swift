@@ -19,10 +19,10 @@ import Testing
 
     /// Runs `body` with the only index of a node that has one shard.
     private func withIndex<Result: Sendable>(
-        of node: NodeUnderTest, _ body: @escaping @Sendable (TableStore, TableIndex) async throws -> Result
+        of group: ShardGroup, in world: SimulatedWorld,
+        _ body: @escaping @Sendable (TableStore, TableIndex) async throws -> Result
     ) throws -> Result {
-        let group = node.group
-        return try node.world.run(on: group.host.loops[0]) {
+        try world.run(on: group.host.loops[0]) {
             let shard = group.engine.shards[0]
             let table = try #require(shard.tableIDs.compactMap { shard.table($0) }.first { !$0.indexes.isEmpty })
             return try await body(table, table.indexes[0])
@@ -46,7 +46,7 @@ import Testing
             try node.run("INSERT INTO t (k, body) VALUES (\(k), '\(filler)\(k == 1 ? "z" : "y")')")
         }
         try node.flush()
-        let answer = try withIndex(of: node) { table, index in
+        let answer = try withIndex(of: node.group, in: node.world) { table, index in
             table.shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
             return try await table.findPlaces(
                 Self.command(TextSearch(.matches, clauses: [TextClause(terms: [[0x7A]])]), index))
@@ -62,7 +62,7 @@ import Testing
         let node = try NodeUnderTest(shards: 1, Self.table, Self.index("standard"))
         try node.run("INSERT INTO t (k, body) VALUES (1, '\((0..<3_000).map { "h\($0)" }.joined(separator: " "))')")
         if flushes { try node.flush() }
-        let answers = try withIndex(of: node) { table, index in
+        let answers = try withIndex(of: node.group, in: node.world) { table, index in
             let time = table.shard.host.time
             let search = TextSearch(.matches, clauses: [TextClause(terms: [], prefix: [0x68])])
             var command = Self.command(search, index)
@@ -81,7 +81,7 @@ import Testing
             shards: 1, Self.table, hasVectors ? "CREATE INDEX ON t (v) USING 'sai'" : Self.index("standard"),
             "INSERT INTO t (k, body, v) VALUES (1, 'a', [1, 2])")
         try node.flush()
-        try withIndex(of: node) { table, index in
+        try withIndex(of: node.group, in: node.world) { table, index in
             let generation = try #require(table.sstables.first?.generation)
             let writer = IndexFileWriter(shard: table.shard, table: table, index: index, generation: generation)
             let file = try await writer.write(as: "malformed.idx") { (writer) throws(StorageError) in
@@ -104,7 +104,7 @@ import Testing
         let clause = hasVectors ? "ORDER BY v ANN OF [1, 1] LIMIT 1" : "WHERE body : 'a'"
         #expect(try node.rows("SELECT k FROM t \(clause)") == ["1"])
         try node.pause(.seconds(1))
-        let paths = try withIndex(of: node) { _, index in index.files.values.map(\.path) }
+        let paths = try withIndex(of: node.group, in: node.world) { _, index in index.files.values.map(\.path) }
         #expect(paths.count == 1 && !paths[0].hasSuffix("malformed.idx"))
     }
 
@@ -128,14 +128,52 @@ import Testing
             let message = cluster.refusal(text, on: 2, .one)?.message ?? ""
             #expect(message.contains("t_body_idx") && message.contains("no analyzer 'klingon'"), "\(text): \(message)")
         }
+        #expect(node.group.engine.health.count(of: .index) > 0)
         #expect(try cluster.rows("SELECT k FROM t WHERE body : 'nest'", .one).count == 30)
         let ranked = "SELECT k FROM t ORDER BY body BM25 OF 'nest' LIMIT 50"
         #expect(try cluster.rows(ranked, .one).count == 30)
+        let (result, events) = try traced(ranked, cluster)
+        #expect(result.warnings.count == 1)
+        #expect(events.contains { $0.contains("it does not have the index") })
+    }
 
+    private func traced(_ text: String, _ cluster: ClusterUnderTest) throws -> (QueryResult, [String]) {
         let first = try #require(cluster.nodes[0])
         let trace = RequestTrace(id: UUID(high: 1, low: 1), source: .loopback(port: 1), host: first.group.host)
         let context = RequestContext(consistency: .one, keyspace: "ks", trace: trace)
-        #expect(try cluster.world.run { try await first.execute(ranked, [], context) }.warnings.count == 1)
-        #expect(trace.takeEvents().contains { $0.activity.contains("it does not have the index") })
+        let result = try cluster.world.run { try await first.execute(text, [], context) }
+        return (result, trace.takeEvents().map(\.activity))
+    }
+
+    /// Any three of its rows are more than a search analyses. The nodes in `building` have no index files.
+    private func cluster(factor: Int, rowCount: Int, building: Range<Int>) throws -> ClusterUnderTest {
+        let cluster = try ClusterUnderTest(
+            shards: 1, replication: ClusterUnderTest.simple(factor), formats: .newest, Self.table, Self.index("ngram"))
+        let filler = String(repeating: "a", count: 100_000)
+        for k in 0..<rowCount {
+            try cluster.run("INSERT INTO t (k, body) VALUES (\(k), '\(filler)\(k == 1 ? "z" : "y")')", .all)
+        }
+        try cluster.flush()
+        for case let node? in cluster.nodes[building] {
+            try withIndex(of: node.group, in: cluster.world) { table, index in
+                table.shard.directory.retire(index.remove(table.sstables.map(\.generation)), isReplaced: true)
+            }
+        }
+        return cluster
+    }
+
+    @Test(arguments: [1, 2, 3]) func statisticsComeFromAReplicaThatHasItsIndex(buildingCount: Int) throws {
+        let cluster = try cluster(factor: 3, rowCount: 5, building: 0..<buildingCount)
+        let (result, events) = try traced("SELECT bm25(body, 'z') FROM t WHERE k = 1", cluster)
+        #expect(result.warnings.isEmpty == (buildingCount < 3))
+        #expect(events.contains { $0.hasPrefix("Partial term statistics") } == (buildingCount == 3))
+    }
+
+    @Test func aRankingDoesNotGoOnAfterARangeWithoutAnIndex() throws {
+        let cluster = try cluster(factor: 1, rowCount: 90, building: 0..<3)
+        let (result, events) = try traced("SELECT k FROM t ORDER BY body BM25 OF 'z' LIMIT 3", cluster)
+        let rows: [String] = if case .rows(let rows) = result.kind { NodeUnderTest.texts(rows) } else { [] }
+        #expect(rows == ["1"])
+        #expect(events.prefix { $0 != "Scoring all rows that have a term" }.count { $0.contains("is not ready") } == 1)
     }
 }
