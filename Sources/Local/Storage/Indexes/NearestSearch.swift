@@ -188,9 +188,12 @@ struct NearestSearch {
         var searched: Set<Int> = []
         try await search(source, lists, by: sought, &searched)
         // The largest products lie far out in the query's direction. But a vector is in the list of its nearest centre, which for
-        // a rare vector is a short one.
+        // a rare vector is a short one. The length of the query says nothing about that of the stored vectors.
         guard sought.similarity == .dotProduct, searched.count < lists.count else { return }
-        try await search(source, lists, by: SoughtVector(VectorMath.value(sought.numbers), .euclidean), &searched)
+        let scale: Float = lists.medianLength / VectorLists.length(of: sought.numbers)
+        guard scale.isFinite else { return }
+        let guide: SoughtVector = SoughtVector(VectorMath.value(sought.numbers.map { $0 * scale }), .euclidean)
+        try await search(source, lists, by: guide, &searched)
     }
 
     /// Searches lists in the order of their distance from `guide`, except those in `searched`, until they bring nothing nearer.

@@ -19,6 +19,8 @@ struct VectorLists: Sendable {
     let dimension: Int
     /// One after the other.
     private(set) var centres: [Float] = []
+    /// Of the centres.
+    private(set) var medianLength: Float = 0
     private var groupCentres: [Float] = []
     private var groups: [Range<Int>] = []
     /// A vector that is farther than this from the centres of its groups is an outlier.
@@ -38,6 +40,7 @@ struct VectorLists: Sendable {
     init(dimension: Int, centres: [Float]) {
         self.dimension = dimension
         self.centres = centres
+        measureCentres()
     }
 
     /// Finds centres for vectors of which some are given, one after the other.
@@ -64,9 +67,19 @@ struct VectorLists: Sendable {
             groups.append(start..<self.count)
             groupCentres += VectorLists.mean(sample, members, dimension)
         }
+        measureCentres()
         distances = distances.filter(\.isFinite).sorted()
         guard !distances.isEmpty else { return }
         outlierDistance = max(1.25 * distances[distances.count / 2], distances[distances.count * 9 / 10])
+    }
+
+    private mutating func measureCentres() {
+        let lengths: [Float] = (0..<count).map { VectorLists.length(of: centre($0)) }.filter(\.isFinite).sorted()
+        if !lengths.isEmpty { medianLength = lengths[lengths.count / 2] }
+    }
+
+    static func length(of vector: [Float]) -> Float {
+        unsafe VectorMath.product(vector, vector, vector.count).squareRoot()
     }
 
     // MARK: Use

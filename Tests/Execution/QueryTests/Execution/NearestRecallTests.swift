@@ -92,7 +92,9 @@ import Testing
         }
         func foundCount() throws -> Int {
             try (3_000..<3_060).count { key in
-                try node.rows("SELECT k FROM t ORDER BY v ANN OF \(vectors[key]) LIMIT 10").contains("\(key)")
+                // The length of a query does not change its neighbours.
+                let query = vectors[key].map { $0 * [1, 100][key % 2] }
+                return try node.rows("SELECT k FROM t ORDER BY v ANN OF \(query) LIMIT 10").contains("\(key)")
             }
         }
         // The first searches start the clustering of the memtable.
