@@ -16,6 +16,7 @@ from langchain_core.embeddings import DeterministicFakeEmbedding
 import connections
 from martlet_cluster import MartletCluster, nodetool
 from martlet_node import ROOT
+from test_runbooks import until
 
 
 def paragraphs():
@@ -80,6 +81,25 @@ def test_the_top_ten_are_those_of_bm25s(nodes, factor, tmp_path, record_property
         cluster.destroy()
     record_property(f"top ten shared with bm25s, {len(texts)} texts on {nodes} nodes", f"{before}, compacted {after}")
     assert min(before, after) >= 0.95
+
+
+def test_rows_count_once_after_a_replication_change(tmp_path):
+    """Each new replica streams its ranges from both old ones."""
+    cluster = MartletCluster(tmp_path / "cluster").up("--nodes", 3)
+    keyspace = "KEYSPACE s WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': {}}}"
+    try:
+        with cluster.session(1, consistency_level=ConsistencyLevel.ALL) as session:
+            session.execute("CREATE " + keyspace.format(2))
+            session.execute("CREATE TABLE s.t (id int PRIMARY KEY, body text)")
+            session.execute("CREATE INDEX ON s.t (body) USING 'sai' WITH OPTIONS = {'index_analyzer': 'standard'}")
+            insert = session.prepare("INSERT INTO s.t (id, body) VALUES (?, 'swift')")
+            execute_concurrent_with_args(session, insert, [(row,) for row in range(600)])
+            session.execute("ALTER " + keyspace.format(3))
+        until(lambda: "No ring changes" in nodetool(cluster, "ringchanges"))
+        explain = "EXPLAIN SELECT id FROM s.t WHERE body : 'swift'"
+        until(lambda: all("in 600 of 600 rows" in cluster.cql(number, explain) for number in (1, 2, 3)))
+    finally:
+        cluster.destroy()
 
 
 def test_langchain_searches_bodies_and_vectors(session, new_name):

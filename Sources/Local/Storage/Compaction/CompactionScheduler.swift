@@ -67,7 +67,9 @@ package final class CompactionScheduler: @unchecked Sendable {
             quietTimer = nil
             isQuiet = true
             for id in shard.tableIDs {
-                guard let table = shard.table(id), table.sstables.count > UnifiedStrategy.quietDepth else { continue }
+                guard let table = shard.table(id),
+                    table.sstables.count > UnifiedStrategy.quietDepth || !table.textIndexes.isEmpty
+                else { continue }
                 table.forgetPlans()
                 requestCompaction(table)
             }
@@ -134,6 +136,7 @@ package final class CompactionScheduler: @unchecked Sendable {
             case .rewrite: try await shard.maintenance.compactor.compact(files, of: table, .scrub)
             case .merge: try await shard.maintenance.compactor.compact(files, of: table, .compaction, isPatient: true)
             case .clean: try await shard.clean(files, of: table)
+            case .findCopies: try await table.findTextCopies(among: files)
             }
             table.postponed = nil
         } catch .cancelled {
@@ -206,6 +209,8 @@ struct MergeWish {
         case merge
         /// The file may hold partitions that are not to be kept.
         case clean
+        /// The files may hold copies of the same texts; see `TextCopies`.
+        case findCopies
     }
 
     let table: TableStore

@@ -46,7 +46,7 @@ extension TableStore {
         var wishes: [MergeWish] = []
         let free: [LiveSSTable] = mergeable.filter { !claimed.contains($0.generation) }
         func wish(_ kind: MergeWish.Kind, _ files: [LiveSSTable]) {
-            let byteCount: Int = files.reduce(0) { $0 + $1.byteCount }
+            let byteCount: Int = kind == .findCopies ? 0 : files.reduce(0) { $0 + $1.byteCount }
             wishes.append(
                 MergeWish(table: self, kind: kind, generations: files.map(\.generation), byteCount: byteCount))
         }
@@ -64,12 +64,23 @@ extension TableStore {
             for plan in strategy.plans(rest.map { candidate($0) }, scene) {
                 wish(.merge, rest.filter { plan.generations.contains($0.generation) })
             }
+            if wishes.isEmpty, let (kind, files) = wishForTextCopies(among: rest) { wish(kind, files) }
         }
         if wishes.isEmpty, owned != nil {
             for file in free where foreignSuspects.contains(file.generation) { wish(.clean, [file]) }
         }
         knownWishes = wishes
         return wishes
+    }
+
+    /// Copies wait until streams and other compactions have ended.
+    private func wishForTextCopies(among files: [LiveSSTable]) -> (MergeWish.Kind, [LiveSSTable])? {
+        guard shard.maintenance.scheduler.isQuiet, claimed.isEmpty else { return nil }
+        for group in textIndexes.flatMap(\.copies.groups) {
+            let members: [LiveSSTable] = files.filter { group.contains($0.generation) }
+            if members.count == group.count { return (.merge, members) }
+        }
+        return textIndexes.contains { $0.copies.wantsLook(at: files, $0) } ? (.findCopies, files) : nil
     }
 
     func forgetPlans() { knownWishes = nil }
@@ -124,7 +135,7 @@ extension TableStore {
     /// What waits to be merged.
     var backlog: MergeBacklog {
         var backlog = MergeBacklog()
-        for wish in wishes where wish.kind != .clean {
+        for wish in wishes where wish.kind != .clean && wish.kind != .findCopies {
             backlog.mergeCount += 1
             backlog.fileCount += wish.generations.count
             backlog.byteCount += wish.byteCount

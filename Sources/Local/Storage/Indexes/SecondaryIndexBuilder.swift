@@ -89,6 +89,10 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         while let table = indexQueue.first, !shard.isClosed {
             guard let (index, file) = table.nextToIndex(skipping: failed) else {
                 indexQueue.removeFirst()
+                guard !table.textIndexes.isEmpty else { continue }
+                // Copies of texts can be found now.
+                table.forgetPlans()
+                shard.maintenance.scheduler.requestCompaction(table)
                 continue
             }
             await self.index([file], of: table, throttle: shard.throttle)

@@ -13,6 +13,8 @@ final class TableIndex {
     var target: IndexTarget
     /// By the generation of the table's file.
     private(set) var files: [UInt64: SSTable] = [:]
+    /// Of a full-text index.
+    var copies: TextCopies = TextCopies()
 
     init(_ column: ColumnIndex, of table: TableDefinition) {
         self.definition = column.index

@@ -1,4 +1,5 @@
 import DataModel
+import Primitives
 
 /// Reads one segment of an index file through the block cache, for one search.
 final class FileSegment: TextSegment {
@@ -141,6 +142,13 @@ final class FileSegment: TextSegment {
 
     func place(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]? {
         try await entry(of: document).place
+    }
+
+    func indexPlace(of document: Int) async throws(StorageError) -> IndexPlace {
+        let bytes: [UInt8] = try await entry(of: document).place
+        do throws(DecodingError) {
+            return try IndexPlace(bytes.span.bytes)
+        } catch { throw corruption }
     }
 
     private func boundary(_ place: [UInt8]) async throws(StorageError) -> Boundary {

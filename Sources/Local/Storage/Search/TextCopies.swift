@@ -1,0 +1,118 @@
+import DataModel
+import Primitives
+
+/// Finds the SSTables that hold copies of the same texts, so that they are compacted together.
+///
+/// Term statistics are sums over SSTables. A ring change streams a range from several replicas, and a compaction strategy can
+/// leave these copies apart for good, so that their rows would count several times.
+struct TextCopies {
+    /// Documents of each SSTable that are looked up in the others.
+    private static let sampleCount: Int = 64
+    /// Copies are worth a compaction from this share of their SSTables' documents on, and new SSTables are worth a look from
+    /// this share of the bytes on. So the work stays in proportion to what has arrived.
+    private static let leastShare: Double = 0.05
+
+    /// The index of one SSTable.
+    private struct Source {
+        let file: LiveSSTable
+        let segments: [FileSegment]
+
+        var documentCount: Int { segments.reduce(0) { $0 + $1.summary.documentCount } }
+    }
+
+    /// The generations of the SSTables of the last look.
+    private var examined: Set<UInt64> = []
+    /// The generations of SSTables to compact together. None is in two groups.
+    private(set) var groups: [Set<UInt64>] = []
+
+    /// Whether a look at some SSTables could find more than the last one.
+    func wantsLook(at files: [LiveSSTable], _ index: TableIndex) -> Bool {
+        var (newByteCount, byteCount): (Int, Int) = (0, 0)
+        for file in TextCopies.suspects(among: files, index) {
+            byteCount += file.byteCount
+            if !examined.contains(file.generation) { newByteCount += file.byteCount }
+        }
+        return newByteCount > 0 && Double(newByteCount) >= TextCopies.leastShare * Double(byteCount)
+    }
+
+    static func find(
+        among files: [LiveSSTable], _ index: TableIndex, _ shard: ShardStore
+    ) async throws(StorageError) -> TextCopies {
+        var sources: [Source] = []
+        for file in suspects(among: files, index) {
+            guard let entries = index.files[file.generation] else { continue }
+            let summaries: [SegmentSummary] = try await index.summaries(of: file.generation, entries, shard.cache)
+            let segments: [FileSegment] = summaries.enumerated().map { FileSegment(entries, $0, $1, shard.cache) }
+            sources.append(Source(file: file, segments: segments))
+        }
+        var copies: TextCopies = TextCopies()
+        copies.examined = Set(sources.map(\.file.generation))
+        var grouped: Set<UInt64> = []
+        for source in sources where !grouped.contains(source.file.generation) {
+            if shard.isClosed { throw .closed }
+            let others: [Source] = sources.filter {
+                !grouped.contains($0.file.generation) && mayShareWrites(source.file, $0.file)
+            }
+            guard let group = try await group(of: source, among: others) else { continue }
+            copies.groups.append(group)
+            grouped.formUnion(group)
+        }
+        return copies
+    }
+
+    private static func suspects(among files: [LiveSSTable], _ index: TableIndex) -> [LiveSSTable] {
+        let indexed: [LiveSSTable] = files.filter { index.files[$0.generation] != nil }
+        return indexed.filter { (file: LiveSSTable) in indexed.contains { mayShareWrites(file, $0) } }
+    }
+
+    /// Copies have the same timestamps, which successive flushes rarely have.
+    private static func mayShareWrites(_ one: LiveSSTable, _ other: LiveSSTable) -> Bool {
+        one.generation != other.generation && one.entry.tokens.overlaps(other.entry.tokens)
+            && one.table.statistics.minTimestamp <= other.maximumTimestamp
+            && other.table.statistics.minTimestamp <= one.maximumTimestamp
+    }
+
+    /// A source and those that have its rows too; nil if the copies are few.
+    private static func group(of source: Source, among others: [Source]) async throws(StorageError) -> Set<UInt64>? {
+        let stride: Int = max(1, source.documentCount / sampleCount)
+        var group: Set<UInt64> = [source.file.generation]
+        var (documentCount, copyCount, next): (Int, Int, Int) = (source.documentCount, 0, stride / 2)
+        for segment in source.segments where !others.isEmpty {
+            while next < segment.summary.documentCount {
+                let place: IndexPlace = try await segment.indexPlace(of: next)
+                next += stride
+                for other in others where source.file.entry.tokens.contains(place.token) {
+                    guard try await has(other, place) else { continue }
+                    copyCount += stride
+                    if group.insert(other.file.generation).inserted { documentCount += other.documentCount }
+                }
+                await Task.yield()
+            }
+            next -= segment.summary.documentCount
+        }
+        return copyCount > 0 && Double(copyCount) >= leastShare * Double(documentCount) ? group : nil
+    }
+
+    private static func has(_ source: Source, _ place: IndexPlace) async throws(StorageError) -> Bool {
+        guard source.file.entry.tokens.contains(place.token) else { return false }
+        let row: ClusteringSlice = ClusteringSlice(start: place.bytes, end: place.bytes + [0])
+        for segment in source.segments where segment.summary.tokens.contains(place.token) {
+            if try await !segment.documents(in: row).isEmpty { return true }
+        }
+        return false
+    }
+}
+
+extension TableStore {
+    var textIndexes: [TableIndex] { indexes.filter { $0.target.analyzers != nil } }
+
+    /// Looks for copies in each full-text index, and plans anew.
+    func findTextCopies(among files: [LiveSSTable]) async throws(StorageError) {
+        defer { forgetPlans() }
+        for index in textIndexes where index.copies.wantsLook(at: files, index) {
+            do throws(StorageError) {
+                index.copies = try await TextCopies.find(among: files, index, shard)
+            } catch { try discardFile(of: index, after: error) }
+        }
+    }
+}
