@@ -109,6 +109,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         guard hasPlace(for: 0) else { return nil }
         var best: MergeWish?
         compactionQueue.removeAll { table in
+            guard table.isCompactedByItself else { return true }
             guard table.compactionBarrierCount == 0, table.mergeGate.isOpen else { return false }
             let wishes: [MergeWish] = table.wishes
             if let wish = wishes.first(where: { hasPlace(for: $0.byteCount) }),

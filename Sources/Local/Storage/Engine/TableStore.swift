@@ -143,6 +143,7 @@ public final class TableStore: @unchecked Sendable {
         noteDefinition()
         // A column that comes back may have values again.
         dead.forget()
+        if before.compaction != definition.options.compaction { shard.maintenance.scheduler.requestCompaction(self) }
     }
 
     private func noteDefinition() {
