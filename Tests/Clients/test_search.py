@@ -98,6 +98,11 @@ def test_rows_count_once_after_a_replication_change(tmp_path):
         until(lambda: "No ring changes" in nodetool(cluster, "ringchanges"))
         explain = "EXPLAIN SELECT id FROM s.t WHERE body : 'swift'"
         until(lambda: all("in 600 of 600 rows" in cluster.cql(number, explain) for number in (1, 2, 3)))
+        # These rows are in the memtable when their copies arrive.
+        cluster.cql(1, "CONSISTENCY ALL; " + "".join(
+            f"INSERT INTO s.t (id, body) VALUES ({row}, 'swift');" for row in range(600, 900)))
+        nodetool(cluster, "rebuild")
+        until(lambda: "in 900 of 900 rows" in cluster.cql(1, explain))
     finally:
         cluster.destroy()
 

@@ -73,9 +73,12 @@ extension TableStore {
         return wishes
     }
 
-    /// Copies wait until streams and other compactions have ended.
+    /// Copies wait until streams and other compactions have ended. A streamed SSTable spans all time windows, and merging them
+    /// would keep old ones from being dropped whole.
     private func wishForTextCopies(among files: [LiveSSTable]) -> (MergeWish.Kind, [LiveSSTable])? {
-        guard shard.maintenance.scheduler.isQuiet, claimed.isEmpty else { return nil }
+        guard shard.maintenance.scheduler.isQuiet, claimed.isEmpty, !(strategy is TimeWindowStrategy) else {
+            return nil
+        }
         for group in textIndexes.flatMap(\.copies.groups) {
             let members: [LiveSSTable] = files.filter { group.contains($0.generation) }
             if members.count == group.count { return (.merge, members) }

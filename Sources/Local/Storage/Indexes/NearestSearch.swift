@@ -82,7 +82,7 @@ struct NearestSearch {
 
     /// Nil when too few of the entries that were kept are current.
     private mutating func run(wanting count: Int) async throws(StorageError) -> IndexAnswer? {
-        for (generation, entries) in view.files {
+        for (generation, entries, _) in view.files {
             try await search(.file(entries), try await index.lists(of: generation, entries, cache))
         }
         for vectors in view.vectors {

@@ -37,7 +37,9 @@ extension TableStore {
             runs: memtables.flatMap { $0.index(index.id)?.runs ?? [] },
             vectors: memtables.compactMap { $0.index(index.id)?.vectors },
             texts: memtables.compactMap { $0.index(index.id)?.texts },
-            files: sstables.compactMap { file in index.files[file.generation].map { (file.generation, $0) } },
+            files: sstables.compactMap { file in
+                index.files[file.generation].map { (file.generation, $0, file.entry.tokens) }
+            },
             rows: sourcesWithout(index, read))
     }
 
@@ -100,7 +102,7 @@ struct IndexView {
     let runs: [PlaceRun]
     let vectors: [VectorBatch]
     let texts: [MemorySegment]
-    let files: [(generation: UInt64, entries: SSTable)]
+    let files: [(generation: UInt64, entries: SSTable, tokens: ClosedRange<Token>)]
     let rows: [any SourceCursor]
 }
 
@@ -156,7 +158,7 @@ struct PlaceSearch {
         }
         let read = ReadCommand(partitions: terms.partitions, slices: [slice])
         var sources: [any SourceCursor] = []
-        for (_, entries) in view.files {
+        for (_, entries, _) in view.files {
             if case .one(let term) = terms, !entries.mightContain(IndexTerms.token(of: term), cache) { continue }
             sources.append(entries.makeCursor(read, cache: cache))
         }

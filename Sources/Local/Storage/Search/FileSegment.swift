@@ -10,12 +10,17 @@ final class FileSegment: TextSegment {
     let summary: SegmentSummary
     private let file: SSTable
     private let number: Int
+    /// The tokens that are still read from the table's SSTable. A compaction has moved the others, which count there.
+    private let visible: ClosedRange<Token>
     private let cache: BlockCache
     private var chunkTable: HeldBytes?
     private var lastChunk: (number: Int, chunk: HeldBytes)?
 
-    init(_ file: SSTable, _ number: Int, _ summary: SegmentSummary, _ cache: BlockCache) {
-        (self.file, self.number, self.summary, self.cache) = (file, number, summary, cache)
+    init(
+        _ file: SSTable, _ number: Int, _ summary: SegmentSummary, within visible: ClosedRange<Token>,
+        _ cache: BlockCache
+    ) {
+        (self.file, self.number, self.summary, self.visible, self.cache) = (file, number, summary, visible, cache)
     }
 
     var corruption: StorageError { FileSegment.corruption(of: file) }
@@ -98,7 +103,7 @@ final class FileSegment: TextSegment {
     func statistics(of terms: [[UInt8]], in tokens: TokenRanges) async throws(StorageError) -> TextStatistics {
         var statistics: TextStatistics = TextStatistics(termCount: terms.count)
         var ranges: [Range<Int>] = []
-        for run in tokens.clamped(to: summary.tokens).runs {
+        for run in tokens.clamped(to: summary.tokens).clamped(to: visible).runs {
             let start: Boundary =
                 run.lowerBound == summary.tokens.lowerBound
                 ? (0, 0) : try await boundary(IndexPlace.bound(.before(run.lowerBound)))

@@ -20,7 +20,8 @@ struct TextCopies {
         var documentCount: Int { segments.reduce(0) { $0 + $1.summary.documentCount } }
     }
 
-    /// The generations of the SSTables of the last look.
+    /// The generations of the SSTables in which the last look found few copies. Those of a group are not among them, so
+    /// what an interrupted compaction has left of it gets another look.
     private var examined: Set<UInt64> = []
     /// The generations of SSTables to compact together. None is in two groups.
     private(set) var groups: [Set<UInt64>] = []
@@ -42,11 +43,12 @@ struct TextCopies {
         for file in suspects(among: files, index) {
             guard let entries = index.files[file.generation] else { continue }
             let summaries: [SegmentSummary] = try await index.summaries(of: file.generation, entries, shard.cache)
-            let segments: [FileSegment] = summaries.enumerated().map { FileSegment(entries, $0, $1, shard.cache) }
+            let segments: [FileSegment] = summaries.enumerated().map {
+                FileSegment(entries, $0, $1, within: file.entry.tokens, shard.cache)
+            }
             sources.append(Source(file: file, segments: segments))
         }
         var copies: TextCopies = TextCopies()
-        copies.examined = Set(sources.map(\.file.generation))
         var grouped: Set<UInt64> = []
         for source in sources where !grouped.contains(source.file.generation) {
             if shard.isClosed { throw .closed }
@@ -57,6 +59,7 @@ struct TextCopies {
             copies.groups.append(group)
             grouped.formUnion(group)
         }
+        copies.examined = Set(sources.map(\.file.generation)).subtracting(grouped)
         return copies
     }
 

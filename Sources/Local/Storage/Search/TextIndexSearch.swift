@@ -65,11 +65,11 @@ struct TextIndexSearch {
     /// For each file, those of its segments that can have a wanted place, in order.
     private func fileSegments() async throws(StorageError) -> [[any TextSegment]] {
         var sources: [[any TextSegment]] = []
-        for (generation, file) in view.files {
+        for (generation, file, tokens) in view.files {
             let summaries: [SegmentSummary] = try await index.summaries(of: generation, file, cache)
             sources.append(
                 summaries.enumerated().filter { command.partitions.intersects($0.element.tokens) }
-                    .map { FileSegment(file, $0.offset, $0.element, cache) })
+                    .map { FileSegment(file, $0.offset, $0.element, within: tokens, cache) })
         }
         return sources
     }

@@ -13,7 +13,7 @@ package enum FileOrigin: Sendable {
 /// The one entry point for SSTables from outside the node.
 extension ShardStore {
     /// Adds the finished files of an ingest to its table, atomically for readers and for crash recovery. The files are
-    /// durable already. Memtables are not affected.
+    /// durable already.
     ///
     /// The files are refused if the table was dropped, recreated or truncated after the ingest began.
     func addFiles(
@@ -40,6 +40,8 @@ extension ShardStore {
         }
         suspect(files, of: table)
         maintenance.scheduler.requestCompaction(table)
+        // The memtable may have copies of these texts, and `TextCopies` compares only SSTables.
+        if !table.textIndexes.isEmpty, table.memtable != nil, hasLog { maintenance.flusher.requestFlush(table) }
         // A stream is followed by more streams, so optional compactions wait until they have ended.
         if origin == .stream { maintenance.scheduler.waitForQuiet() }
         return .live
