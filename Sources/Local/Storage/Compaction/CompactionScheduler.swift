@@ -135,7 +135,9 @@ package final class CompactionScheduler: @unchecked Sendable {
             switch wish.kind {
             case .drop: try await shard.maintenance.compactor.drop(files, of: table)
             case .rewrite: try await shard.maintenance.compactor.compact(files, of: table, .scrub)
-            case .merge: try await shard.maintenance.compactor.compact(files, of: table, .compaction, isPatient: true)
+            case .merge:
+                try await shard.maintenance.compactor.compact(
+                    files, of: table, .compaction, isPatient: true, isAutomatic: true)
             case .clean: try await shard.clean(files, of: table)
             case .findCopies: try await table.findTextCopies(among: files)
             }

@@ -65,15 +65,16 @@ final class Compactor: @unchecked Sendable {
     /// - Parameters:
     ///   - avoided: tokens that are left out, with whatever is damaged of them.
     ///   - isPatient: whether to end after a piece when somebody waits to have the files alone.
+    ///   - isAutomatic: whether the scheduler would ask again for a compaction that has gained nothing.
     ///   - whenDone: told what came of it once all was done.
     /// - Returns: whether all was done.
     @discardableResult
     func compact(
         _ inputs: [LiveSSTable], of table: TableStore, _ kind: CompactionKind = .compaction,
-        avoiding avoided: TokenRanges? = nil, isPatient: Bool = false,
+        avoiding avoided: TokenRanges? = nil, isPatient: Bool = false, isAutomatic: Bool = false,
         whenDone: (CompactionResult) -> Void = { _ in }
     ) async throws(StorageError) -> Bool {
-        let inputs: [LiveSSTable] = try await fitting(inputs, of: table)
+        let inputs: [LiveSSTable] = try await fitting(inputs, of: table, mustOverlap: isAutomatic)
         try await shard.keepForeignRows(of: inputs, in: table)
         // The table may have been emptied meanwhile.
         let live: Set<UInt64> = Set(table.sstables.map(\.generation))
@@ -163,7 +164,11 @@ final class Compactor: @unchecked Sendable {
     }
 
     /// The files for whose merged contents there is room: where there is none for all of them, the largest are left out.
-    private func fitting(_ inputs: [LiveSSTable], of table: TableStore) async throws(StorageError) -> [LiveSSTable] {
+    ///
+    /// - Parameter mustOverlap: whether to refuse a remainder of files that have no token in common.
+    private func fitting(_ inputs: [LiveSSTable], of table: TableStore, mustOverlap: Bool) async throws(StorageError)
+        -> [LiveSSTable]
+    {
         var free: Int
         do throws(DiskError) {
             free = try await shard.host.disk.freeByteCount(shard.directory.folder)
@@ -182,7 +187,8 @@ final class Compactor: @unchecked Sendable {
         while chosen.count > 1, PiecewiseMerge(chosen, of: table, in: shard).neededByteCount > room {
             chosen.removeLast()
         }
-        guard needed <= room || chosen.count > 1 else {
+        let depth: Int = mustOverlap ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count
+        guard needed <= room || depth > 1 else {
             throw .outOfSpace(
                 "\(shard.directory.folder): compaction needs \(needed) bytes of disk space, but only \(free) are free")
         }

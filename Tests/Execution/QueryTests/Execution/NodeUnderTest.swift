@@ -13,6 +13,7 @@ import Testing
 /// A node in a simulated world, as far as statements need one: shards, storage, schema. It answers CQL with texts.
 final class NodeUnderTest: Sendable {
     let world: SimulatedWorld
+    let machine: SimulatedMachine
     let group: ShardGroup
     let node: NodeContext
     let log: MetadataLog
@@ -49,6 +50,7 @@ final class NodeUnderTest: Sendable {
             return (group, node, log)
         }
         self.world = world
+        self.machine = machine
         self.group = group
         self.node = node
         self.log = log

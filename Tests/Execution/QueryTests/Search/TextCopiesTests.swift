@@ -90,6 +90,29 @@ import Testing
         try expectRowCount(count, node)
     }
 
+    /// The large SSTable does not fit, and the small ones have no token in common: their result would be compacted again.
+    @Test func copiesThatDoNotFitOnTheDiskWait() throws {
+        let node = try node([(0..<5_000, 0), (0..<10, 0), (0..<10, 0)], compaction: Self.disabled)
+        let machine = node.machine
+        let free = try withTable(of: node) { table in
+            let files = table.sstables.sorted { $0.byteCount < $1.byteCount }
+            for (file, tokens) in zip(files, [Token.minimum...Token(-1), Token(0)...Token(Int64.max)]) {
+                var entry = file.entry
+                entry.tokens = tokens
+                table.replaceSSTables(removing: [entry.generation], adding: [LiveSSTable(file.table, entry: entry)])
+            }
+            return files[2].byteCount / 2
+        }
+        machine.disk.faults.capacityByteCount = machine.disk.usedByteCount + free
+        let isRefused = try withTable(of: node) { table in
+            do {
+                try await table.shard.maintenance.compactor.compact(table.sstables, of: table, isAutomatic: true)
+                return false
+            } catch StorageError.outOfSpace(let reason) { return reason.contains("compaction needs") }
+        }
+        #expect(isRefused)
+    }
+
     /// Otherwise the scheduler takes its compactions again and again, and none of them runs.
     @Test func aTableLeavesTheQueueWhenItsAutomaticCompactionIsDisabled() throws {
         let node = try node([(0..<100, 0), (0..<100, 0)], compaction: Self.disabled)
