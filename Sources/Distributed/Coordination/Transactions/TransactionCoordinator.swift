@@ -2,6 +2,7 @@ import Cluster
 import DataModel
 import Environment
 import Primitives
+import Synchronization
 
 /// Commits a transaction in several partitions at once, with one Paxos decision in each (docs/decisions/transactions.md).
 ///
@@ -14,6 +15,8 @@ package final class TransactionCoordinator: Sendable {
 
     package let sweeper: IntentSweeper
     private let resolver: TransactionResolver
+    private let queue: TransactionQueue = TransactionQueue()
+    private let seniority: Mutex<RetrySeniority> = Mutex(RetrySeniority())
     private var host: Host { resolver.host }
 
     init(_ resolver: TransactionResolver) {
@@ -30,7 +33,10 @@ package final class TransactionCoordinator: Sendable {
     package func run<Value>(
         _ request: TransactionRequest, _ body: ([PartitionSnapshot]) throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
-        let since: Int64 = resolver.shards[0].view.clock.next()
+        let tokens: [Token] = Set(request.partitions.map(\.token)).sorted()
+        let start: UInt64 = host.time.monotonicNanoseconds
+        let since: Int64 =
+            seniority.withLock { $0.take(for: tokens, now: start) } ?? resolver.shards[0].view.clock.next()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
         let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
             partition, paxos in
@@ -39,7 +45,27 @@ package final class TransactionCoordinator: Sendable {
         defer {
             for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
         }
-        try await lock(parts)
+        var waitEnd: UInt64 = .max
+        do {
+            guard await queue.enter(tokens, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
+            else { throw try await each([parts[0]], waits: false) { $0.contentionFailure() }[0] }
+            defer { queue.leave(tokens) }
+            try await lock(parts)
+            waitEnd = host.time.monotonicNanoseconds
+            return try await carryOut(parts, request, since: since, body)
+        } catch let failure as CoordinationFailure {
+            // One that fails although it had most of its time must not go first again and again.
+            if waitEnd - start > (deadline - start) / 2 {
+                seniority.withLock { $0.keep(since, for: tokens, now: host.time.monotonicNanoseconds) }
+            }
+            throw failure
+        }
+    }
+
+    private func carryOut<Value>(
+        _ parts: [TransactionPart], _ request: TransactionRequest, since: Int64,
+        _ body: ([PartitionSnapshot]) throws -> (effects: [PartitionEffect], Value)
+    ) async throws -> Value {
         while true {
             let snapshots: [PartitionSnapshot] = try await each(parts) { try await $0.prepare() }
             if isLikelyToAbort(snapshots) { continue }
@@ -62,7 +88,7 @@ package final class TransactionCoordinator: Sendable {
         return snapshots.count > 1 && snapshots.contains(where: \.wasContended)
     }
 
-    /// Locks are by token, and are taken in the order of the tokens so that transactions cannot wait for each other.
+    /// Waits for the conditional writes and serial reads of this node. Locks are by token.
     private func lock(_ parts: [TransactionPart]) async throws {
         var last: Token?
         for part in parts.sorted(by: { $0.token < $1.token }) where part.token != last {

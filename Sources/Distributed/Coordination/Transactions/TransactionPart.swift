@@ -64,8 +64,13 @@ final class TransactionPart: @unchecked Sendable {
     /// Waits for the earlier requests of this node.
     func lock() async throws(CoordinationFailure) {
         if await run.enter(run.left(paxos.host.time), on: paxos.loop) { return }
+        throw contentionFailure()
+    }
+
+    /// What the client is told when the wait for other requests has timed out.
+    func contentionFailure() -> CoordinationFailure {
         run.contentionCount += 1
-        throw run.failure
+        return run.failure
     }
 
     /// Gets promises, ends whatever is unfinished in the partition, and reads it.

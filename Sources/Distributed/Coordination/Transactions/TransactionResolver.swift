@@ -39,6 +39,8 @@ final class TransactionResolver: Sendable {
         for shard in shards { shard.resolver = self }
     }
 
+    var currentLoop: any Loop { shards.first(where: \.loop.isCurrent)?.loop ?? shards[0].loop }
+
     func shard(of token: Token) -> PaxosCoordinator { shards[slices.shard(of: token)] }
 
     /// Runs `body` for all elements at once, each on the loop of its token. It waits for all, also if one throws.
@@ -83,7 +85,7 @@ final class TransactionResolver: Sendable {
     ) async throws -> [IntentFinding] {
         // All parts of one request may meet the same transaction, and their ballots would overtake each other.
         let errand: Errand = Errand(origin: record.participants.first?.origin, since: since)
-        let loop: any Loop = shards.first(where: \.loop.isCurrent)?.loop ?? shards[0].loop
+        let loop: any Loop = currentLoop
         let work: LoopWork<[IntentFinding], any Error> = running.withLock { works in
             let work: LoopWork<[IntentFinding], any Error> =
                 works[errand]

@@ -1,0 +1,95 @@
+import DataModel
+import Environment
+import Synchronization
+
+/// Admits the transactions of one node to all their partitions at once, the oldest first.
+///
+/// A transaction that took its locks one by one would wait anew for each of them, behind younger ones too. Here it has its
+/// place in all its partitions from the start, and holds none while it waits.
+final class TransactionQueue: Sendable {
+    /// `Sendable` is unchecked because it changes under the queue's mutex only.
+    private final class Waiter: @unchecked Sendable {
+        let tokens: [Token]
+        let since: Int64
+        var continuation: UnsafeContinuation<Bool, Never>?
+
+        init(_ tokens: [Token], since: Int64) { (self.tokens, self.since) = (tokens, since) }
+    }
+
+    private struct State {
+        var held: Set<Token> = []
+        /// The oldest first; never empty.
+        var waiting: [Token: [Waiter]] = [:]
+
+        mutating func add(_ waiter: Waiter) {
+            for token in waiter.tokens {
+                let earlier: Int? = waiting[token]?.lastIndex { $0.since <= waiter.since }
+                waiting[token, default: []].insert(waiter, at: earlier.map { $0 + 1 } ?? 0)
+            }
+        }
+
+        mutating func remove(_ waiter: Waiter) -> UnsafeContinuation<Bool, Never>? {
+            guard let continuation = waiter.continuation.take() else { return nil }
+            for token in waiter.tokens {
+                if let index = waiting[token]?.firstIndex(where: { $0 === waiter }) {
+                    waiting[token]?.remove(at: index)
+                }
+                if waiting[token]?.isEmpty == true { waiting[token] = nil }
+            }
+            return continuation
+        }
+
+        /// Admits the first waiters of some tokens, as far as they are first in all their tokens and those are free.
+        mutating func admit(at tokens: [Token]) -> [UnsafeContinuation<Bool, Never>] {
+            tokens.compactMap { (token: Token) in
+                guard let first = waiting[token]?.first,
+                    first.tokens.allSatisfy({ !held.contains($0) && waiting[$0]?.first === first })
+                else { return nil }
+                held.formUnion(first.tokens)
+                return remove(first)
+            }
+        }
+    }
+
+    private let state: Mutex<State> = Mutex(State())
+
+    /// Waits for the partitions, at most for `limit`; false when time was up first. Otherwise `leave` must follow.
+    ///
+    /// - Parameter tokens: none occurs twice.
+    func enter(_ tokens: [Token], since: Int64, within limit: Duration, on loop: any Loop) async -> Bool {
+        if enterIfFree(tokens) { return true }
+        let waiter: Waiter = Waiter(tokens, since: since)
+        var timer: (any LoopTimer)?
+        defer { timer?.cancel() }
+        return await withUnsafeContinuation { continuation in
+            change(at: tokens) { state in
+                waiter.continuation = continuation
+                state.add(waiter)
+            }
+            timer = loop.schedule(after: limit) { [self] in
+                change(at: tokens) { $0.remove(waiter) }?.resume(returning: false)
+            }
+        }
+    }
+
+    func leave(_ tokens: [Token]) {
+        change(at: tokens) { $0.held.subtract(tokens) }
+    }
+
+    private func enterIfFree(_ tokens: [Token]) -> Bool {
+        state.withLock { state in
+            guard tokens.allSatisfy({ !state.held.contains($0) && state.waiting[$0] == nil }) else { return false }
+            state.held.formUnion(tokens)
+            return true
+        }
+    }
+
+    /// Makes a change that concerns some tokens, and admits those that can then go on.
+    private func change<Value: Sendable>(at tokens: [Token], _ body: (inout State) -> Value) -> Value {
+        let (value, admitted): (Value, [UnsafeContinuation<Bool, Never>]) = state.withLock { state in
+            (body(&state), state.admit(at: tokens))
+        }
+        for continuation in admitted { continuation.resume(returning: true) }
+        return value
+    }
+}

@@ -1,0 +1,81 @@
+import CQL
+import Cluster
+import DataModel
+import Environment
+import SimulatedHost
+import Testing
+
+@testable import Query
+
+/// More transactions on a few partitions than can finish within the contention timeout.
+@Suite struct TransactionContentionTests {
+    /// Used by one thread at a time, as everything in a simulated world.
+    private final class Load: @unchecked Sendable {
+        var isStopped = false
+        var timeoutCount = 0
+        var mostAttempts = 0
+    }
+
+    private static let accounts = 0..<10
+    private static let context = RequestContext(consistency: .quorum, keyspace: "ks")
+    private static let balances =
+        "BEGIN TRANSACTION SELECT v FROM t WHERE k IN (\(accounts.map(String.init).joined(separator: ", "))); "
+        + "COMMIT TRANSACTION"
+
+    /// Sends a statement until it has a result, to each node in turn, as drivers do.
+    @discardableResult
+    private static func retried(_ text: String, _ nodes: [ClusterNode], first: Int, _ load: Load) async throws
+        -> QueryResult?
+    {
+        for attempt in 1...40 {
+            load.mostAttempts = max(load.mostAttempts, attempt)
+            do {
+                return try await nodes[(first + attempt) % nodes.count].execute(text, [], context)
+            } catch { load.timeoutCount += 1 }
+        }
+        return nil
+    }
+
+    private static func transfer(as client: Int, _ nodes: [ClusterNode], _ host: Host, _ load: Load) async throws {
+        while !load.isStopped {
+            let id = String(1_000_000_000_000 + host.entropy.next() % 1_000_000_000_000).dropFirst()
+            let text = """
+                BEGIN TRANSACTION USING ID 00000000-0000-4000-8000-\(id)
+                UPDATE t SET v -= 1 WHERE k = \(host.entropy.next() % UInt64(accounts.count));
+                UPDATE t SET v += 1 WHERE k = \(host.entropy.next() % UInt64(accounts.count));
+                COMMIT TRANSACTION
+                """
+            try await retried(text, nodes, first: client, load)
+        }
+    }
+
+    @Test(arguments: [1, 3]) func noTransactionStarvesUnderOverload(coordinatorCount: Int) throws {
+        let cluster = try ClusterUnderTest(formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int)")
+        for key in Self.accounts { try cluster.run("INSERT INTO t (k, v) VALUES (\(key), 100)", .all) }
+        cluster.world.network.defaultLink.latency = SimulatedLatency(
+            minimum: .milliseconds(10), maximum: .milliseconds(20))
+        let nodes = Array(cluster.nodes.compactMap(\.self).prefix(coordinatorCount))
+        let (host, load) = (cluster.machines[0].host, Load())
+        let sums = try cluster.world.run(on: host.loops[0]) {
+            let clients = (0..<64).map { client in
+                LoopWork("client", on: host.loops[0], of: host) {
+                    try await Self.transfer(as: client, nodes, host, load)
+                }
+            }
+            var sums: [Int] = []
+            for _ in 0..<3 {
+                try await host.time.sleep(for: .seconds(3))
+                guard case .rows(let rows)? = try await Self.retried(Self.balances, nodes, first: 0, load)?.kind else {
+                    break
+                }
+                sums.append(NodeUnderTest.texts(rows).compactMap { Int($0) }.reduce(0, +))
+            }
+            load.isStopped = true
+            for client in clients { try await client.value() }
+            return sums
+        }
+        #expect(sums == [1_000, 1_000, 1_000])
+        #expect(load.timeoutCount > 64, "the cluster is overloaded")
+        #expect(load.mostAttempts <= 12)
+    }
+}
