@@ -21,7 +21,7 @@ package final class SimulatedDisk: @unchecked Sendable {
     let root = StoredDirectory()
     var pendingNames: [PendingName] = []
     var lockedDirectories: [StoredDirectory] = []
-    var openPaths: [(number: Int, path: String)] = []
+    var openPaths: [(number: Int, path: String, file: StoredFile)] = []
     var generator: SeededGenerator
     /// Takes the power of the machine away.
     var stopMachine: () -> Void = {}
@@ -72,9 +72,9 @@ package final class SimulatedDisk: @unchecked Sendable {
 
     var lastChange: UInt64 { changeSequence }
 
-    func opened(_ path: String) -> Int {
+    func opened(_ file: StoredFile, at path: String) -> Int {
         handleNumber += 1
-        openPaths.append((handleNumber, path))
+        openPaths.append((handleNumber, path, file))
         return handleNumber
     }
 
@@ -113,13 +113,15 @@ package final class SimulatedDisk: @unchecked Sendable {
         return max(0, capacity - usedByteCount)
     }
 
-    /// The bytes of all files that have a name.
+    /// The bytes of all files that have a name or an open handle.
     package var usedByteCount: Int {
         var seen: Set<ObjectIdentifier> = []
         var total = 0
-        forEachFile(below: root, path: "") { _, file in
+        func count(_ file: StoredFile) {
             if seen.insert(ObjectIdentifier(file)).inserted { total += file.content.byteCount }
         }
+        forEachFile(below: root, path: "") { _, file in count(file) }
+        for handle in openPaths { count(handle.file) }
         return total
     }
 

@@ -17,7 +17,7 @@ final class SimulatedFile: DiskFile, @unchecked Sendable {
         self.file = file
         self.isWritable = isWritable
         self.mount = mount
-        self.number = mount.disk.opened(path)
+        self.number = mount.disk.opened(file, at: path)
     }
 
     var byteCount: Int { file.content.byteCount }
@@ -116,7 +116,7 @@ final class SimulatedLogFile: LogFile, @unchecked Sendable {
         self.byteCount = byteCount
         self.access = access
         self.mount = mount
-        self.number = mount.disk.opened(path)
+        self.number = mount.disk.opened(file, at: path)
     }
 
     func store(_ bytes: UnsafeRawBufferPointer, at offset: Int) {

@@ -56,7 +56,8 @@ private final class MergeSource {
 /// The caller moves it by `nextPartition` and `nextRow`. What comes out is exactly what a read of all sources would
 /// see, with the tombstones that must stay. Pointers are valid until the next movement.
 final class CompactionMerge {
-    private let sources: [MergeSource]
+    /// Without those that have ended, since a cursor keeps its file on the disk.
+    private var sources: [MergeSource]
     private let purge: CompactionPurge
     /// The sources that have the current partition.
     private var members: [MergeSource] = []
@@ -128,6 +129,7 @@ final class CompactionMerge {
         for source in sources where source.partition == .behind {
             guard try move(source, \.partition, try source.cursor.nextPartition()) else { return .blocked }
             source.token = source.cursor.token
+            if source.partition == .ended { sources.removeAll { $0 === source } }
         }
         for source in sources where source.partition == .ready { join(source) }
         guard let first = members.first else { return .end }

@@ -44,6 +44,8 @@ package final class CompactionPass {
     private let run: CompactionRun
     private let job: CompactionJob
     private let merge: CompactionMerge
+    private let logPosition: UInt64
+    private let repairedAtSeconds: Int64
     private var turn: CompactionTurn
     private var pieceIndex = 0
     /// Whether the merge stands on a partition that no file has yet.
@@ -55,11 +57,13 @@ package final class CompactionPass {
     package private(set) var rowCount = 0
     package private(set) var partitionCount = 0
 
-    init(_ run: CompactionRun, _ job: CompactionJob) {
+    init(_ run: CompactionRun, _ inputs: [SSTable], _ job: CompactionJob) {
         self.run = run
         self.job = job
         self.turn = CompactionTurn(time: job.time, throttle: job.throttle)
-        let cursors: [any SourceCursor] = run.inputs.map {
+        self.logPosition = inputs.map(\.statistics.logPosition).max() ?? 0
+        self.repairedAtSeconds = inputs.map(\.statistics.repairedAtSeconds).min() ?? 0
+        let cursors: [any SourceCursor] = inputs.map {
             $0.makeCursor(ReadCommand(partitions: .all), cache: nil, avoiding: run.avoided)
         }
         self.merge = CompactionMerge(cursors, purge: job.purge)
@@ -119,9 +123,9 @@ package final class CompactionPass {
         var options: SSTableWriter.Options = job.makeOptions()
         // Tokens are spread evenly.
         options.expectedPartitionCount = run.estimatedPartitionCount / job.pieceEnds.count + 1
-        options.logPosition = run.inputs.map(\.statistics.logPosition).max() ?? 0
+        options.logPosition = logPosition
         options.createdSeconds = job.purge.nowSeconds
-        options.repairedAtSeconds = run.inputs.map(\.statistics.repairedAtSeconds).min() ?? 0
+        options.repairedAtSeconds = repairedAtSeconds
         return try await SSTableWriter.create(in: job.directory, disk: job.disk, options: options)
     }
 

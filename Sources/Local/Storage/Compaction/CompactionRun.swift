@@ -35,18 +35,25 @@ package struct CompactionResult: Sendable, Equatable {
 ///
 /// The inputs are only read; whoever makes the passes replaces them by the outputs in the manifest.
 package final class CompactionRun: Sendable {
-    package let inputs: [SSTable]
+    /// Until the pass takes them. It lets go of each at its end, so that the disk space of that one can return.
+    private let unread: Mutex<[SSTable]>
+    let inputCount: Int
+    package let inputByteCount: Int
+    /// How many partitions the output will have at most, about: what the inputs have together, without counting twice.
+    package let estimatedPartitionCount: Int
     private let cancelled = Atomic<Bool>(false)
     private let writtenBytes = Atomic<Int>(0)
     /// Tokens that are left out, with whatever is damaged of them.
     let avoided: TokenRanges?
 
     package init(inputs: [SSTable], avoiding avoided: TokenRanges? = nil) {
-        self.inputs = inputs
+        self.unread = Mutex(inputs)
+        self.inputCount = inputs.count
+        self.inputByteCount = inputs.reduce(0) { $0 + $1.byteCount }
+        self.estimatedPartitionCount = CompactionRun.partitionCount(of: inputs)
         self.avoided = avoided
     }
 
-    package var inputByteCount: Int { inputs.reduce(0) { $0 + $1.byteCount } }
     /// How much of the inputs is done, about, in bytes of output.
     package var doneByteCount: Int { writtenBytes.load(ordering: .relaxed) }
     var isCancelled: Bool { cancelled.load(ordering: .relaxed) }
@@ -58,8 +65,7 @@ package final class CompactionRun: Sendable {
         cancelled.store(true, ordering: .relaxed)
     }
 
-    /// How many partitions the output will have at most, about: what the inputs have together, without counting twice.
-    package var estimatedPartitionCount: Int {
+    private static func partitionCount(of inputs: [SSTable]) -> Int {
         let sum: Int = inputs.reduce(0) { $0 + $1.statistics.partitionCount }
         // Only files of the first form have sketches, and only their filters need the number.
         guard inputs.count > 1, inputs.allSatisfy({ $0.form == .first }) else { return sum }
@@ -69,8 +75,12 @@ package final class CompactionRun: Sendable {
         return min(sum, sketch.estimate + sketch.estimate / 16 + 16)
     }
 
-    /// Begins a walk over the inputs.
-    package func begin(_ job: CompactionJob) -> CompactionPass { CompactionPass(self, job) }
+    /// Begins the one walk over the inputs.
+    package func begin(_ job: CompactionJob) -> CompactionPass {
+        let inputs: [SSTable] = unread.withLock { exchange(&$0, with: []) }
+        require(inputs.count == inputCount, "a compaction run begins once")
+        return CompactionPass(self, inputs, job)
+    }
 
     /// Does all the work at once. A run that fails or is cancelled leaves no file.
     package func run(_ job: CompactionJob) async throws(StorageError) -> CompactionResult {

@@ -125,21 +125,23 @@ package final class CompactionScheduler: @unchecked Sendable {
 
     private func carryOut(_ wish: MergeWish) async {
         let table: TableStore = wish.table
-        let files: [LiveSSTable] = table.sstables.filter { wish.generations.contains($0.generation) }
-        guard table.compactionBarrierCount == 0, table.isCompactedByItself, !shard.isClosed, !files.isEmpty else {
+        let generations: [UInt64] = table.sstables(wish.generations).map(\.generation)
+        guard table.compactionBarrierCount == 0, table.isCompactedByItself, !shard.isClosed, !generations.isEmpty else {
             return
         }
         // Since the wish was made, older rows may have arrived or tombstones may be held back.
-        if wish.kind == .drop, table.expiredFiles(among: files).count < files.count { return table.forgetPlans() }
+        if wish.kind == .drop, table.expiredFiles(among: table.sstables(generations)).count < generations.count {
+            return table.forgetPlans()
+        }
         do throws(StorageError) {
             switch wish.kind {
-            case .drop: try await shard.maintenance.compactor.drop(files, of: table)
-            case .rewrite: try await shard.maintenance.compactor.compact(files, of: table, .scrub)
+            case .drop: try await shard.maintenance.compactor.drop(table.sstables(generations), of: table)
+            case .rewrite: try await shard.maintenance.compactor.compact(generations, of: table, .scrub)
             case .merge:
                 try await shard.maintenance.compactor.compact(
-                    files, of: table, .compaction, isPatient: true, isAutomatic: true)
-            case .clean: try await shard.clean(files, of: table)
-            case .findCopies: try await table.findTextCopies(among: files)
+                    generations, of: table, .compaction, isPatient: true, isAutomatic: true)
+            case .clean: try await shard.clean(table.sstables(generations), of: table)
+            case .findCopies: try await table.findTextCopies(among: table.sstables(generations))
             }
             table.postponed = nil
         } catch .cancelled {

@@ -34,21 +34,21 @@ final class Compactor: @unchecked Sendable {
         await table.mergeGate.enter()
         var wanted: [UInt64] = choose(table.mergeable).map(\.generation)
         while table.compactionBarrierCount == 0, !shard.isClosed {
-            let inputs: [LiveSSTable] = table.mergeable.filter { wanted.contains($0.generation) }
-            if inputs.isEmpty { break }
-            let claimed: [UInt64] = inputs.map(\.generation)
+            let claimed: [UInt64] = table.mergeable.map(\.generation).filter { wanted.contains($0) }
+            if claimed.isEmpty { break }
+            let paths: [String] = table.sstables(claimed).map(\.table.path)
             table.claim(claimed)
             table.mergeGate.beginSharing()
             var failure: StorageError?
             do throws(StorageError) {
                 // Ended before its end, it goes on with what is left of the files.
-                if try await compact(inputs, of: table, kind, isPatient: true) { wanted = [] }
+                if try await compact(claimed, of: table, kind, isPatient: true) { wanted = [] }
             } catch { failure = error }
             table.unclaim(claimed)
             table.mergeGate.endSharing()
             if let failure {
                 // Once more without the file that is damaged.
-                guard case .damaged(let path, _, _) = failure, inputs.contains(where: { $0.table.path == path }) else {
+                guard case .damaged(let path, _, _) = failure, paths.contains(path) else {
                     throw failure
                 }
                 shard.maintenance.corruption.noteDamage(of: path, in: table, failure)
@@ -56,6 +56,8 @@ final class Compactor: @unchecked Sendable {
             await table.mergeGate.enter()
         }
         table.mergeGate.leave()
+        // The scheduler says so again if it still cannot go on.
+        table.postponed = nil
         shard.maintenance.scheduler.requestCompaction(table)
     }
 
@@ -63,6 +65,7 @@ final class Compactor: @unchecked Sendable {
     /// piece is done, it is neither read from the inputs any more nor merged again, whatever happens.
     ///
     /// - Parameters:
+    ///   - generations: of the inputs. A caller that held the files themselves would keep them on the disk until the end.
     ///   - avoided: tokens that are left out, with whatever is damaged of them.
     ///   - isPatient: whether to end after a piece when somebody waits to have the files alone.
     ///   - isAutomatic: whether the scheduler would ask again for a compaction that has gained nothing.
@@ -70,25 +73,19 @@ final class Compactor: @unchecked Sendable {
     /// - Returns: whether all was done.
     @discardableResult
     func compact(
-        _ inputs: [LiveSSTable], of table: TableStore, _ kind: CompactionKind = .compaction,
+        _ generations: [UInt64], of table: TableStore, _ kind: CompactionKind = .compaction,
         avoiding avoided: TokenRanges? = nil, isPatient: Bool = false, isAutomatic: Bool = false,
         whenDone: (CompactionResult) -> Void = { _ in }
     ) async throws(StorageError) -> Bool {
-        let inputs: [LiveSSTable] = try await fitting(inputs, of: table, mustOverlap: isAutomatic)
-        try await shard.keepForeignRows(of: inputs, in: table)
-        // The table may have been emptied meanwhile.
-        let live: Set<UInt64> = Set(table.sstables.map(\.generation))
-        guard table.compactionBarrierCount == 0, inputs.allSatisfy({ live.contains($0.generation) }) else {
-            throw .cancelled
-        }
+        let space: CompactionSpace = CompactionSpace(table: table, shard: shard)
+        var merge: PiecewiseMerge = try await plan(generations, space, isAutomatic: isAutomatic)
         let running = ActiveCompaction(
-            CompactionRun(inputs: inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
+            CompactionRun(inputs: merge.inputs.map(\.table), avoiding: avoided), kind, id: makeTaskID())
         table.merges.append(running)
         defer {
             table.merges.removeAll { $0 === running }
             running.tellWaiting()
         }
-        var merge = PiecewiseMerge(inputs, of: table, in: shard)
         let pass: CompactionPass = running.run.begin(merge.job)
         var result = CompactionResult(of: running.run)
         while let part = try await pass.next() {
@@ -110,12 +107,26 @@ final class Compactor: @unchecked Sendable {
                 tell(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
                 return false
             }
+            try await space.checkRoom(forPiece: merge.nextPieceByteCount)
         }
         result.count(pass)
         table.compactionCount += 1
         whenDone(result)
         tell(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
         return true
+    }
+
+    private func plan(_ generations: [UInt64], _ space: CompactionSpace, isAutomatic: Bool) async throws(StorageError)
+        -> PiecewiseMerge
+    {
+        let table: TableStore = space.table
+        let inputs: [LiveSSTable] = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic)
+        try await shard.keepForeignRows(of: inputs, in: table)
+        // The table may have been emptied meanwhile.
+        let live: Set<UInt64> = Set(table.sstables.map(\.generation))
+        guard table.compactionBarrierCount == 0, !inputs.isEmpty, inputs.allSatisfy({ live.contains($0.generation) })
+        else { throw .cancelled }
+        return PiecewiseMerge(inputs, of: table, in: shard)
     }
 
     private func open(_ part: CompactionPart, of merge: PiecewiseMerge) async throws(StorageError) -> LiveSSTable? {
@@ -163,38 +174,6 @@ final class Compactor: @unchecked Sendable {
         merge.doneEnd = part.end
     }
 
-    /// The files for whose merged contents there is room: where there is none for all of them, the largest are left out.
-    ///
-    /// - Parameter mustOverlap: whether to refuse a remainder of files that have no token in common.
-    private func fitting(_ inputs: [LiveSSTable], of table: TableStore, mustOverlap: Bool) async throws(StorageError)
-        -> [LiveSSTable]
-    {
-        var free: Int
-        do throws(DiskError) {
-            free = try await shard.host.disk.freeByteCount(shard.directory.folder)
-            let wanted: Int = PiecewiseMerge(inputs, of: table, in: shard).neededByteCount
-            if wanted > free - free / 16 {
-                await shard.backups.makeRoom(for: wanted + wanted / 8)
-                free = try await shard.host.disk.freeByteCount(shard.directory.folder)
-            }
-        } catch { throw StorageError(error) }
-        // Other merges and flushes need room meanwhile.
-        let running: [ActiveCompaction] = shard.tableIDs.flatMap { shard.table($0)?.merges ?? [] }
-        let promised: Int = running.reduce(0) { $0 + max(0, $1.run.inputByteCount - $1.run.doneByteCount) }
-        let room: Int = free - free / 16 - promised
-        var chosen: [LiveSSTable] = inputs.sorted { ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation) }
-        let needed: Int = PiecewiseMerge(chosen, of: table, in: shard).neededByteCount
-        while chosen.count > 1, PiecewiseMerge(chosen, of: table, in: shard).neededByteCount > room {
-            chosen.removeLast()
-        }
-        let depth: Int = mustOverlap ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count
-        guard needed <= room || depth > 1 else {
-            throw .outOfSpace(
-                "\(shard.directory.folder): compaction needs \(needed) bytes of disk space, but only \(free) are free")
-        }
-        return inputs.filter { file in chosen.contains { $0.generation == file.generation } }
-    }
-
     /// Removes files that have nothing to keep.
     func drop(_ files: [LiveSSTable], of table: TableStore) async throws(StorageError) {
         let removed: [UInt64] = files.map(\.generation)
@@ -221,7 +200,7 @@ final class Compactor: @unchecked Sendable {
                 let total: Int = running.run.inputByteCount
                 return CompactionProgress(
                     id: running.id, kind: running.kind, keyspace: table.definition.keyspace,
-                    table: table.definition.name, shard: shard.index, inputCount: running.run.inputs.count,
+                    table: table.definition.name, shard: shard.index, inputCount: running.run.inputCount,
                     totalByteCount: total, doneByteCount: min(total, running.run.doneByteCount))
             }
         }

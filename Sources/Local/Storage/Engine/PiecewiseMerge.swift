@@ -8,6 +8,24 @@ import Primitives
 ///              ├────────────────────────────────────┤          when a piece is whole, it becomes live, and the inputs
 ///     pieces   ├── done ──┼── done ──┼── next ──┼───┤          are only seen from its end on
 struct PiecewiseMerge {
+    private struct Piece {
+        let end: Token
+        /// The share of the inputs that it has, if their partitions are spread evenly.
+        let byteCount: Int
+        /// The size of the inputs that end in it.
+        let freedByteCount: Int
+
+        init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable]) {
+            var (share, freed): (Double, Int) = (0, 0)
+            for file in inputs where file.entry.tokens.overlaps(tokens) {
+                let own: ClosedRange<Token> = file.entry.tokens
+                share += Double(file.byteCount) * own.clamped(to: tokens).width / own.width
+                if tokens.contains(own.upperBound) { freed += file.byteCount }
+            }
+            (end, byteCount, freedByteCount) = (tokens.upperBound, Int(share), freed)
+        }
+    }
+
     let table: TableStore
     /// As they are live now: of each what is not merged yet.
     var inputs: [LiveSSTable]
@@ -16,7 +34,7 @@ struct PiecewiseMerge {
     private let shard: ShardStore
     /// The tokens that the inputs stand for together.
     private let span: ClosedRange<Token>
-    private let pieceEnds: [Token]
+    private let pieces: [Piece]
 
     init(_ inputs: [LiveSSTable], of table: TableStore, in shard: ShardStore) {
         self.table = table
@@ -29,7 +47,9 @@ struct PiecewiseMerge {
         // What is damaged at its end cannot be opened anew after each piece.
         let isWhole: Bool = inputs.allSatisfy { $0.table.flaw == nil && table.damaged[$0.generation] == nil }
         let count: Int = isWhole ? table.strategy.pieceCount(density: density, table.scene) : 1
-        self.pieceEnds = PiecewiseMerge.ends(of: count, in: shard.tokens, within: span)
+        let ends: [Token] = PiecewiseMerge.ends(of: count, in: shard.tokens, within: span)
+        let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
+        self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs) }
     }
 
     /// The last tokens of those of `count` equal runs that have something of `span`.
@@ -55,7 +75,7 @@ struct PiecewiseMerge {
                 table: table.definition, form: shard.directory.fileForm, generation: shard.directory.takeGeneration(),
                 expectedPartitionCount: 0)
         }
-        job.pieceEnds = pieceEnds
+        job.pieceEnds = pieces.map(\.end)
         return job
     }
 
@@ -86,21 +106,17 @@ struct PiecewiseMerge {
         }
     }
 
+    /// How much the next piece writes at most, about.
+    var nextPieceByteCount: Int { pieces.first { piece in doneEnd.map { piece.end > $0 } ?? true }?.byteCount ?? 0 }
+
     /// How much room the merge needs at the worst moment: results are there before the files that they replace are gone, and
     /// those go once all their pieces are done.
     var neededByteCount: Int {
-        var (most, present): (Double, Double) = (0, 0)
-        var start: Token = span.lowerBound
-        for end in pieceEnds {
-            let piece: ClosedRange<Token> = start...max(start, end)
-            for file in inputs where file.entry.tokens.overlaps(piece) {
-                let tokens: ClosedRange<Token> = file.entry.tokens
-                present += Double(file.byteCount) * tokens.clamped(to: piece).width / tokens.width
-            }
-            most = max(most, present)
-            for file in inputs where piece.contains(file.entry.tokens.upperBound) { present -= Double(file.byteCount) }
-            if end < span.upperBound { start = Token(ordinal: end.ordinal + 1) }
+        var (most, present): (Int, Int) = (0, 0)
+        for piece in pieces {
+            most = max(most, present + piece.byteCount)
+            present += piece.byteCount - piece.freedByteCount
         }
-        return Int(min(most, 0x1p60))
+        return most
     }
 }

@@ -29,6 +29,8 @@ final class ShardDirectory: @unchecked Sendable {
     var fileForm: SSTableForm
     /// Output of merges of which the disk may or may not have the manifest that lists it.
     private var strays: [UInt64] = []
+    /// The SSTables that are no longer live and not removed yet.
+    private var retiredIDs: Set<UInt64> = []
     /// Returns the state of the saved hash trees, which every edit of the manifest records.
     var savedHashes: () -> ShardManifest.HashSave? = { nil }
 
@@ -139,15 +141,21 @@ final class ShardDirectory: @unchecked Sendable {
         }
     }
 
+    /// Whether disk space is about to return.
+    var hasRetiredFiles: Bool { !retiredIDs.isEmpty }
+
     /// Removes files that are no longer live, once nobody reads them any more.
     func retire(_ files: [LiveSSTable]) {
         let host: Host = self.host
         let loop: any Loop = self.loop
         for file in files {
-            cache.removeFile(file.table.id)
+            let id: UInt64 = file.table.id
+            cache.removeFile(id)
+            retiredIDs.insert(id)
             let handle: any DiskFile = file.table.file
-            file.table.retire { path in
-                host.background.run("remove a file", on: loop) {
+            file.table.retire { [self] path in
+                host.background.run("remove a file", on: loop) { [self] in
+                    defer { retiredIDs.remove(id) }
                     await handle.close()
                     do throws(DiskError) {
                         try await host.disk.remove(path)

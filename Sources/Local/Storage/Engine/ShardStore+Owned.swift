@@ -56,10 +56,12 @@ extension ShardStore {
         if try await mixed(table.sstables, owned).isEmpty { return table.cleanedCount - before }
         await table.mergeGate.enter()
         defer { table.mergeGate.leave() }
-        for file in try await mixed(table.sstables, owned) {
-            try table.checkIsNotHealing(file.generation)
-            try await clean([file], of: table)
-            if table.sstables.contains(where: { $0.table === file.table }) { throw .cancelled }
+        // Holding the files would keep each on the disk until all are done.
+        let generations: [UInt64] = try await mixed(table.sstables, owned).map(\.generation)
+        for generation in generations {
+            try table.checkIsNotHealing(generation)
+            try await clean(table.sstables([generation]), of: table)
+            if !table.sstables([generation]).isEmpty { throw .cancelled }
         }
         guard table.owned == owned else { throw .cancelled }
         return table.cleanedCount - before
@@ -88,7 +90,7 @@ extension ShardStore {
                 if !owned.intersects(tokens) { try await keepForeignRows(of: [file], in: table) }
                 guard table.compactionBarrierCount == 0, table.owned == owned else { return }
                 if owned.intersects(tokens) {
-                    try await maintenance.compactor.compact([file], of: table, .cleanup)
+                    try await maintenance.compactor.compact([file.generation], of: table, .cleanup)
                 } else {
                     try await maintenance.compactor.drop([file], of: table)
                 }

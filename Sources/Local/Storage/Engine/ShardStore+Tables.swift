@@ -41,6 +41,7 @@ extension ShardStore {
             maintenance.flusher.startFlusher()
             throw error
         }
+        table.postponed = nil
         let unlisted: [LiveSSTable] = doomed.compactMap(\.file)
         for index in table.indexes { directory.retire(index.remove(unlisted.map(\.generation))) }
         directory.retire(files + unlisted)

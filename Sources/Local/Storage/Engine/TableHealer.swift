@@ -194,10 +194,10 @@ struct TableHealer {
         guard table.compactionBarrierCount == 0, !shard.isClosed else { throw .cancelled }
         return try await table.change(lost.runs) { () throws(StorageError) in
             var written = Written()
-            if let file = table.sstables.first(where: { $0.generation == generation }) {
+            if !table.sstables([generation]).isEmpty {
                 let avoided: TokenRanges? = lost.isEmpty ? nil : lost
                 let isDone: Bool = try await shard.maintenance.compactor.compact(
-                    [file], of: table, .scrub, avoiding: avoided
+                    [generation], of: table, .scrub, avoiding: avoided
                 ) { result in
                     written = Written(partitionCount: result.partitionCount, rowCount: result.rowCount)
                 }

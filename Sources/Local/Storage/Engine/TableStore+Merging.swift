@@ -4,6 +4,9 @@ import Primitives
 
 /// What a table wants to be done with its files, and what a merge of them may leave out.
 extension TableStore {
+    /// Those of some SSTables that are live.
+    func sstables(_ generations: [UInt64]) -> [LiveSSTable] { sstables.filter { generations.contains($0.generation) } }
+
     // MARK: Claims
 
     /// Keeps files from being chosen for another merge.

@@ -106,7 +106,8 @@ import Testing
         machine.disk.faults.capacityByteCount = machine.disk.usedByteCount + free
         let isRefused = try withTable(of: node) { table in
             do {
-                try await table.shard.maintenance.compactor.compact(table.sstables, of: table, isAutomatic: true)
+                try await table.shard.maintenance.compactor.compact(
+                    table.sstables.map(\.generation), of: table, isAutomatic: true)
                 return false
             } catch StorageError.outOfSpace(let reason) { return reason.contains("compaction needs") }
         }

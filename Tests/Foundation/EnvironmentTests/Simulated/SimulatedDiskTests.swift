@@ -167,6 +167,8 @@ import Testing
                 _ = try await host.disk.openLog("/log", byteCount: 4_096, access: .stored)
             }
             try await host.disk.remove("/f")
+            #expect(machine.disk.usedByteCount == 1_000)
+            await file.close()
             _ = try await host.disk.openLog("/log", byteCount: 1_000, access: .stored)
         }
     }
