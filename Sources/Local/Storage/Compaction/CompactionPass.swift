@@ -74,6 +74,9 @@ package final class CompactionPass {
     /// How many partitions were in how many inputs: by the number of inputs less one.
     package var partitionsByInputCount: [Int] { merge.partitionsBySourceCount }
 
+    /// Where the piece ends that the next call writes. Before the first call, where the first piece ends.
+    var nextPieceEnd: Token { job.pieceEnds.dropLast().first { $0 >= merge.token } ?? .maximum }
+
     /// Writes the next piece that there is anything of; nil after the last one. A call that fails leaves no file of its own.
     package func next() async throws(StorageError) -> CompactionPart? {
         if isOver { return nil }

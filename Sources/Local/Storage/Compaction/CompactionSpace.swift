@@ -10,27 +10,39 @@ struct CompactionSpace {
     /// The pauses while SSTables that were just replaced are still being read or removed.
     private static let pauses: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
 
-    /// The files for whose merged contents there is room: where there is none for all of them, the largest are left out.
+    /// A merge of the files for which there is room: where there is none for all of them, the largest are left out.
     ///
     /// - Parameter mustOverlap: whether to refuse a remainder of files that have no token in common.
-    func fitting(_ inputs: [LiveSSTable], mustOverlap: Bool) async throws(StorageError) -> [LiveSSTable] {
-        let needed: Int = PiecewiseMerge(inputs, of: table, in: shard).neededByteCount
+    func fitting(_ inputs: [LiveSSTable], mustOverlap: Bool) async throws(StorageError) -> PiecewiseMerge {
+        var sizes: [UInt64: Int] = [:]
+        for file in inputs {
+            sizes[file.generation] = try await file.table.byteCount(in: file.entry.tokens, shard.cache)
+        }
+        func merge(_ files: [LiveSSTable]) -> PiecewiseMerge {
+            PiecewiseMerge(files, sizes: sizes, of: table, in: shard)
+        }
+        let needed: Int = merge(inputs).neededByteCount
         let free: Int = try await freeByteCount(wanting: needed)
         // Other merges and flushes need room meanwhile.
         let running: [ActiveCompaction] = shard.tableIDs.flatMap { shard.table($0)?.merges ?? [] }
         let promised: Int = running.reduce(0) { $0 + max(0, $1.run.inputByteCount - $1.run.doneByteCount) }
         let room: Int = Self.usable(of: free) - promised
         var chosen: [LiveSSTable] = inputs.sorted { ($0.byteCount, $0.generation) < ($1.byteCount, $1.generation) }
-        while chosen.count > 1, PiecewiseMerge(chosen, of: table, in: shard).neededByteCount > room {
+        while chosen.count > 1, merge(chosen).neededByteCount > room {
             chosen.removeLast()
         }
         let depth: Int = mustOverlap ? OverlapSet.depth(chosen.map(\.entry.tokens)) : chosen.count
         guard needed <= room || depth > 1 else { throw shortage(needed: needed, free: free) }
-        return inputs.filter { file in chosen.contains { $0.generation == file.generation } }
+        return merge(inputs.filter { file in chosen.contains { $0.generation == file.generation } })
     }
 
     /// A compaction counts on the space of the inputs that it has finished, but snapshots, backups and readers may keep those.
-    func checkRoom(forPiece needed: Int) async throws(StorageError) {
+    func checkRoom(for merge: PiecewiseMerge, upTo end: Token) async throws(StorageError) {
+        guard merge.isInPieces else { return }
+        var needed: Int = 0
+        for file in merge.inputs where file.entry.tokens.lowerBound <= end {
+            needed += try await file.table.byteCount(in: file.entry.tokens.clamped(to: .minimum...end), shard.cache)
+        }
         let free: Int = try await freeByteCount(wanting: needed)
         if needed > Self.usable(of: free) { throw shortage(needed: needed, free: free) }
     }

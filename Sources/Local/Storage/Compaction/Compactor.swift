@@ -88,6 +88,7 @@ final class Compactor: @unchecked Sendable {
         }
         let pass: CompactionPass = running.run.begin(merge.job)
         var result = CompactionResult(of: running.run)
+        try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd)
         while let part = try await pass.next() {
             let output: LiveSSTable? = try await open(part, of: merge)
             let isWhole: Bool = part.isLast && merge.doneEnd == nil
@@ -107,7 +108,7 @@ final class Compactor: @unchecked Sendable {
                 tell(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
                 return false
             }
-            try await space.checkRoom(forPiece: merge.nextPieceByteCount)
+            try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd)
         }
         result.count(pass)
         table.compactionCount += 1
@@ -120,13 +121,23 @@ final class Compactor: @unchecked Sendable {
         -> PiecewiseMerge
     {
         let table: TableStore = space.table
-        let inputs: [LiveSSTable] = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic)
-        try await shard.keepForeignRows(of: inputs, in: table)
-        // The table may have been emptied meanwhile.
-        let live: Set<UInt64> = Set(table.sstables.map(\.generation))
-        guard table.compactionBarrierCount == 0, !inputs.isEmpty, inputs.allSatisfy({ live.contains($0.generation) })
+        let merge: PiecewiseMerge
+        do throws(StorageError) {
+            merge = try await space.fitting(table.sstables(generations), mustOverlap: isAutomatic)
+        } catch {
+            try checkIsWanted(generations, of: table)
+            throw error
+        }
+        try await shard.keepForeignRows(of: merge.inputs, in: table)
+        try checkIsWanted(merge.inputs.map(\.generation), of: table)
+        return merge
+    }
+
+    /// Until a compaction is among those of its table, nobody cancels it: the table may have been emptied, or the shard closed.
+    private func checkIsWanted(_ generations: [UInt64], of table: TableStore) throws(StorageError) {
+        guard table.compactionBarrierCount == 0, !shard.isClosed, !generations.isEmpty,
+            Set(table.sstables.map(\.generation)).isSuperset(of: generations)
         else { throw .cancelled }
-        return PiecewiseMerge(inputs, of: table, in: shard)
     }
 
     private func open(_ part: CompactionPart, of merge: PiecewiseMerge) async throws(StorageError) -> LiveSSTable? {

@@ -15,11 +15,11 @@ struct PiecewiseMerge {
         /// The size of the inputs that end in it.
         let freedByteCount: Int
 
-        init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable]) {
+        init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int]) {
             var (share, freed): (Double, Int) = (0, 0)
             for file in inputs where file.entry.tokens.overlaps(tokens) {
                 let own: ClosedRange<Token> = file.entry.tokens
-                share += Double(file.byteCount) * own.clamped(to: tokens).width / own.width
+                share += Double(sizes[file.generation] ?? file.byteCount) * own.clamped(to: tokens).width / own.width
                 if tokens.contains(own.upperBound) { freed += file.byteCount }
             }
             (end, byteCount, freedByteCount) = (tokens.upperBound, Int(share), freed)
@@ -36,20 +36,23 @@ struct PiecewiseMerge {
     private let span: ClosedRange<Token>
     private let pieces: [Piece]
 
-    init(_ inputs: [LiveSSTable], of table: TableStore, in shard: ShardStore) {
+    /// - Parameter sizes: by generation, the bytes that are live of each input. An earlier merge may have taken a part.
+    init(_ inputs: [LiveSSTable], sizes: [UInt64: Int], of table: TableStore, in shard: ShardStore) {
         self.table = table
         self.inputs = inputs
         self.shard = shard
         let first: Token = inputs.map(\.entry.tokens.lowerBound).min() ?? shard.tokens.lowerBound
         let last: Token = inputs.map(\.entry.tokens.upperBound).max() ?? shard.tokens.upperBound
         self.span = first...max(first, last)
-        let density: Double = inputs.reduce(0) { $0 + CompactionCandidate($1, shard: shard.tokens).density }
+        let byteCount: Int = inputs.reduce(0) { $0 + (sizes[$1.generation] ?? $1.byteCount) }
+        let width: Double = TokenRanges(inputs.map(\.entry.tokens)).runs.reduce(0) { $0 + $1.width }
+        let density: Double = Double(byteCount) / max(0x1p-40, width / shard.tokens.width)
         // What is damaged at its end cannot be opened anew after each piece.
         let isWhole: Bool = inputs.allSatisfy { $0.table.flaw == nil && table.damaged[$0.generation] == nil }
         let count: Int = isWhole ? table.strategy.pieceCount(density: density, table.scene) : 1
         let ends: [Token] = PiecewiseMerge.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
-        self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs) }
+        self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs, sizes) }
     }
 
     /// The last tokens of those of `count` equal runs that have something of `span`.
@@ -106,8 +109,7 @@ struct PiecewiseMerge {
         }
     }
 
-    /// How much the next piece writes at most, about.
-    var nextPieceByteCount: Int { pieces.first { piece in doneEnd.map { piece.end > $0 } ?? true }?.byteCount ?? 0 }
+    var isInPieces: Bool { pieces.count > 1 }
 
     /// How much room the merge needs at the worst moment: results are there before the files that they replace are gone, and
     /// those go once all their pieces are done.

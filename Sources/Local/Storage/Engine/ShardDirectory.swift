@@ -29,8 +29,10 @@ final class ShardDirectory: @unchecked Sendable {
     var fileForm: SSTableForm
     /// Output of merges of which the disk may or may not have the manifest that lists it.
     private var strays: [UInt64] = []
-    /// The SSTables that are no longer live and not removed yet.
-    private var retiredIDs: Set<UInt64> = []
+    /// By path, the opened SSTables that are no longer live and may still be read. A file can have been opened several times.
+    private var lingeringIDs: [String: Set<UInt64>] = [:]
+    /// The paths of the SSTables that are no longer live and not removed yet.
+    private var retired: Set<String> = []
     /// Returns the state of the saved hash trees, which every edit of the manifest records.
     var savedHashes: () -> ShardManifest.HashSave? = { nil }
 
@@ -133,38 +135,39 @@ final class ShardDirectory: @unchecked Sendable {
 
     /// Closes files that go on under the same names but were opened anew, once nobody reads them as they were.
     func release(_ files: [LiveSSTable]) {
-        let (host, loop): (Host, any Loop) = (self.host, self.loop)
         for file in files {
-            cache.removeFile(file.table.id)
-            let handle: any DiskFile = file.table.file
-            file.table.retire { _ in host.background.run("close a file", on: loop) { await handle.close() } }
+            let (id, handle): (UInt64, any DiskFile) = (file.table.id, file.table.file)
+            cache.removeFile(id)
+            lingeringIDs[file.table.path, default: []].insert(id)
+            file.table.retire { [self] path in
+                host.background.run("close or remove a file", on: loop) { [self] in
+                    await handle.close()
+                    await noteClosed(id, at: path)
+                }
+            }
+        }
+    }
+
+    private func noteClosed(_ id: UInt64, at path: String) async {
+        lingeringIDs[path]?.remove(id)
+        guard lingeringIDs[path]?.isEmpty == true else { return }
+        lingeringIDs[path] = nil
+        guard retired.contains(path) else { return }
+        defer { retired.remove(path) }
+        do throws(DiskError) {
+            try await host.disk.remove(path)
+        } catch {
+            // No manifest lists the file: it is removed at the next start.
         }
     }
 
     /// Whether disk space is about to return.
-    var hasRetiredFiles: Bool { !retiredIDs.isEmpty }
+    var hasRetiredFiles: Bool { !retired.isEmpty }
 
-    /// Removes files that are no longer live, once nobody reads them any more.
+    /// Removes files that are no longer live, once nobody reads them any more, also as they were opened earlier.
     func retire(_ files: [LiveSSTable]) {
-        let host: Host = self.host
-        let loop: any Loop = self.loop
-        for file in files {
-            let id: UInt64 = file.table.id
-            cache.removeFile(id)
-            retiredIDs.insert(id)
-            let handle: any DiskFile = file.table.file
-            file.table.retire { [self] path in
-                host.background.run("remove a file", on: loop) { [self] in
-                    defer { retiredIDs.remove(id) }
-                    await handle.close()
-                    do throws(DiskError) {
-                        try await host.disk.remove(path)
-                    } catch {
-                        // No manifest lists the file: it is removed at the next start.
-                    }
-                }
-            }
-        }
+        retired.formUnion(files.map(\.table.path))
+        release(files)
     }
 
     /// Removes files of indexes once nobody reads them any more.

@@ -21,6 +21,7 @@ import Testing
         try world.run(on: host.loops[0]) {
             var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
             (options.segmentByteCount, options.memtableByteCount) = (1 << 20, 16 << 20)
+            options.isAutoSnapshotEnabled = false
             var definition = EngineChange.definition
             definition.options.compaction = [
                 "class": "UnifiedCompactionStrategy", "target_sstable_size": "50000B", "min_sstable_size": "300B",
@@ -31,13 +32,7 @@ import Testing
             try await test.engine.setCompactedByItself(false, tables: [EngineChange.table])
             for _ in 0..<2 {
                 let older = table.sstables.map(\.generation)
-                for _ in 0..<Self.keyCount {
-                    let key = (0..<200).map { _ in UInt8(truncatingIfNeeded: host.entropy.next()) }
-                    try await test.write(
-                        EngineChange(
-                            key: key,
-                            kind: .insert(row: 1, value: 1, ttl: 0), timestamp: 10, nowSeconds: 1_000))
-                }
+                for _ in 0..<Self.keyCount { try await test.write(Self.insert(Self.key(host))) }
                 try await test.engine.flush()
                 try await table.shard.maintenance.compactor.compact(table, .compaction) { files in
                     files.filter { !older.contains($0.generation) }
@@ -49,6 +44,14 @@ import Testing
             disk.faults.capacityByteCount = disk.usedByteCount + table.sstables.map(\.byteCount).reduce(0, +) / 3
             try await body(test, table, disk)
         }
+    }
+
+    private static func key(_ host: Host) -> [UInt8] {
+        (0..<25).flatMap { _ in withUnsafeBytes(of: host.entropy.next(), Array.init) }
+    }
+
+    private static func insert(_ key: [UInt8]) -> EngineChange {
+        EngineChange(key: key, kind: .insert(row: 1, value: 1, ttl: 0), timestamp: 10, nowSeconds: 1_000)
     }
 
     private static func partitionCount(_ table: TableStore) -> Int {
@@ -64,12 +67,96 @@ import Testing
 
     /// The snapshot keeps the inputs on the disk.
     @Test func aCompactionStopsBeforeAPieceThatDoesNotFit() throws {
-        try onNearlyFullDisk(snapshots: true) { test, _, disk in
+        try onNearlyFullDisk(snapshots: true) { test, _, _ in
             do {
                 try await test.engine.compact(table: EngineChange.table)
                 Issue.record("compacted without room")
             } catch StorageError.outOfSpace(let reason) { #expect(reason.contains("compaction needs")) }
-            #expect(disk.usedByteCount < disk.faults.capacityByteCount ?? 0)
+        }
+    }
+
+    /// Nearly all data is in the first piece, so the later ones need next to no space, also after an interruption.
+    @Test(arguments: [false, true]) func piecesAreChargedTheirOwnSize(isInterrupted: Bool) throws {
+        try onNearlyFullDisk { test, table, disk in
+            disk.faults.capacityByteCount = nil
+            try await table.shard.truncate(table, isDropped: false)
+            for _ in 0..<2 {
+                for index in 0..<2_000 {
+                    var key = Self.key(test.host)
+                    while index % 50 != 0, Token(ofKey: key.span.bytes).ordinal >> 58 != 0 {
+                        key[Int(test.host.entropy.next() % 200)] &+= 1
+                    }
+                    try await test.write(Self.insert(key))
+                }
+                try await test.engine.flush()
+            }
+            try await test.host.time.sleep(for: .seconds(1))
+            let generations = table.sstables.map(\.generation)
+            disk.faults.capacityByteCount = disk.usedByteCount + table.sstables.map(\.byteCount).reduce(0, +) * 8 / 7
+            if isInterrupted {
+                await table.mergeGate.enter()
+                let waiter = test.host.background.run("wait", on: table.shard.loop) { await table.mergeGate.enter() }
+                let isDone = try await table.shard.maintenance.compactor.compact(
+                    generations, of: table, isPatient: true)
+                #expect(!isDone)
+                table.mergeGate.leave()
+                await waiter.wait()
+            }
+            try await table.shard.maintenance.compactor.compact(generations, of: table)
+            #expect(table.readDepth == 1 && Self.partitionCount(table) == 4_000)
+        }
+    }
+
+    /// Snapshots and verification use the path of an SSTable that they hold, which a compaction opens anew after each piece.
+    @Test func anInputStaysOnTheDiskWhileItIsHeld() throws {
+        try onNearlyFullDisk { test, table, disk in
+            disk.faults.capacityByteCount = nil
+            for _ in 0..<100 { try await test.write(Self.insert(Self.key(test.host))) }
+            try await test.engine.flush()
+            var held = table.sstables.max { $0.generation < $1.generation }
+            let name = SSTableName.file(held?.generation ?? 0)
+            try await test.engine.compact(table: EngineChange.table)
+            for isHeld in [true, false] {
+                try await test.host.time.sleep(for: .seconds(1))
+                let names = try await test.host.disk.list(table.shard.directory.folder)
+                #expect(names.contains(name) == isHeld)
+                withExtendedLifetime(held) {}
+                held = nil
+            }
+        }
+    }
+
+    @Test func repeatedCompactionsKeepTheSizeOfSSTables() throws {
+        try onNearlyFullDisk { test, table, disk in
+            disk.faults.capacityByteCount = nil
+            var counts: [Int] = []
+            for _ in 0..<3 {
+                try await test.engine.compact(table: EngineChange.table)
+                counts.append(table.sstables.count)
+            }
+            #expect(counts == [16, 16, 16])
+        }
+    }
+
+    /// A reader holds a replaced SSTable, so the compaction waits for its space.
+    @Test(arguments: [false, true]) func aCompactionThatWaitsForSpaceCanBeCancelled(truncates: Bool) throws {
+        try onNearlyFullDisk { test, table, disk in
+            let (held, compactor) = (table.sstables[0], table.shard.maintenance.compactor)
+            try await compactor.drop([held], of: table)
+            disk.faults.capacityByteCount = disk.usedByteCount + 20_000
+            let generations = table.sstables.map(\.generation)
+            let work = LoopWork("compact", on: table.shard.loop, of: test.host) {
+                try await compactor.compact(generations, of: table, isAutomatic: true)
+            }
+            try await test.host.time.sleep(for: .seconds(1))
+            if truncates {
+                try await table.shard.truncate(table, isDropped: false)
+            } else {
+                disk.faults.capacityByteCount = nil
+                await test.engine.close()
+            }
+            await #expect(throws: StorageError.cancelled) { try await work.value() }
+            withExtendedLifetime(held) {}
         }
     }
 

@@ -1,0 +1,38 @@
+internal import DataModel
+internal import Primitives
+
+extension SSTable {
+    /// The share of the file's size that some tokens have, by the positions of their blocks in the index.
+    func byteCount(in tokens: ClosedRange<Token>, _ cache: BlockCache) async throws(StorageError) -> Int {
+        let (first, last): (Token, Token) = (statistics.firstToken, statistics.lastToken)
+        if tokens.contains(first), tokens.contains(last) { return byteCount }
+        if tokens.upperBound < first || tokens.lowerBound > last { return 0 }
+        var fetcher: BlockFetcher = BlockFetcher(self, cache: cache, isScan: false)
+        do throws(StorageError) {
+            let start: Int = try await offset(before: tokens.lowerBound.ordinal, &fetcher)
+            let end: Int = try await offset(after: tokens.upperBound, &fetcher)
+            let whole: Int = try await offset(after: .maximum, &fetcher)
+            return whole > 0 ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(whole))) : byteCount
+        } catch .damaged {
+            // Whoever reads the rows reports the corruption, or passes over it.
+            return byteCount
+        }
+    }
+
+    private func offset(after token: Token, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
+        try await offset(before: token == .maximum ? .max : token.ordinal + 1, &fetcher)
+    }
+
+    /// Where the data blocks end that begin with a smaller ordinal.
+    private func offset(before ordinal: UInt64, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
+        var walk: TreeWalk = TreeWalk(rows)
+        let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        while true {
+            switch try walk.seek(ordinal, start, start, &fetcher) {
+            case .blocked: try await fetcher.load()
+            case .end: return 0
+            case .moved(let block): return block.offset + (walk.ordinal ?? 0 < ordinal ? block.storedByteCount : 0)
+            }
+        }
+    }
+}
