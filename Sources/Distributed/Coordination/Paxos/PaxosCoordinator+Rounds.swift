@@ -59,6 +59,7 @@ extension PaxosCoordinator {
                 return round
             }
             run.received = run.rule.received(round.promised)
+            if round.hasMetOlderRequest { run.hasGivenWay = true }
             if round.hasOtherPlacement {
                 // With the answers this node has heard that it is behind, or the others are about to hear it.
                 try await host.time.sleep(for: run.pause.next(host.entropy))

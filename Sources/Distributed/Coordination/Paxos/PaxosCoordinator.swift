@@ -27,6 +27,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
     let host: Host
     let loop: any Loop
     let locks = PartitionLocks()
+    private var seniority: RetrySeniority = RetrySeniority()
     /// Set once, at start; nil in tests of one partition.
     weak var resolver: TransactionResolver?
 
@@ -82,14 +83,24 @@ package final class PaxosCoordinator: @unchecked Sendable {
         _ request: PaxosRequest, isRead: Bool, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
-        let run = PaxosRun(request, isRead: isRead, since: view.clock.next(), deadline: deadline, self)
+        let inherited: Int64? =
+            seniority.isEmpty ? nil : seniority.take(for: [request.token], now: host.time.monotonicNanoseconds)
+        let run = PaxosRun(request, isRead: isRead, since: inherited ?? view.clock.next(), deadline: deadline, self)
+        do {
+            return try await carryOut(run, body)
+        } catch let failure as CoordinationFailure where run.hasGivenWay {
+            seniority.keep(run.since, for: [request.token], now: host.time.monotonicNanoseconds)
+            throw failure
+        }
+    }
+
+    private func carryOut<Result>(_ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>)
+        async throws -> Result
+    {
         _ = try participants(run)
         if mayReadQuietly(run), let page = try await readQuietly(run) { return try body([page], .none).result }
-        let hasToWait: Bool = locks.isHeld(request.token)
-        guard await run.enter(run.left(host.time), on: loop) else {
-            run.contentionCount += 1
-            throw run.failure
-        }
+        let hasToWait: Bool = locks.isHeld(run.request.token)
+        try await run.enter(host.time, on: loop)
         defer { run.leave() }
         // Otherwise the ballot of each read would make the next ones need theirs.
         if hasToWait, mayReadQuietly(run), let page = try await readQuietly(run) {
@@ -111,7 +122,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
                 }
                 if let result = try await finish(value, results[value.origin], round, run) { return result }
             case .propose:
-                if !isRead, try await settleLastDecision(round, run) { continue }
+                if !run.isRead, try await settleLastDecision(round, run) { continue }
                 guard let choice = try await choose(round, run, body) else { continue }
                 results[round.ballot] = choice.result
                 if try await propose(choice.mutation ?? [], round, run) { return choice.result }

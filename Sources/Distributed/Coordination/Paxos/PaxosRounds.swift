@@ -28,6 +28,8 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     package private(set) var failures: [NodeID: ReplicaFailure] = [:]
     /// The greatest ballot that anybody has named.
     package private(set) var highest: Ballot
+    /// Whether somebody has refused because it is the turn of an older request.
+    private(set) var hasMetOlderRequest: Bool = false
     /// The last decision that anybody knows; without its mutation if anybody has recorded it so.
     package private(set) var latestCommit: PaxosProposal?
     private var commitBallots: [Int: Ballot] = [:]
@@ -74,8 +76,9 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
         let bit: UInt64 = bit(position)
         guard asked & bit != 0, (promised | refused | failedPositions) & bit == 0 else { return }
         switch promise {
-        case .refused(let other, _):
+        case .refused(let other, let isCourtesy):
             refused |= bit
+            if isCourtesy { hasMetOlderRequest = true }
             highest = max(highest, other)
         case .promised(let accepted, let committed):
             promised |= bit

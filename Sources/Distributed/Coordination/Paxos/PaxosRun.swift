@@ -19,6 +19,9 @@ final class PaxosRun: @unchecked Sendable {
     var highest: Ballot = .none
     var pause = ContentionPause()
     var contentionCount = 0
+    /// Whether it has lost half its time in this node's queues, or its turn at a replica. Only then does a retry keep its age:
+    /// a request that fails although it goes first must not do so again and again.
+    var hasGivenWay: Bool = false
     /// The proposals of this request whose fate is not known.
     var attempts: [PaxosProposal] = []
     /// How many have answered the last message as was wished.
@@ -72,9 +75,18 @@ final class PaxosRun: @unchecked Sendable {
 
     // MARK: The turn among the requests of this node
 
-    func enter(_ limit: Duration, on loop: any Loop) async -> Bool {
-        holdsLock = await locks.enter(request.token, since: since, within: limit, on: loop)
-        return holdsLock
+    /// - Throws: when time was up first.
+    func enter(_ time: any TimeSource, on loop: any Loop) async throws(CoordinationFailure) {
+        holdsLock = await locks.enter(request.token, since: since, within: left(time), on: loop)
+        guard holdsLock else { throw giveUpWaiting() }
+        if left(time) < request.timeouts.contention / 2 { hasGivenWay = true }
+    }
+
+    /// What the client is told when the wait for this node's other requests has timed out.
+    func giveUpWaiting() -> CoordinationFailure {
+        contentionCount += 1
+        hasGivenWay = true
+        return failure
     }
 
     func leave() {

@@ -34,9 +34,9 @@ package final class TransactionCoordinator: Sendable {
         _ request: TransactionRequest, _ body: ([PartitionSnapshot]) throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
         let tokens: [Token] = Set(request.partitions.map(\.token)).sorted()
-        let start: UInt64 = host.time.monotonicNanoseconds
         let since: Int64 =
-            seniority.withLock { $0.take(for: tokens, now: start) } ?? resolver.shards[0].view.clock.next()
+            seniority.withLock { $0.take(for: tokens, now: host.time.monotonicNanoseconds) }
+            ?? resolver.shards[0].view.clock.next()
         let deadline: UInt64 = request.timeouts.contentionDeadline(host.time)
         let parts: [TransactionPart] = try await resolver.map(request.partitions, by: \.token, waits: false) {
             partition, paxos in
@@ -45,20 +45,21 @@ package final class TransactionCoordinator: Sendable {
         defer {
             for part in parts { resolver.shard(of: part.token).loop.execute { part.end() } }
         }
-        var waitEnd: UInt64 = .max
         do {
             guard await queue.enter(tokens, since: since, within: request.timeouts.contention, on: resolver.currentLoop)
-            else { throw try await each([parts[0]], waits: false) { $0.contentionFailure() }[0] }
+            else { throw try await each([parts[0]], waits: false) { $0.giveUpWaiting() }[0] }
             defer { queue.leave(tokens) }
             try await lock(parts)
-            waitEnd = host.time.monotonicNanoseconds
             return try await carryOut(parts, request, since: since, body)
         } catch let failure as CoordinationFailure {
-            // One that fails although it had most of its time must not go first again and again.
-            if waitEnd - start > (deadline - start) / 2 {
-                seniority.withLock { $0.keep(since, for: tokens, now: host.time.monotonicNanoseconds) }
-            }
+            await keepAge(since, of: parts, for: tokens)
             throw failure
+        }
+    }
+
+    private func keepAge(_ since: Int64, of parts: [TransactionPart], for tokens: [Token]) async {
+        for part in parts where await resolver.shard(of: part.token).loop.value({ part.hasGivenWay }) {
+            return seniority.withLock { $0.keep(since, for: tokens, now: host.time.monotonicNanoseconds) }
         }
     }
 

@@ -62,16 +62,11 @@ final class TransactionPart: @unchecked Sendable {
     }
 
     /// Waits for the earlier requests of this node.
-    func lock() async throws(CoordinationFailure) {
-        if await run.enter(run.left(paxos.host.time), on: paxos.loop) { return }
-        throw contentionFailure()
-    }
+    func lock() async throws(CoordinationFailure) { try await run.enter(paxos.host.time, on: paxos.loop) }
 
-    /// What the client is told when the wait for other requests has timed out.
-    func contentionFailure() -> CoordinationFailure {
-        run.contentionCount += 1
-        return run.failure
-    }
+    func giveUpWaiting() -> CoordinationFailure { run.giveUpWaiting() }
+
+    var hasGivenWay: Bool { run.hasGivenWay }
 
     /// Gets promises, ends whatever is unfinished in the partition, and reads it.
     func prepare() async throws -> PartitionSnapshot {

@@ -4,8 +4,9 @@ import Synchronization
 
 /// Admits the transactions of one node to all their partitions at once, the oldest first.
 ///
-/// A transaction that took its locks one by one would wait anew for each of them, behind younger ones too. Here it has its
-/// place in all its partitions from the start, and holds none while it waits.
+/// A transaction that took its locks one by one would wait anew for each of them, behind younger ones too. Here a waiter that is
+/// the oldest in all its partitions reserves them, and waits only for those that run. The others reserve nothing, so the
+/// waiters for a hot partition do not block their other partitions.
 final class TransactionQueue: Sendable {
     /// `Sendable` is unchecked because it changes under the queue's mutex only.
     private final class Waiter: @unchecked Sendable {
@@ -39,16 +40,25 @@ final class TransactionQueue: Sendable {
             return continuation
         }
 
-        /// Admits the first waiters of some tokens, as far as they are first in all their tokens and those are free.
+        /// Admits for each of some tokens the oldest waiter that can run.
         mutating func admit(at tokens: [Token]) -> [UnsafeContinuation<Bool, Never>] {
             tokens.compactMap { (token: Token) in
-                guard let first = waiting[token]?.first,
-                    first.tokens.allSatisfy({ !held.contains($0) && waiting[$0]?.first === first })
+                guard let first = waiting[token]?.first, isOpen(token, to: first),
+                    let next = isOldest(first) ? first : waiting[token]?.first(where: mayRun), mayRun(next)
                 else { return nil }
-                held.formUnion(first.tokens)
-                return remove(first)
+                held.formUnion(next.tokens)
+                return remove(next)
             }
         }
+
+        private func mayRun(_ waiter: Waiter) -> Bool { waiter.tokens.allSatisfy { isOpen($0, to: waiter) } }
+
+        private func isOpen(_ token: Token, to waiter: Waiter) -> Bool {
+            guard !held.contains(token), let first = waiting[token]?.first else { return false }
+            return first === waiter || !isOldest(first)
+        }
+
+        private func isOldest(_ waiter: Waiter) -> Bool { waiter.tokens.allSatisfy { waiting[$0]?.first === waiter } }
     }
 
     private let state: Mutex<State> = Mutex(State())

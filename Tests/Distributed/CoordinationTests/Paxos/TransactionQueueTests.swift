@@ -53,21 +53,25 @@ import Testing
         #expect(lines == ["0 runs at 0", "1 gives up at 50", "2 runs at 50", "3 runs at 100"])
     }
 
-    @Test func anAgeIsInheritedOnceAndNotForEver() {
-        var seniority = RetrySeniority()
-        let tokens = [Token(1), Token(2)]
-        for since: Int64 in [5, 7] { seniority.keep(since, for: tokens, now: 0) }
-        let ages = [[Token(1)], tokens, tokens].map { seniority.take(for: $0, now: 1) }
-        #expect(ages == [nil, 5, nil])
-        seniority.keep(5, for: tokens, now: 0)
-        let expired = seniority.take(for: tokens, now: 60_000_000_000)
-        #expect(expired == nil)
+    @Test func theWaitersForAHotPartitionLeaveTheirOtherPartitionsFree() throws {
+        let lines = try admissions([([1], 1, 900), ([1, 2], 2, 900), ([1, 3], 3, 900), ([3], 4, 900)])
+        #expect(lines == ["0 runs at 0", "1 runs at 100", "2 runs at 200", "3 runs at 0"])
     }
 
-    @Test func onlyTheLatestAgesAreKept() {
+    @Test func eachAgeIsInheritedOnceAndNotForEver() {
         var seniority = RetrySeniority()
-        for since in 0..<10_000 as Range<Int64> { seniority.keep(since, for: [Token(since)], now: 0) }
-        let ages = [0, 5_000, 9_999].map { seniority.take(for: [Token($0)], now: 0) }
-        #expect(ages == [nil, 5_000, 9_999])
+        let tokens = [Token(1), Token(2)]
+        for since: Int64 in [7, 5, 6] { seniority.keep(since, for: tokens, now: 0) }
+        let ages = [[Token(1)], tokens, tokens].map { seniority.take(for: $0, now: 1) }
+        #expect(ages == [nil, 5, 6])
+        let expired = seniority.take(for: tokens, now: 60_000_000_000)
+        #expect(expired == nil && seniority.isEmpty)
+    }
+
+    @Test func theNumberOfAgesIsLimited() {
+        var seniority = RetrySeniority()
+        for since in 0..<20_000 as Range<Int64> { seniority.keep(since, for: [Token(since)], now: 0) }
+        let ages = [0, 16_383, 16_384].map { seniority.take(for: [Token($0)], now: 0) }
+        #expect(ages == [0, 16_383, nil])
     }
 }

@@ -49,23 +49,25 @@ import Testing
         }
     }
 
-    @Test(arguments: [1, 3]) func noTransactionStarvesUnderOverload(coordinatorCount: Int) throws {
-        let cluster = try ClusterUnderTest(formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int)")
+    /// The load goes to the first `loadedCount` nodes, and the other requests to each node.
+    @Test(arguments: [1, 2, 3]) func noRequestStarvesUnderOverload(loadedCount: Int) throws {
+        let cluster = try ClusterUnderTest(formats: .newest, "CREATE TABLE t (k int PRIMARY KEY, v int, w int)")
         for key in Self.accounts { try cluster.run("INSERT INTO t (k, v) VALUES (\(key), 100)", .all) }
         cluster.world.network.defaultLink.latency = SimulatedLatency(
             minimum: .milliseconds(10), maximum: .milliseconds(20))
-        let nodes = Array(cluster.nodes.compactMap(\.self).prefix(coordinatorCount))
-        let (host, load) = (cluster.machines[0].host, Load())
+        let nodes = cluster.nodes.compactMap(\.self)
+        let (host, load, loaded) = (cluster.machines[0].host, Load(), Array(nodes.prefix(loadedCount)))
         let sums = try cluster.world.run(on: host.loops[0]) {
-            let clients = (0..<64).map { client in
+            let clients = (0..<128).map { client in
                 LoopWork("client", on: host.loops[0], of: host) {
-                    try await Self.transfer(as: client, nodes, host, load)
+                    try await Self.transfer(as: client, loaded, host, load)
                 }
             }
+            try await host.time.sleep(for: .seconds(5))
             var sums: [Int] = []
-            for _ in 0..<3 {
-                try await host.time.sleep(for: .seconds(3))
-                guard case .rows(let rows)? = try await Self.retried(Self.balances, nodes, first: 0, load)?.kind else {
+            for node in nodes {
+                try await Self.retried("UPDATE t SET w = 1 WHERE k = 1 IF EXISTS", [node], first: 0, load)
+                guard case .rows(let rows)? = try await Self.retried(Self.balances, [node], first: 0, load)?.kind else {
                     break
                 }
                 sums.append(NodeUnderTest.texts(rows).compactMap { Int($0) }.reduce(0, +))
@@ -75,7 +77,7 @@ import Testing
             return sums
         }
         #expect(sums == [1_000, 1_000, 1_000])
-        #expect(load.timeoutCount > 64, "the cluster is overloaded")
-        #expect(load.mostAttempts <= 12)
+        #expect(load.timeoutCount > 128, "the cluster is overloaded")
+        #expect(load.mostAttempts <= 15)
     }
 }

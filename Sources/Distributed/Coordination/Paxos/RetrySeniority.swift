@@ -1,0 +1,54 @@
+import DataModel
+
+/// The ages of requests that have failed after giving way to older ones, for their retries.
+///
+/// Under overload, a request that is the youngest at each attempt reaches the front only as its time ends. A node cannot tell
+/// a retry from a new request, so the next request on the same partitions inherits the age. A transaction's ID counts as a partition.
+struct RetrySeniority {
+    private struct Entry {
+        let since: Int64
+        /// On the monotonic clock.
+        let expiryNanoseconds: UInt64
+    }
+
+    /// By sorted tokens; the youngest first, and never empty.
+    private var entries: [[Token]: [Entry]] = [:]
+    private var count: Int = 0
+    private var nextSweepNanoseconds: UInt64 = 0
+
+    /// Further ages are not kept.
+    private static let limit: Int = 16_384
+    /// Long enough for a driver to try many other nodes before it returns to this one.
+    private static let lifetimeNanoseconds: UInt64 = 60_000_000_000
+    private static let sweepIntervalNanoseconds: UInt64 = 1_000_000_000
+
+    var isEmpty: Bool { entries.isEmpty }
+
+    mutating func keep(_ since: Int64, for tokens: [Token], now: UInt64) {
+        sweep(now: now)
+        guard count < RetrySeniority.limit else { return }
+        let place: Int = entries[tokens]?.prefix { $0.since > since }.count ?? 0
+        let entry: Entry = Entry(since: since, expiryNanoseconds: now &+ RetrySeniority.lifetimeNanoseconds)
+        entries[tokens, default: []].insert(entry, at: place)
+        count += 1
+    }
+
+    /// The oldest age. Each is given out once, since requests with the same age would overtake each other.
+    mutating func take(for tokens: [Token], now: UInt64) -> Int64? {
+        sweep(now: now)
+        guard let entry = entries[tokens]?.popLast() else { return nil }
+        if entries[tokens]?.isEmpty == true { entries[tokens] = nil }
+        count -= 1
+        return entry.since
+    }
+
+    private mutating func sweep(now: UInt64) {
+        guard count > 0, now >= nextSweepNanoseconds else { return }
+        nextSweepNanoseconds = now &+ RetrySeniority.sweepIntervalNanoseconds
+        entries = entries.compactMapValues { (all: [Entry]) in
+            let left: [Entry] = all.filter { now < $0.expiryNanoseconds }
+            return left.isEmpty ? nil : left
+        }
+        count = entries.values.reduce(0) { $0 + $1.count }
+    }
+}
