@@ -16,7 +16,7 @@ struct RetrySeniority {
     private var count: Int = 0
     private var nextSweepNanoseconds: UInt64 = 0
 
-    /// Further ages are not kept.
+    /// Beyond it the half that was kept first is dropped: those have most likely no retry to come.
     private static let limit: Int = 16_384
     /// Long enough for a driver to try many other nodes before it returns to this one.
     private static let lifetimeNanoseconds: UInt64 = 60_000_000_000
@@ -26,7 +26,9 @@ struct RetrySeniority {
 
     mutating func keep(_ since: Int64, for tokens: [Token], now: UInt64) {
         sweep(now: now)
-        guard count < RetrySeniority.limit else { return }
+        if count >= RetrySeniority.limit {
+            drop(expiringBy: entries.values.joined().map(\.expiryNanoseconds).sorted()[count / 2])
+        }
         let place: Int = entries[tokens]?.prefix { $0.since > since }.count ?? 0
         let entry: Entry = Entry(since: since, expiryNanoseconds: now &+ RetrySeniority.lifetimeNanoseconds)
         entries[tokens, default: []].insert(entry, at: place)
@@ -45,8 +47,12 @@ struct RetrySeniority {
     private mutating func sweep(now: UInt64) {
         guard count > 0, now >= nextSweepNanoseconds else { return }
         nextSweepNanoseconds = now &+ RetrySeniority.sweepIntervalNanoseconds
+        drop(expiringBy: now)
+    }
+
+    private mutating func drop(expiringBy nanoseconds: UInt64) {
         entries = entries.compactMapValues { (all: [Entry]) in
-            let left: [Entry] = all.filter { now < $0.expiryNanoseconds }
+            let left: [Entry] = all.filter { nanoseconds < $0.expiryNanoseconds }
             return left.isEmpty ? nil : left
         }
         count = entries.values.reduce(0) { $0 + $1.count }

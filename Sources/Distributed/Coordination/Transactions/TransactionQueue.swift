@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// A transaction that took its locks one by one would wait anew for each of them, behind younger ones too. Here a waiter that is
 /// the oldest in all its partitions reserves them, and waits only for those that run. The others reserve nothing, so the
-/// waiters for a hot partition do not block their other partitions.
+/// waiters behind other transactions do not block their other partitions.
 final class TransactionQueue: Sendable {
     /// `Sendable` is unchecked because it changes under the queue's mutex only.
     private final class Waiter: @unchecked Sendable {

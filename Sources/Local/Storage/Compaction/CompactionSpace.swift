@@ -37,13 +37,15 @@ struct CompactionSpace {
     }
 
     /// A compaction counts on the space of the inputs that it has finished, but snapshots, backups and readers may keep those.
-    func checkRoom(for merge: PiecewiseMerge, upTo end: Token) async throws(StorageError) {
+    func checkRoom(for merge: PiecewiseMerge, upTo end: Token, of running: ActiveCompaction) async throws(StorageError)
+    {
         guard merge.isInPieces else { return }
         var needed: Int = 0
         for file in merge.inputs where file.entry.tokens.lowerBound <= end {
             needed += try await file.table.byteCount(in: file.entry.tokens.clamped(to: .minimum...end), shard.cache)
         }
         let free: Int = try await freeByteCount(wanting: needed)
+        if running.isCancelled { throw .cancelled }
         if needed > Self.usable(of: free) { throw shortage(needed: needed, free: free) }
     }
 

@@ -88,7 +88,7 @@ final class Compactor: @unchecked Sendable {
         }
         let pass: CompactionPass = running.run.begin(merge.job)
         var result = CompactionResult(of: running.run)
-        try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd)
+        try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd, of: running)
         while let part = try await pass.next() {
             let output: LiveSSTable? = try await open(part, of: merge)
             let isWhole: Bool = part.isLast && merge.doneEnd == nil
@@ -108,7 +108,7 @@ final class Compactor: @unchecked Sendable {
                 tell(CompactionRecord(running, result, of: table.definition, at: shard.host.time.wallMicroseconds))
                 return false
             }
-            try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd)
+            try await space.checkRoom(for: merge, upTo: pass.nextPieceEnd, of: running)
         }
         result.count(pass)
         table.compactionCount += 1

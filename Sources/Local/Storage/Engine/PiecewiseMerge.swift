@@ -12,15 +12,15 @@ struct PiecewiseMerge {
         let end: Token
         /// The share of the inputs that it has, if their partitions are spread evenly.
         let byteCount: Int
-        /// The size of the inputs that end in it.
+        /// The size of the inputs that end in it, and that no other shard has.
         let freedByteCount: Int
 
-        init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int]) {
+        init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int], _ shared: Set<UInt64>) {
             var (share, freed): (Double, Int) = (0, 0)
             for file in inputs where file.entry.tokens.overlaps(tokens) {
                 let own: ClosedRange<Token> = file.entry.tokens
                 share += Double(sizes[file.generation] ?? file.byteCount) * own.clamped(to: tokens).width / own.width
-                if tokens.contains(own.upperBound) { freed += file.byteCount }
+                if tokens.contains(own.upperBound), !shared.contains(file.generation) { freed += file.byteCount }
             }
             (end, byteCount, freedByteCount) = (tokens.upperBound, Int(share), freed)
         }
@@ -35,6 +35,8 @@ struct PiecewiseMerge {
     /// The tokens that the inputs stand for together.
     private let span: ClosedRange<Token>
     private let pieces: [Piece]
+    /// What other shards write of files that they share with this one. Those free no space until all shards are done.
+    private let sharedByteCount: Int
 
     /// - Parameter sizes: by generation, the bytes that are live of each input. An earlier merge may have taken a part.
     init(_ inputs: [LiveSSTable], sizes: [UInt64: Int], of table: TableStore, in shard: ShardStore) {
@@ -52,7 +54,12 @@ struct PiecewiseMerge {
         let count: Int = isWhole ? table.strategy.pieceCount(density: density, table.scene) : 1
         let ends: [Token] = PiecewiseMerge.ends(of: count, in: shard.tokens, within: span)
         let starts: [Token] = [first] + ends.dropLast().map { Token(ordinal: $0.ordinal + 1) }
-        self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs, sizes) }
+        let shared: [LiveSSTable] = inputs.filter { (file: LiveSSTable) in
+            ![file.table.statistics.firstToken, file.table.statistics.lastToken].allSatisfy(shard.tokens.contains)
+        }
+        let generations: Set<UInt64> = Set(shared.map(\.generation))
+        self.pieces = zip(starts, ends).map { Piece($0...max($0, $1), of: inputs, sizes, generations) }
+        self.sharedByteCount = shared.reduce(0) { $0 + $1.byteCount - (sizes[$1.generation] ?? $1.byteCount) }
     }
 
     /// The last tokens of those of `count` equal runs that have something of `span`.
@@ -119,6 +126,6 @@ struct PiecewiseMerge {
             most = max(most, present + piece.byteCount)
             present += piece.byteCount - piece.freedByteCount
         }
-        return most
+        return most + sharedByteCount
     }
 }

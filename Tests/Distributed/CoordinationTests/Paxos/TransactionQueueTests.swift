@@ -68,10 +68,10 @@ import Testing
         #expect(expired == nil && seniority.isEmpty)
     }
 
-    @Test func theNumberOfAgesIsLimited() {
+    @Test func agesThatNobodyClaimsMakeRoomForNewOnes() {
         var seniority = RetrySeniority()
-        for since in 0..<20_000 as Range<Int64> { seniority.keep(since, for: [Token(since)], now: 0) }
-        let ages = [0, 16_383, 16_384].map { seniority.take(for: [Token($0)], now: 0) }
-        #expect(ages == [0, 16_383, nil])
+        for since in 0..<20_000 as Range<Int64> { seniority.keep(since, for: [Token(since)], now: UInt64(since)) }
+        let ages = [0, 10_000, 19_999].map { seniority.take(for: [Token($0)], now: 20_000) }
+        #expect(ages == [nil, 10_000, 19_999])
     }
 }

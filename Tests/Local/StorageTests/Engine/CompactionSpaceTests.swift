@@ -160,6 +160,30 @@ import Testing
         }
     }
 
+    /// One shard's part would fit, but its space would not return.
+    @Test func sstablesThatShardsShareAreChargedInFull() throws {
+        let world = SimulatedWorld(seed: 1)
+        let machine = world.makeHost(name: "a", loopCount: 4)
+        let (host, disk) = (machine.host, machine.disk)
+        try world.run(on: host.loops[0]) {
+            var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
+            (options.segmentByteCount, options.isCompactionEnabled) = (1 << 20, false)
+            let alone = try await EngineUnderTest.open(options, host: EngineTests.limited(host, 1))
+            for _ in 0..<2 {
+                for _ in 0..<500 { try await alone.write(Self.insert(Self.key(host))) }
+                try await alone.engine.flush()
+            }
+            await alone.engine.close()
+            let test = try await EngineUnderTest.open(options, host: host)
+            let table = try #require(test.engine.shards[0].table(EngineChange.table))
+            disk.faults.capacityByteCount = disk.usedByteCount + table.sstables.map(\.byteCount).reduce(0, +) / 2
+            await #expect(throws: StorageError.self) {
+                try await table.shard.maintenance.compactor.compact(table.sstables.map(\.generation), of: table)
+            }
+            #expect(table.readDepth == 2)
+        }
+    }
+
     @Test func aCleanupFreesTheSpaceOfEachSSTableInTurn() throws {
         try onNearlyFullDisk { test, table, _ in
             // Leaves out a sixteenth of each 256th of the ring.

@@ -25,7 +25,7 @@ import Testing
         try await test.visible(now: test.host.time.wallSeconds)
     }
 
-    private static func limited(_ host: Host, _ count: Int) -> Host {
+    static func limited(_ host: Host, _ count: Int) -> Host {
         Host(
             time: host.time, entropy: host.entropy, disk: host.disk, network: host.network, background: host.background,
             loops: Array(host.loops.prefix(count)))
