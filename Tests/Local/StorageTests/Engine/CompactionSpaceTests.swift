@@ -164,16 +164,20 @@ import Testing
     @Test func sstablesThatShardsShareAreChargedInFull() throws {
         let world = SimulatedWorld(seed: 1)
         let machine = world.makeHost(name: "a", loopCount: 4)
-        let (host, disk) = (machine.host, machine.disk)
-        try world.run(on: host.loops[0]) {
-            var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
-            (options.segmentByteCount, options.isCompactionEnabled) = (1 << 20, false)
-            let alone = try await EngineUnderTest.open(options, host: EngineTests.limited(host, 1))
+        var options = StorageOptions(dataDirectory: "/var/data", commitLogDirectory: "/var/log")
+        (options.segmentByteCount, options.isCompactionEnabled) = (1 << 20, false)
+        let (first, disk) = (EngineTests.limited(machine.host, 1), machine.disk)
+        try world.run(on: first.loops[0]) { [options] in
+            let test = try await EngineUnderTest.open(options, host: first)
             for _ in 0..<2 {
-                for _ in 0..<500 { try await alone.write(Self.insert(Self.key(host))) }
-                try await alone.engine.flush()
+                for _ in 0..<500 { try await test.write(Self.insert(Self.key(first))) }
+                try await test.engine.flush()
             }
-            await alone.engine.close()
+            await test.engine.close()
+        }
+        machine.kill()
+        let host = machine.restart()
+        try world.run(on: host.loops[0]) { [options] in
             let test = try await EngineUnderTest.open(options, host: host)
             let table = try #require(test.engine.shards[0].table(EngineChange.table))
             disk.faults.capacityByteCount = disk.usedByteCount + table.sstables.map(\.byteCount).reduce(0, +) / 2

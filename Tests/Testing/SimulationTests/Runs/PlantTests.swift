@@ -123,7 +123,9 @@ extension RunTests {
             plant: .historyLostOnRestart, work: [.metrics], faults: [], rules: [.metricHistorySurvives],
             lengthMilliseconds: 1_000),
         Planted(
-            plant: .readWithoutIntent, work: [.transactions], faults: [], rules: [.transactionsAreSerializable],
+            plant: .readWithoutIntent, work: [.transactions],
+            faults: [(0, 1), (2, 3)].map { event(0, 6_000, .slowLink($0, $1, milliseconds: 20)) },
+            rules: [.transactionsAreSerializable],
             nodeCount: 4, layout: .single),
         Planted(
             plant: .forgetOutcomeEarly, work: [.transactions], faults: TransactionRunTests.lostMessages,
