@@ -21,9 +21,9 @@ package struct BenchRun: Sendable {
 
     /// - Parameters:
     ///   - plans: one for each cluster; they differ only in their targets.
-    ///   - clocks: returns the CPU clocks for the nodes that get load.
+    ///   - clocks: returns the CPU clocks for the target nodes.
     ///   - stop: ends the measurement early.
-    ///   - tell: takes lines about the progress.
+    ///   - tell: receives progress lines.
     package init(
         _ plans: [BenchPlan], on host: Host, clocks: @escaping @Sendable ([SocketAddress]) -> ProcessorClocks,
         stop: BenchStop = BenchStop(), tell: @escaping @Sendable (String) -> Void
@@ -124,7 +124,7 @@ package struct BenchRun: Sendable {
         for (index, variant) in variants.enumerated() where plan.warmup > .zero && !stop.isWanted {
             let warmup: BenchReport = try await variant.phase.run(
                 .duration(plan.warmup), rate: plan.rate, variant.checkers)
-            // A later write can hide a bad row for good.
+            // A later write can hide a bad row permanently.
             if let found = warmup.verified, !found.isClean { measured[index].counts.findings = found }
         }
         for site in variants.map(\.phase.site) {
@@ -168,7 +168,7 @@ package struct BenchRun: Sendable {
         } catch ClientError.authenticationRequired {
             throw BenchError("\(cluster)The server requires authentication", wantsLogin: true)
         } catch let error as ClientError {
-            // Of several nodes it may be any.
+            // With several nodes, the error may come from any of them.
             throw BenchError((plan.others.isEmpty && cluster.isEmpty ? "\(plan.host): " : cluster) + error.description)
         }
     }

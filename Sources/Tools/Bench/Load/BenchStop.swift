@@ -1,13 +1,13 @@
 import Synchronization
 
-/// Says that somebody wants a benchmark to end early and tell what it has measured so far.
+/// A request to stop a benchmark early and report what it has measured so far.
 package final class BenchStop: Sendable {
     private let count = Mutex(0)
     private let timedOut: Mutex<Bool> = Mutex(false)
 
     package init() {}
 
-    /// - Returns: whether it was wanted before: whoever asks twice does not want to wait.
+    /// - Returns: true if a stop was already requested. A second request means that the user does not want to wait.
     package func want() -> Bool {
         count.withLock { count in
             count += 1

@@ -3,19 +3,19 @@ import DataModel
 import Driver
 import Environment
 
-/// Finds the nodes that get load, and asks them for the facts that a result depends on.
+/// Discovers the target nodes and queries the settings that a result depends on.
 struct ClusterSurvey {
     let plan: BenchPlan
     let host: Host
     let control: CQLConnection
-    /// With the protocol version that the control connection negotiated.
+    /// Includes the protocol version that the control connection negotiated.
     let options: ConnectionOptions
     private(set) var targets: [LoadTarget]
     private(set) var routes: RouteTable?
     private(set) var setup: BenchSetup = BenchSetup()
     private(set) var warnings: [String] = []
 
-    /// Connects to the first contact point; with token-aware routing, to the first that answers.
+    /// Connects to the first contact point; with token-aware routing, to the first that responds.
     static func connect(_ plan: BenchPlan, on host: Host) async throws -> ClusterSurvey {
         var options: ConnectionOptions = ConnectionOptions()
         options.version = plan.version
@@ -39,7 +39,7 @@ struct ClusterSurvey {
         throw failure
     }
 
-    /// Settles the targets and describes the cluster. The workload's keyspace must exist.
+    /// Determines the targets and describes the cluster. The workload's keyspace must exist.
     mutating func inspect(for workload: WorkloadPlan) async throws {
         var topology: ClusterTopology = ClusterTopology(nodes: [])
         do {
@@ -74,7 +74,7 @@ struct ClusterSurvey {
         if isDurable == false { setup.durabilityModes = ["durable_writes false"] }
     }
 
-    /// Makes the live nodes of the datacenter the targets, and returns them.
+    /// Selects the live nodes of the datacenter as the targets, and returns them.
     private mutating func discover(_ topology: ClusterTopology) async throws -> [ClusterNode] {
         let nodes: [ClusterNode] = topology.nodes.filter { $0.dataCenter == setup.dataCenter }
         guard !nodes.isEmpty else {
@@ -123,7 +123,7 @@ struct ClusterSurvey {
 }
 
 extension ProtocolVersion {
-    /// Whether a prepared statement says which of its markers form the partition key.
+    /// Whether a prepared statement specifies which of its markers form the partition key.
     var namesKeyMarkers: Bool { rawValue >= 4 }
 }
 

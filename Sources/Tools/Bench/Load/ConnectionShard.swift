@@ -1,12 +1,12 @@
 import DataModel
 
-/// The shard of its node that a connection has come to, as Martlet and ScyllaDB say it in the answer to OPTIONS.
+/// The server shard that a connection landed on, as Martlet and ScyllaDB report it in the OPTIONS response.
 struct ConnectionShard {
     let index: UInt64
     let count: UInt64
     private let ignoredBitCount: UInt64
 
-    /// Nil for a server that has no shards, or cuts them in an unknown way.
+    /// Returns nil for a server without shards or with an unknown sharding algorithm.
     init?(_ supported: [String: [String]]) {
         func number(_ name: String) -> UInt64? { supported[name]?.first.flatMap { UInt64($0) } }
         guard supported["SCYLLA_SHARDING_ALGORITHM"] == ["biased-token-round-robin"],
@@ -16,7 +16,7 @@ struct ConnectionShard {
         (self.index, self.count, self.ignoredBitCount) = (index, count, ignored)
     }
 
-    /// Hot: for each connection that a request could take.
+    /// Hot: runs for each candidate connection of a request.
     func owns(_ token: Token) -> Bool {
         (token.ordinal << ignoredBitCount).multipliedFullWidth(by: count).high == index
     }

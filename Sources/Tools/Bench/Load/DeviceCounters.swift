@@ -1,13 +1,13 @@
-/// What the disks and network interfaces of the load tool's machine have done so far, as Linux counts it.
+/// A snapshot of Linux's cumulative disk and network counters on the load generator's machine.
 package struct DeviceCounters: Sendable {
-    /// By disk: seconds in which it had something to do.
+    /// The busy seconds of each disk.
     private var busySeconds: [String: Double] = [:]
-    /// By interface and direction, where its speed is known: seconds that its bytes took at that speed.
+    /// Transferred bytes divided by link speed, for each direction of each interface with a known speed.
     private var wireSeconds: [String: Double] = [:]
 
     /// - Parameters:
-    ///   - hasServer: whether the server is on this machine; the disks say nothing otherwise.
-    ///   - read: the text of a file; nil when there is none.
+    ///   - hasServer: whether the server is on this machine; otherwise the disks are irrelevant.
+    ///   - read: returns the text of a file, or nil if it does not exist.
     package init(hasServer: Bool, read: (String) -> String?) {
         func lines(_ path: String) -> [[Substring]] {
             (read(path) ?? "").split(separator: "\n").map { $0.split { $0 == " " || $0 == ":" } }
@@ -25,7 +25,7 @@ package struct DeviceCounters: Sendable {
         }
     }
 
-    /// The busiest disk and the fullest link since an earlier look.
+    /// Returns the busiest disk and network link since an earlier snapshot.
     package func use(since earlier: DeviceCounters, seconds: Double) -> (disk: DeviceUse?, network: DeviceUse?) {
         func busiest(_ before: [String: Double], _ after: [String: Double]) -> DeviceUse? {
             let all: [DeviceUse] = after.compactMap { name, value in
@@ -37,7 +37,7 @@ package struct DeviceCounters: Sendable {
     }
 }
 
-/// How much of a run a device was at work.
+/// The utilization of a device during a run.
 package struct DeviceUse: Sendable, Equatable {
     package let name: String
     /// 0 to 1.

@@ -24,6 +24,6 @@ enum FailureKind: String, Sendable {
         }
     }
 
-    /// Whether a write may succeed if it is sent again at once.
+    /// Whether a write may succeed if it is retried immediately.
     var isTransient: Bool { self == .writeTimeout || self == .overloaded }
 }

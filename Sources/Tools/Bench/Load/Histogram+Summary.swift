@@ -1,10 +1,10 @@
 import Histogram
 
 extension Histogram<UInt64> {
-    /// The mean and the values at ascending percentiles, as `mean` and `valueAtPercentile` have them; zeros when it is empty.
+    /// Computes `mean` and `valueAtPercentile` for ascending percentiles. Returns zeros for an empty histogram.
     ///
-    /// Those are not specialised and take milliseconds together. On a small machine a load that asked them every second
-    /// would keep the server from its processor for long enough to show in the 99th percentile.
+    /// Those methods are not specialized and take milliseconds together. On a small machine, calling them every second
+    /// takes enough CPU time from the server to show in the p99 latency.
     func summary(at percentiles: [Double]) -> (mean: Double, values: [UInt64]) {
         guard totalCount > 0 else { return (0, percentiles.map { _ in 0 }) }
         let (least, greatest): (UInt64, UInt64) = (self.min, maxRecorded)

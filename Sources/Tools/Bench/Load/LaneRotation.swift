@@ -1,8 +1,8 @@
-/// Chooses the connection for a paced request: the nodes in turn, and the connections of each node in turn.
+/// Chooses the connection for a paced request: round-robin over the nodes, and over each node's connections.
 ///
 /// Hot. A node's requests share one connection until the next flush, so a burst costs one system call per node.
 struct LaneRotation {
-    /// For each target, where the search for its connection starts, and whether that was chosen since the last flush.
+    /// For each target, the lane index at which the search starts, and whether it was chosen since the last flush.
     private var cursors: [(index: Int, isUsed: Bool)]
     private var target: Int = 0
 

@@ -1,16 +1,16 @@
 import Histogram
 
-/// What a worker has counted. Owned by its loop; handed over as a whole.
+/// The counters of one worker. Owned by its event loop and handed over as a whole.
 struct LoadCounts: Sendable {
-    /// Nothing is awaited longer; longer latencies count as this.
+    /// The highest trackable latency. Longer latencies are clamped to it.
     static let longestNanoseconds: UInt64 = 3_600_000_000_000
-    /// Different errors that are told apart; further ones are only counted.
+    /// The maximum number of distinct error messages that are kept; further errors are only counted.
     static let errorMessageLimit = 16
 
-    /// Latencies of successful requests in nanoseconds, by the place of their operation.
+    /// Latencies of successful requests in nanoseconds, by operation index.
     private(set) var latencies: [Histogram<UInt64>]
     private(set) var completedCount = 0
-    /// Rows that were written or read, and partitions that they are in.
+    /// The rows written or read, and the partitions that contain them.
     private(set) var rowCount = 0
     private(set) var partitionCount = 0
     private(set) var errorCount = 0
@@ -23,7 +23,7 @@ struct LoadCounts: Sendable {
     private(set) var errorMessages: [String: Int] = [:]
     var findings = Findings()
     private(set) var errorsByKind: [FailureKind: Int] = [:]
-    /// Requests sent, by the index of the target. Targets past the end got none.
+    /// Requests sent, by target index. Targets past the end got none.
     private(set) var sentCounts: [Int] = []
 
     init(operationCount: Int) {
@@ -34,7 +34,6 @@ struct LoadCounts: Sendable {
 
     var hasProgress: Bool { completedCount > 0 || batchPartCount > 0 }
 
-    /// Latencies of all operations together.
     var allLatencies: Histogram<UInt64> {
         var all: Histogram<UInt64> = latencies[0]
         for other in latencies.dropFirst() { all.add(other) }

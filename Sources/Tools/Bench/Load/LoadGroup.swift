@@ -3,7 +3,7 @@ import Driver
 import Environment
 import Synchronization
 
-/// All connections of a benchmark: a worker for each loop that has some.
+/// All connections of a benchmark, with one worker for each event loop that has connections.
 struct LoadGroup: Sendable {
     private let workers: [LoadWorker]
     private let lanes: [(lane: LoadLane, loop: any Loop)]
@@ -13,20 +13,20 @@ struct LoadGroup: Sendable {
     var workerCount: Int { workers.count }
     var connectionCount: Int { lanes.count }
 
-    /// Connects `plan.connections` times, to the nodes in turn.
+    /// Opens `plan.connections` connections, round-robin over the nodes.
     ///
-    /// - Parameter agreed: how the first connection was made, with the version that came of it.
+    /// - Parameter agreed: the options of the first connection, with the negotiated protocol version.
     static func connect(
         to targets: [LoadTarget], plan: BenchPlan, _ agreed: ConnectionOptions, host: Host
     ) async throws -> LoadGroup {
         let count: Int = max(plan.connections, plan.connectsToAllNodes ? targets.count : 1)
         var options: ConnectionOptions = agreed
-        // A request goes to a node that has the row, even if others have less to do.
+        // With token-aware routing a request goes to a replica, even if other nodes are less busy.
         if !plan.isTokenAware { options.inFlightLimit = plan.inFlight }
         let loops: [any Loop] = Array(host.loops.prefix(count))
         let workers: [LoadWorker] = loops.map { LoadWorker($0, time: host.time, targetCount: targets.count) }
         var lanes: [(LoadLane, any Loop)] = []
-        // Loop after loop: a node gives connections to its shards in turn, so that each loop gets to all of them.
+        // One loop at a time: a node assigns connections to shards round-robin, so each loop reaches all shards.
         for index in loops.indices.flatMap({ stride(from: $0, to: count, by: loops.count) }) {
             let place: Int = index % loops.count
             let made = MadeLane()
@@ -48,12 +48,12 @@ struct LoadGroup: Sendable {
         return LoadGroup(workers: workers, lanes: lanes, network: host.network, options: options)
     }
 
-    /// Carries a connection from the loop on which it is made.
+    /// Passes a connection out of the event loop that created it.
     private final class MadeLane: Sendable {
         let value = Mutex<LoadLane?>(nil)
     }
 
-    /// Says what requests can be routed by, once the nodes have named the shards of the connections or had two seconds for it.
+    /// Describes the routing. Waits up to two seconds for the nodes to report each connection's shard.
     func routing(_ time: any TimeSource) async throws -> String {
         let end: UInt64 = time.monotonicNanoseconds &+ 2_000_000_000
         var reach = ShardReach(threadCount: workers.count)
@@ -67,7 +67,7 @@ struct LoadGroup: Sendable {
         return reach.words
     }
 
-    /// The targets whose connections have ended, and how many.
+    /// Returns the number of closed connections by target index.
     func brokenTargets() async -> [Int: Int] {
         var found: [Int: Int] = [:]
         for (lane, loop) in lanes {
@@ -89,19 +89,19 @@ struct LoadGroup: Sendable {
         await worker.loop.value { worker.noteError(kind, words) }
     }
 
-    /// The nodes that have answered UNPREPARED since the last time.
+    /// Returns and clears the targets that have responded with UNPREPARED.
     func takeForgetfulTargets() async -> Set<Int> {
         var found: Set<Int> = []
         for worker in workers { found.formUnion(await worker.loop.value { worker.takeForgetfulTargets() }) }
         return found
     }
 
-    /// Connects anew what has lost its connection.
+    /// Reopens closed connections.
     ///
     /// - Parameters:
     ///   - wanted: the node whose connections are reopened; nil for one connection of each stranded worker.
-    ///   - target: a node that answers, with its place.
-    ///   - limit: how many connections at once, so that those that are up are looked after too.
+    ///   - target: a responsive node; `place` is its index.
+    ///   - limit: the maximum number of connections per call, so that live connections are serviced too.
     func reconnect(_ wanted: Int?, to target: LoadTarget, _ place: Int, limit: Int = 64) async {
         var count = 0
         for (lane, loop) in lanes where count < limit {
@@ -110,7 +110,7 @@ struct LoadGroup: Sendable {
             }
             guard isWanted else { continue }
             count += 1
-            // Who is gone again is found the next time.
+            // If the node is down again, the next check detects it.
             let made = try? await PipelinedConnection.connect(
                 to: target.address, on: loop, network: network, options: target.options(options)
             ) { pipeline in
@@ -121,7 +121,7 @@ struct LoadGroup: Sendable {
         }
     }
 
-    /// Starts all workers; `make` gives each, by its index, what it is to send.
+    /// Starts all workers. `make` returns the load for a worker index.
     func start(_ make: (Int) -> WorkerLoad) -> LoadProgress {
         let progress = LoadProgress(workerCount: workers.count)
         for (index, worker) in workers.enumerated() {
@@ -150,7 +150,7 @@ struct LoadGroup: Sendable {
         }
     }
 
-    /// What was counted since the last time, over all loops.
+    /// Returns and resets the counters of all workers.
     func takeCounts() async -> LoadCounts {
         var all = LoadCounts(operationCount: 1)
         for worker in workers { all.add(await worker.loop.value { worker.takeCounts() }) }
@@ -158,7 +158,7 @@ struct LoadGroup: Sendable {
     }
 }
 
-/// How many workers are still sending.
+/// Tracks how many workers are still sending.
 final class LoadProgress: Sendable {
     private struct State {
         var workingCount: Int
@@ -181,7 +181,7 @@ final class LoadProgress: Sendable {
     }
 
     var isDone: Bool { state.withLock { $0.workingCount <= 0 } }
-    /// When the last worker ended.
+    /// When the last worker finished.
     var endNanoseconds: UInt64 { state.withLock { $0.endNanoseconds } }
 
     /// Requests that were due at the end and had not been sent.

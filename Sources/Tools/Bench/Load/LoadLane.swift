@@ -3,37 +3,37 @@ import Driver
 import Environment
 import Primitives
 
-/// One pipelined connection of a worker, and what is known of the requests that are under way on it.
+/// One pipelined connection of a worker, with the state of its in-flight requests.
 ///
-/// `Sendable` is unchecked because it is touched on the connection's loop only.
+/// `Sendable` is unchecked because it is accessed only on the connection's event loop.
 final class LoadLane: ResponseHandler, @unchecked Sendable {
     struct Slot {
         var sinceNanoseconds: UInt64 = 0
         var seed = RequestSeed()
         var operation: Int = 0
         var statement: Int = 0
-        /// The operation that the latency counts for, when this one only goes on with it.
+        /// The operation to which the latency is attributed; it differs from `operation` for a follow-up request.
         var begunBy: Int = 0
         var loadNumber: Int = 0
-        /// What it writes; of reads the answer says how many rows.
+        /// The rows written. For a read, the response gives the count.
         var rows: Int = 1
         var partitions: Int = 1
-        /// How many rows of a batch are sent, when others follow in the next one.
+        /// The number of batch rows sent so far, if more follow in another batch.
         var rest: Int?
     }
 
-    /// Replaced when the node was gone for a while.
+    /// Replaced on reconnection.
     private(set) var pipeline: PipelinedConnection
-    /// Which of the targets it is connected to.
+    /// The index of the connected target.
     private(set) var target: Int
     private var slots: [Slot] = []
-    /// Versions that reads must see at least, for each slot those of all columns.
+    /// The minimum versions that reads must see: one for each column of each slot.
     private(set) var floors: [Int64] = []
-    /// Whether the connection has ended.
+    /// Whether the connection has closed.
     private(set) var isBroken = false
-    /// Until the connection is closed on purpose. Not weak, which would slow down every use of the worker.
+    /// Set until the connection is closed deliberately. Not weak, which would slow down every use of the worker.
     var worker: LoadWorker?
-    /// Nil until the node has said it, and where nobody has asked.
+    /// Nil until the node has reported it, or if it was not requested.
     private(set) var shard: ConnectionShard?
     private let wantsShard: Bool
     private var optionsStream: Int16?
@@ -45,7 +45,7 @@ final class LoadLane: ResponseHandler, @unchecked Sendable {
         askForShard()
     }
 
-    /// Takes another connection in the place of one that has ended.
+    /// Replaces a closed connection.
     func adopt(_ other: PipelinedConnection, target: Int) {
         pipeline = other
         self.target = target
@@ -74,7 +74,7 @@ final class LoadLane: ResponseHandler, @unchecked Sendable {
         checker.expectations(of: row, into: &floors, at: start)
     }
 
-    // MARK: The connection's calls
+    // MARK: ResponseHandler
 
     func completed(_ stream: Int16, _ envelope: Envelope) {
         if stream == optionsStream { return takeOptions(envelope) }
@@ -88,7 +88,7 @@ final class LoadLane: ResponseHandler, @unchecked Sendable {
         if case .supported(let options)? = try? Response.decode(envelope.header, envelope.body.bytes).response {
             shard = ConnectionShard(options)
         }
-        // It has taken the place of a request.
+        // The OPTIONS request occupied an in-flight slot, which is now free.
         worker?.proceed()
     }
 

@@ -1,4 +1,4 @@
-/// What has been measured for one run. In a comparison it is the sum of the run's turns.
+/// The measurements of one run. In a comparison, they are the sum of the run's turns.
 struct LoadMeasurement {
     var counts: LoadCounts = LoadCounts(operationCount: 1)
     /// Time advances only during the run's own turns.

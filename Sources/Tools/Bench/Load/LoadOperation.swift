@@ -3,15 +3,15 @@ import DataModel
 import Driver
 import Primitives
 
-/// A statement that a server has prepared, with what is bound to its markers.
+/// A prepared statement with the value generators for its bind markers.
 final class BoundStatement: Sendable {
     let template: ExecuteTemplate
-    /// What a BATCH has of it in front of its values.
+    /// The bytes that precede this statement's values in a BATCH.
     let batchHead: [UInt8]
     let values: [MarkerValue]
-    /// The markers that give the partition key, in its order; empty when they do not.
+    /// The indexes of the partition key's markers, in key order. Empty if the key is not bound by markers.
     let keyMarkers: [Int]
-    /// The verified columns that it writes.
+    /// The verified columns that the statement writes.
     let verified: Range<Int>
 
     init(
@@ -37,7 +37,7 @@ final class BoundStatement: Sendable {
         for index in values.indices { values[index].write(seed, now: now, to: &writer) }
     }
 
-    /// The token of the row that a request is for; nil when the statement does not say.
+    /// Returns the token of the request's partition, or nil if the markers do not determine it.
     func token(_ seed: RequestSeed, now: () -> Int64, scratch: inout ByteWriter) -> Token? {
         guard !keyMarkers.isEmpty else { return nil }
         scratch.removeAll()
@@ -57,7 +57,7 @@ final class BoundStatement: Sendable {
     }
 }
 
-/// A kind of request, ready to be sent.
+/// A prepared operation, ready to be sent.
 final class LoadOperation: Sendable {
     let name: String
     let statements: [BoundStatement]
@@ -67,10 +67,10 @@ final class LoadOperation: Sendable {
     /// Whether a read must return a row with the `expected` values.
     let isValidated: Bool
     let expected: [MarkerValue]
-    /// The operation that goes on with the same row, by its place; nil for most.
+    /// The index of the follow-up operation on the same row, if any.
     let following: Int?
     let shape: PartitionShape
-    /// What follows the statements of a batch.
+    /// The bytes that follow the statements in a BATCH.
     let batchTail: [UInt8]
 
     init(
@@ -91,13 +91,13 @@ final class LoadOperation: Sendable {
         self.batchTail = tail.array()
     }
 
-    /// The statement for a request: one of several by its random bits.
+    /// Chooses a statement index from the request's random bits.
     func statement(_ seed: RequestSeed) -> Int {
         statements.count == 1 ? 0 : Int(truncatingIfNeeded: (seed.noise & 0xFFFF_FFFF) % UInt64(statements.count))
     }
 
-    /// The one row that a batch would consist of; nil when there are more. A batch of one row is none: it costs more, and
-    /// counters and conditions have rules of their own for batches.
+    /// Returns the row of a single-row batch, or nil if there are more. A single row is not sent as a batch, because
+    /// that costs more and counters and conditions have special rules in batches.
     func onlyRow(_ plan: BatchPlan, _ seed: RequestSeed) -> RequestSeed? {
         guard plan.partitionCount(seed) == 1, plan.rowCount(of: shape.rowCount(of: seed.row), seed.noise) == 1 else {
             return nil
@@ -107,20 +107,20 @@ final class LoadOperation: Sendable {
         return one
     }
 
-    /// Servers refuse larger batches, Cassandra those of 50 KiB: the rest of the rows follow in further ones.
+    /// Servers reject large batches (Cassandra at 50 KiB), so the remaining rows follow in further batches.
     private static let batchByteLimit = 32 << 10
 
-    /// What a BATCH has of the rows that it is for.
+    /// The part of a request's rows that one BATCH contains.
     struct WrittenBatch {
         var rows = 0
         var partitions = 0
-        /// How many rows are in earlier batches and in this one, when others are left; nil at the end.
+        /// The number of rows in this and earlier batches if more remain; nil for the last batch.
         var next: Int?
     }
 
-    /// Appends a BATCH with rows of some partitions, the first of them that of the seed.
+    /// Appends a BATCH with rows of several partitions, starting with the seed's partition.
     ///
-    /// - Parameter start: how many rows are in earlier batches.
+    /// - Parameter start: the number of rows in earlier batches.
     func writeBatch(
         _ plan: BatchPlan, _ seed: RequestSeed, from start: Int, in sequence: RequestSequence, now: () -> Int64,
         to writer: inout ByteWriter
@@ -136,7 +136,7 @@ final class LoadOperation: Sendable {
             one.noise = scattered(seed.noise &+ partition)
             let rowCount: UInt64 = shape.rowCount(of: one.row)
             let wanted: UInt64 = plan.rowCount(of: rowCount, one.noise)
-            // One row of each of as many equal parts of the partition.
+            // Divide the partition into `wanted` equal parts and pick one row from each.
             let part: UInt64 = rowCount / wanted
             let sentCount: UInt64 = min(wanted, UInt64(max(0, start - place)))
             place += Int(sentCount)

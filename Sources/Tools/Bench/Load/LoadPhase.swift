@@ -2,22 +2,22 @@ import Environment
 import Histogram
 import Synchronization
 
-/// Numbers the warm-ups and measured turns on one cluster, so that each gets other requests from the same seed.
+/// Numbers the warm-ups and measured turns on a cluster, so that each gets different requests from one seed.
 final class TurnCounter: Sendable {
     private let count: Atomic<UInt64> = Atomic(0)
 
     func next() -> UInt64 { count.wrappingAdd(1, ordering: .relaxed).newValue }
 }
 
-/// One part of a run: filling the table, warming up, measuring, reading everything back.
+/// Runs the phases of a benchmark: preload, warm-up, measurement and read-back.
 struct LoadPhase: Sendable {
-    /// How long answers are awaited at the end.
+    /// How long to wait for outstanding responses at the end.
     private static let drainLimit: Duration = .seconds(10)
-    /// How often it is looked whether the load has ended.
+    /// How often to check whether the load has finished.
     private static let pollInterval: Duration = .milliseconds(20)
-    /// A node that answers nothing for so long does not come back soon: what was measured before counts.
+    /// A node that is silent this long is unlikely to return soon. Earlier measurements are kept.
     private static let silenceLimit: UInt64 = 20_000_000_000
-    /// A benchmark whose first requests all fail is pointless.
+    /// The benchmark aborts if this many requests fail before any succeeds.
     private static let hopelessErrorCount = 1_000
 
     /// What distinguishes the run in a comparison; empty otherwise.
@@ -35,7 +35,7 @@ struct LoadPhase: Sendable {
 
     private var partitionCount: Int { site.partitionCount(plan) }
 
-    /// One for each worker; none when nobody wants to know.
+    /// Returns one checker for each worker, or none without verification.
     func makeCheckers() -> [RowChecker] {
         guard plan.isVerified else { return [] }
         return (0..<workerCount).map { index in
@@ -46,7 +46,7 @@ struct LoadPhase: Sendable {
         }
     }
 
-    // MARK: Before and after
+    // MARK: Preload and read-back
 
     /// Writes every row once.
     func fill(_ checkers: [RowChecker]) async throws {
@@ -74,7 +74,7 @@ struct LoadPhase: Sendable {
                 checkedAt = host.time.monotonicNanoseconds
             }
             if stop.isWanted { throw BenchError("Stopped before anything was measured.") }
-            // Rows that were on their way would be missing.
+            // The rows that were in flight would be missing.
             if await !site.group.brokenTargets().isEmpty { site.group.stop() }
         }
         counts.add(await site.group.takeCounts())
@@ -84,7 +84,7 @@ struct LoadPhase: Sendable {
         if counts.completedCount < count { throw BenchError("The preload is incomplete: a connection was closed.") }
     }
 
-    /// Reads all rows that were confirmed, and says whether they are there.
+    /// Reads back all acknowledged rows and checks that they exist.
     func readBack(_ checkers: [RowChecker], after earlier: Findings) async throws -> Findings {
         guard let read = bound.checking else { return earlier }
         tell("reading all rows back")
@@ -120,9 +120,9 @@ struct LoadPhase: Sendable {
 
     // MARK: Measuring
 
-    /// Sends requests until the extent is reached, and says what came of them.
+    /// Sends requests until the extent is reached, and returns the report.
     ///
-    /// - Parameter rate: requests a second over all connections; nil for as many as are answered.
+    /// - Parameter rate: requests per second over all connections; nil for an unthrottled load.
     func run(
         _ extent: BenchPlan.Extent, rate: Double?, _ checkers: [RowChecker], isShown: Bool = false
     ) async throws -> BenchReport {
@@ -199,14 +199,14 @@ struct LoadPhase: Sendable {
         let interval: (start: Double, length: Double) = seconds.interval(clock)
         measured.counts.add(rest)
         measured.histogramLines += histogramLines(rest, interval)
-        // A short rest would say little about a second, but its errors must show on the time axis.
+        // A short last interval is a poor sample, but its errors must appear in the time series.
         if seconds.startNanoseconds == clock.startNanoseconds || interval.length >= 0.5 || rest.errorCount > 0 {
             measured.series.append(seconds.end(rest, clock))
             if isShown, !name.isEmpty { show(rest, measured.counts, measured.series, plan.extent) }
         }
     }
 
-    /// Returns the nanoseconds between requests at the current rate, during which the server has nothing to answer.
+    /// Returns the nanoseconds between requests at the current rate, during which no response is expected.
     private func pause(_ rate: Double?, _ extent: BenchPlan.Extent, after elapsed: Duration) -> UInt64 {
         guard let rate else { return 0 }
         guard let last = plan.lastRate, case .duration(let length) = extent else { return UInt64(1e9 / rate) }
@@ -241,7 +241,7 @@ struct LoadPhase: Sendable {
         return (rest, min(end, progress.endNanoseconds))
     }
 
-    /// Tells about the last second.
+    /// Prints the progress line for the last second.
     private func show(
         _ counts: LoadCounts, _ total: LoadCounts, _ series: [BenchReport.Sample], _ extent: BenchPlan.Extent
     ) {
@@ -259,7 +259,7 @@ struct LoadPhase: Sendable {
                 error: LoadPhase.standardError(series)))
     }
 
-    /// Of the rate, as a share of it.
+    /// Returns the standard error of the request rate, relative to its mean.
     private static func standardError(_ series: [BenchReport.Sample]) -> Double {
         let count = Double(series.count)
         let mean: Double = series.reduce(0) { $0 + $1.requestsPerSecond } / max(1, count)
@@ -282,7 +282,7 @@ struct LoadPhase: Sendable {
         }
     }
 
-    /// Seconds until the end of a phase, as far as they can be told.
+    /// Estimates the seconds until the end of a phase, or returns nil if that is unknown.
     private func left(of extent: BenchPlan.Extent, _ doneCount: Int, after seconds: Double) -> Double? {
         switch extent {
         case .duration(let whole): max(0, whole / .seconds(1) - seconds)
@@ -313,8 +313,8 @@ struct LoadPhase: Sendable {
         if let rate {
             var last: (requestsPerSecond: Double, after: Duration)?
             if let end = plan.lastRate, case .duration(let length) = extent { last = (end / Double(count), length) }
-            // The workers take turns, instead of all sending at the same moment.
-            // The offset delays a worker's whole ramp, so it follows the highest rate.
+            // Stagger the workers so that they do not all send at the same moment. The offset delays a worker's whole
+            // ramp, so it is based on the highest rate.
             var offset: UInt64 = UInt64(Double(index) * 1e9 / max(rate, plan.lastRate ?? rate))
             // A counted run ends with its last response, so it would be one interval short and exceed its rate.
             if case .requests = extent { offset += UInt64(1e9 / rate) }
@@ -325,7 +325,7 @@ struct LoadPhase: Sendable {
         return load
     }
 
-    /// - Parameter remaining: how many requests are to be sent; fewer when the rows are asked for only once.
+    /// - Parameter remaining: the number of requests to send; reduced if each row is visited only once.
     private func sequence(_ index: Int, _ seed: UInt64, _ remaining: inout Int) -> RequestSequence {
         let shares: [Double] = site.workload.operations.map(\.share)
         switch site.workload.population {

@@ -3,7 +3,7 @@ import DataModel
 import Driver
 import Environment
 
-/// Finds out what a plan's workload consists of, and makes the tables that are missing.
+/// Derives the workload from a plan and creates the missing tables.
 struct LoadSchema: Sendable {
     let plan: BenchPlan
     let control: CQLConnection
@@ -18,13 +18,13 @@ struct LoadSchema: Sendable {
         if let first = parts.first { return try first.workload(with: Array(parts.dropFirst())) }
         var plan: BenchPlan = self.plan
         if plan.replicationFactor == nil, plan.levels.count > 1 {
-            // On one replica all levels are the same.
+            // With one replica, all consistency levels are equivalent.
             plan.replicationFactor = max(1, min(3, try await ClusterTopology.read(over: control).nodes.count))
         }
         if plan.workload == .query { return try await QueryWorkload(plan, control).workload() }
         let workload = try WorkloadPlan(standard: plan)
         try await checkOwnership(workload)
-        // A table that is there needs no change of the schema, for which most nodes must be up.
+        // If the table exists, skip the schema change, which would require a majority of nodes.
         if let text = workload.filling?.statements.first?.text, (try? await control.prepare(text)) != nil {
             return workload
         }
@@ -47,7 +47,7 @@ struct LoadSchema: Sendable {
         return await control.awaitSchemaAgreement(time) { _ in true }
     }
 
-    /// Removes the table, and the keyspace if it holds nothing else.
+    /// Drops the table, and the keyspace if it holds nothing else.
     func drop(_ workload: WorkloadPlan) async throws {
         _ = try await control.query("DROP TABLE IF EXISTS \"\(workload.keyspace)\".\"\(workload.table)\"")
         for kind in ["tables", "types", "functions"] {
@@ -58,7 +58,7 @@ struct LoadSchema: Sendable {
         _ = try await control.query("DROP KEYSPACE IF EXISTS \"\(workload.keyspace)\"")
     }
 
-    /// Refuses an application's table that only shares its name, such as `people`, with the workload's.
+    /// Rejects an application's table that only shares its name, such as `people`, with the workload's.
     private func checkOwnership(_ workload: WorkloadPlan) async throws {
         guard [.wide, .series, .counter, .conditional, .bank, .index].contains(plan.workload), !plan.joinsOthers,
             try await tables(workload.keyspace).contains(workload.table)
@@ -72,7 +72,7 @@ struct LoadSchema: Sendable {
         }
     }
 
-    /// Nothing is made among somebody's own tables unless that is wanted.
+    /// Rejects a keyspace that contains application tables, unless `--join-others` is given.
     private func checkNeighbours() async throws {
         guard !plan.joinsOthers, let other = try await tables(plan.keyspace).first(where: { !WorkloadPlan.isOwn($0) })
         else { return }
@@ -102,7 +102,7 @@ struct LoadSchema: Sendable {
         return profile
     }
 
-    /// Takes a name as it is written if that exists, and otherwise as CQL reads it.
+    /// Returns the name verbatim if it exists, and otherwise as CQL would parse it.
     private static func spelling(of name: String, among known: [String]) -> String {
         [name, name.lowercased(), name.filter { $0 != "\"" }].first(where: known.contains) ?? name
     }
@@ -164,11 +164,10 @@ struct LoadSchema: Sendable {
         do {
             _ = try await control.query(definition)
         } catch CQLError.alreadyExists {
-            // As it is meant to be from the second run on.
+            // Expected from the second run on.
         }
     }
 
-    /// The columns of a table with their kinds and types.
     private func columns(_ keyspace: String, _ table: String) async throws -> [TableColumn] {
         let found: [TableColumn] = try await TableColumn.declared {
             try await control.query($0, values: [keyspace, table])

@@ -3,7 +3,7 @@ import DataModel
 import Driver
 import Environment
 
-/// Where a load takes place: the nodes, the tables, the statements that they have prepared, and the connections.
+/// The environment of a load: the nodes, tables, prepared statements and connections.
 struct LoadSite: Sendable {
     let workload: WorkloadPlan
     let group: LoadGroup
@@ -11,11 +11,11 @@ struct LoadSite: Sendable {
     let routes: RouteTable?
     let targets: [LoadTarget]
     let setup: BenchSetup
-    /// About the nodes and the workload.
+    /// Warnings about the nodes and the workload.
     let warnings: [String]
     private let options: ConnectionOptions
     private let host: Host
-    /// Every statement, to teach nodes that come back.
+    /// All statements, kept to prepare them again on restarted nodes.
     private let texts: [String]
 
     static func open(_ plan: BenchPlan, on host: Host, tell: (String) -> Void) async throws -> LoadSite {
@@ -50,14 +50,14 @@ struct LoadSite: Sendable {
     var version: ProtocolVersion { control.version }
     var isTokenAware: Bool { routes != nil && version.namesKeyMarkers }
 
-    /// How many partitions there are. Where workers share them out, each has as many.
+    /// Returns the number of partitions. With verification, it is rounded up so that the workers get equal shares.
     func partitionCount(_ plan: BenchPlan) -> Int {
         let count: Int = workload.shape.partitionCount(forRows: plan.rowCount)
         guard plan.isVerified else { return count }
         return (count + group.workerCount - 1) / group.workerCount * group.workerCount
     }
 
-    /// Statements are known by the same names on all nodes, once each has prepared them.
+    /// Prepares the statements on one node. Statement IDs are the same on all nodes.
     private static func prepare(
         _ texts: [String], at target: LoadTarget, _ options: ConnectionOptions, _ host: Host
     ) async throws {
@@ -69,14 +69,14 @@ struct LoadSite: Sendable {
         }
     }
 
-    /// Reopens lost connections to their own node, so that a restarted node gets its share again.
-    /// Prepares the statements again on nodes that have forgotten them.
+    /// Reopens lost connections to their original node, so that a restarted node gets its share again. Prepares the
+    /// statements again on nodes that responded with UNPREPARED.
     func mend() async {
         for place in await group.takeForgetfulTargets().sorted() {
             do {
                 try await LoadSite.prepare(texts, at: targets[place], self.options, host)
             } catch {
-                // The node answers UNPREPARED again, which leads to another attempt.
+                // The node will respond with UNPREPARED again, which triggers another attempt.
                 let reason: String = (error as? CQLError)?.message ?? "\(error)"
                 await group.noteError(.unprepared, "A statement could not be prepared again: \(reason)")
             }
@@ -91,7 +91,7 @@ struct LoadSite: Sendable {
     private func reconnect(_ wanted: Int?, to place: Int) async {
         var options: ConnectionOptions = self.options
         options.connectTimeout = .seconds(1)
-        // A node that does not answer now is tried again a little later.
+        // An unresponsive node is retried later.
         guard (try? await LoadSite.prepare(texts, at: targets[place], options, host)) != nil else { return }
         await group.reconnect(wanted, to: targets[place], place)
     }

@@ -1,13 +1,13 @@
 import Driver
 import Environment
 
-/// A node that gets load.
+/// A node that receives load.
 struct LoadTarget: Sendable {
     let address: SocketAddress
-    /// Checks that the node is the host that was named; nil without TLS.
+    /// Verifies the node's host name; nil without TLS.
     let security: (any TransportSecurity)?
 
-    /// How to connect to this node, from what is common to all.
+    /// Returns the common options with this node's TLS settings.
     func options(_ common: ConnectionOptions) -> ConnectionOptions {
         var options: ConnectionOptions = common
         options.security = security

@@ -4,33 +4,33 @@ import Driver
 import Environment
 import Primitives
 
-/// Keeps the connections of one loop busy.
+/// Keeps the connections of one event loop busy.
 ///
-///     answer ─▶ completed: record its latency, send what may be sent now ─▶ … ─▶ one send for each read
+///     response ─▶ completed: record its latency, send what is due ─▶ … ─▶ one send for each read
 ///
-/// Hot: everything between `completed` and the next request is synchronous on the loop; no task, closure or allocation
-/// for a request, except a timer when it is paced and nothing is due.
+/// Hot: everything between `completed` and the next request runs synchronously on the loop. A request needs no task,
+/// closure or allocation, except for a timer when the load is paced and nothing is due.
 ///
-/// `Sendable` is unchecked because it is touched on its loop only.
+/// `Sendable` is unchecked because it is accessed only on its event loop.
 final class LoadWorker: @unchecked Sendable {
     let loop: any Loop
     let time: any TimeSource
     private(set) var lanes: [LoadLane] = []
     private var counts = LoadCounts(operationCount: 1)
     private var load: WorkerLoad?
-    /// Grows with each load, so that answers to requests of an earlier one are known.
+    /// Incremented for each load, so that responses to an earlier load can be ignored.
     private var loadNumber = 0
     private var isStopping = false
     private var isWakePlanned = false
     private var onEnd: (@Sendable (_ backlog: Int) -> Void)?
     private var backlog = 0
-    /// The connection that is next when all are alike.
+    /// The round-robin index that breaks ties between connections.
     private var turn = 0
     private var rotation: LaneRotation
-    /// Rows that earlier loads inserted.
+    /// The number of rows that earlier loads inserted.
     private var newRowCount: UInt64 = 0
     private var scratch = ByteWriter()
-    /// The nodes that did not know a prepared statement.
+    /// The targets that responded with UNPREPARED.
     private var forgetfulTargets: Set<Int> = []
 
     init(_ loop: any Loop, time: any TimeSource, targetCount: Int) {
@@ -44,7 +44,7 @@ final class LoadWorker: @unchecked Sendable {
         lanes.append(lane)
     }
 
-    /// Starts sending. `onEnd` is called once: when everything is sent and answered, or it was given up.
+    /// Starts sending. `onEnd` is called once, after the last response or when the load is abandoned.
     func start(_ load: WorkerLoad, onEnd: @escaping @Sendable (_ backlog: Int) -> Void) {
         self.load = load
         load.sequence.resume(afterNewRows: newRowCount)
@@ -58,7 +58,7 @@ final class LoadWorker: @unchecked Sendable {
         proceed()
     }
 
-    /// Sends what may be sent on all connections, such as one that was made anew.
+    /// Sends due requests on all connections, for example after a reconnection.
     func proceed() {
         guard load != nil else { return }
         let now: UInt64 = time.monotonicNanoseconds
@@ -67,7 +67,7 @@ final class LoadWorker: @unchecked Sendable {
         endIfDone()
     }
 
-    /// Sends nothing more; the end comes with the last answer.
+    /// Stops sending. The load finishes with the last response.
     func stop() {
         guard load != nil, !isStopping else { return }
         isStopping = true
@@ -75,7 +75,7 @@ final class LoadWorker: @unchecked Sendable {
         endIfDone()
     }
 
-    /// Gives up on the answers that have not come.
+    /// Abandons the outstanding requests.
     func abandon() {
         guard load != nil else { return }
         if inFlightCount > 0 { counts.noteError(.noResponse, "no response", count: inFlightCount) }
@@ -84,7 +84,7 @@ final class LoadWorker: @unchecked Sendable {
         for lane in lanes where lane.inFlightCount > 0 { lane.pipeline.close() }
     }
 
-    /// Hands over what was counted since the last time.
+    /// Returns and resets the counters.
     func takeCounts() -> LoadCounts {
         defer { counts = LoadCounts(operationCount: counts.latencies.count) }
         return counts
@@ -92,7 +92,7 @@ final class LoadWorker: @unchecked Sendable {
 
     func noteError(_ kind: FailureKind, _ words: String) { counts.noteError(kind, words) }
 
-    /// Hands over the nodes that have answered UNPREPARED since the last time.
+    /// Returns and clears the targets that have responded with UNPREPARED.
     func takeForgetfulTargets() -> Set<Int> {
         defer { forgetfulTargets = [] }
         return forgetfulTargets
@@ -102,7 +102,7 @@ final class LoadWorker: @unchecked Sendable {
 
     private var inFlightCount: Int { lanes.reduce(0) { $0 + $1.inFlightCount } }
 
-    // MARK: Answers
+    // MARK: Responses
 
     func completed(_ slot: LoadLane.Slot, _ stream: Int16, _ answer: Envelope, on lane: LoadLane) {
         guard let load, slot.loadNumber == loadNumber else { return }
@@ -155,9 +155,9 @@ final class LoadWorker: @unchecked Sendable {
         return false
     }
 
-    /// Looks at a result.
+    /// Processes a result.
     ///
-    /// - Returns: whether the request goes on with another statement.
+    /// - Returns: whether the request continues with another statement.
     private func take(
         _ slot: LoadLane.Slot, _ stream: Int16, _ envelope: Envelope, on lane: LoadLane, _ load: WorkerLoad
     ) -> Bool {
@@ -195,7 +195,7 @@ final class LoadWorker: @unchecked Sendable {
         return send(following, next, since: slot.sinceNanoseconds, begunBy: slot.begunBy, on: lane, load)
     }
 
-    /// Cold: the first column of the answer to a conditional statement says it.
+    /// Cold: reads `[applied]`, the first column of a conditional statement's result.
     private static func wasApplied(_ envelope: Envelope) -> Bool {
         guard case .rows(let rows)? = try? Response.decode(envelope.header, envelope.body.bytes).response,
             let value = rows.rows(in: envelope.body.bytes).first?.first
@@ -212,14 +212,14 @@ final class LoadWorker: @unchecked Sendable {
 
     // MARK: Sending
 
-    /// Sends what may be sent now, first of all on the connection that has just had an answer.
+    /// Sends due requests, preferring the connection that has just received a response.
     private func advance(_ now: UInt64, _ lane: LoadLane) {
         guard !isStopping else { return }
         var lane: LoadLane = lane
         while let load, !load.isDone {
             if let limit = load.concurrency, inFlightCount >= limit { return }
             if load.routes != nil {
-                // Those who have the rows get the requests, however many that are.
+                // Requests go to replicas, so only the total number in flight is limited.
                 guard inFlightCount < load.inFlight * lanes.count else { return }
             } else if load.pace == nil, lane.isBroken || lane.inFlightCount >= load.inFlight {
                 return
@@ -289,7 +289,7 @@ final class LoadWorker: @unchecked Sendable {
         return true
     }
 
-    /// The least busy connection to a node that has the row, to the row's shard if there is one; any when no such node is there.
+    /// Returns the least busy connection to a replica, preferring the row's shard. Falls back to any connection.
     private func route(_ token: Token?, _ routes: RouteTable, _ lane: LoadLane) -> LoadLane {
         let holders: [Int] = token.map { routes.targets(of: $0) } ?? []
         var (best, least): (LoadLane?, Int) = (nil, .max)
@@ -307,7 +307,7 @@ final class LoadWorker: @unchecked Sendable {
         return best ?? freeLane(lane.pipeline.inFlightLimit) ?? lane
     }
 
-    /// Sends what was written on all connections; that on which answers come does it by itself.
+    /// Flushes all connections except `lane`, which is receiving responses and flushes automatically.
     func flush(besides lane: LoadLane?) {
         guard lane == nil || load?.routes != nil || load?.pace != nil else { return }
         for other in lanes where other !== lane && !other.isBroken { other.pipeline.flush() }
@@ -319,7 +319,7 @@ final class LoadWorker: @unchecked Sendable {
         isWakePlanned = true
         let number: Int = loadNumber
         let delay: UInt64 = due > now ? due &- now : 0
-        // No weak reference: an object that has ever had one is slower to retain and release for ever.
+        // No weak reference: an object that has ever had one is permanently slower to retain and release.
         _ = loop.schedule(after: .nanoseconds(Int64(clamping: delay))) { [self] in
             guard number == loadNumber else { return }
             isWakePlanned = false

@@ -1,20 +1,20 @@
-/// When the requests of one worker are meant to be sent, whatever became of those before.
+/// The intended send times of one worker's requests, independent of earlier responses.
 ///
-/// Latency that is counted from the intended time contains the wait of requests that could not be sent because the
-/// server was slow; counted from the time of sending it would leave out just the slow moments (coordinated omission).
+/// Latency measured from the intended time includes the wait of requests that a slow server delayed. Measuring from the
+/// actual send time would omit exactly the slow periods (coordinated omission).
 ///
 /// Hot: once for every request.
 package struct Pace: Sendable {
     private let startNanoseconds: UInt64
     private let requestsPerSecond: Double
-    /// By how much the rate grows in each second; less than 0 when it falls.
+    /// The change of the rate per second; negative for a falling rate.
     private let growth: Double
     private var takenCount: UInt64 = 0
 
     /// - Parameters:
     ///   - startNanoseconds: when the first request is due.
-    ///   - requestsPerSecond: of this worker.
-    ///   - last: the rate that is reached after a time, when it is another one.
+    ///   - requestsPerSecond: the initial rate of this worker.
+    ///   - last: for a ramp, the final rate and the time after which it is reached.
     package init(
         startNanoseconds: UInt64, requestsPerSecond: Double, last: (requestsPerSecond: Double, after: Duration)? = nil
     ) {
@@ -27,7 +27,7 @@ package struct Pace: Sendable {
     package var nextNanoseconds: UInt64 {
         let count = Double(takenCount)
         if growth == 0 { return startNanoseconds &+ UInt64(min(9e18, count * 1e9 / requestsPerSecond)) }
-        // Until then r t + g t² / 2 requests are due; a rate that falls to nothing may never get so far.
+        // By time t, r t + g t² / 2 requests are due. A rate that falls to zero may never reach `count`.
         let root: Double = requestsPerSecond * requestsPerSecond + 2 * growth * count
         guard root > 0 else { return .max }
         return startNanoseconds &+ UInt64(min(9e18, 2e9 * count / (requestsPerSecond + root.squareRoot())))
@@ -41,7 +41,7 @@ package struct Pace: Sendable {
         return due
     }
 
-    /// How many requests are due and have not been taken.
+    /// Returns the number of requests that are due but not yet sent.
     package func backlog(at now: UInt64) -> Int {
         guard now >= startNanoseconds else { return 0 }
         let seconds: Double = Double(now &- startNanoseconds) / 1e9

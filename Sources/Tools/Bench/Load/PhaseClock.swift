@@ -1,16 +1,16 @@
 import Environment
 
-/// Processor time of the two sides, in nanoseconds, as far as it can be known.
+/// Sources of the server's and the client's CPU time in nanoseconds, where available.
 package struct ProcessorClocks: Sendable {
-    /// Of the server; nil when it is not a process of this machine.
+    /// Nil if the server is not a process on this machine.
     package var server: (@Sendable () -> UInt64?)?
     /// The processes that `server` counts at the start.
     package var serverProcesses: [Int32] = []
     /// Why `server` leaves out nodes that may be on this machine.
     package var warnings: [String] = []
-    /// Of this process.
+    /// The CPU time of this process.
     package var client: (@Sendable () -> UInt64)?
-    /// Of this machine.
+    /// The disk and network counters of this machine.
     package var devices: (@Sendable () -> DeviceCounters)?
 
     package init(server: (@Sendable () -> UInt64?)? = nil, client: (@Sendable () -> UInt64)? = nil) {
@@ -19,7 +19,7 @@ package struct ProcessorClocks: Sendable {
     }
 }
 
-/// The clocks at the start of a phase.
+/// The clock readings at the start of a phase.
 struct PhaseClock {
     let startNanoseconds: UInt64
     let startWallMicroseconds: Int64
@@ -41,7 +41,7 @@ struct PhaseClock {
         self.startWallMicroseconds = time.wallMicroseconds
     }
 
-    /// What both sides have used so far.
+    /// The CPU time that the server and the client have used so far.
     var processors: (server: UInt64?, client: UInt64?) { (clocks.server?(), clocks.client?()) }
     var now: UInt64 { endNanoseconds ?? time.monotonicNanoseconds }
 
@@ -64,11 +64,11 @@ struct PhaseClock {
     }
 }
 
-/// The clocks at the start of a second of a phase.
+/// The clock readings at the start of a one-second sampling interval.
 struct SecondClock {
     private(set) var startNanoseconds: UInt64
     private var processors: (server: UInt64?, client: UInt64?)
-    /// How long the run's earlier turns took.
+    /// The duration of the run's earlier turns.
     private let offsetSeconds: Double
 
     init(_ clock: PhaseClock, offsetSeconds: Double) {
@@ -77,7 +77,7 @@ struct SecondClock {
         self.processors = clock.processors
     }
 
-    /// The current second so far. Its start is in seconds since 1970.
+    /// Returns the current interval so far. Its start is in seconds since 1970.
     func interval(_ clock: PhaseClock) -> (start: Double, length: Double) {
         (
             Double(clock.startWallMicroseconds) / 1e6 + Double(startNanoseconds &- clock.startNanoseconds) / 1e9,
@@ -85,7 +85,7 @@ struct SecondClock {
         )
     }
 
-    /// What the second has come to; the next one begins.
+    /// Returns the sample for the current interval and starts the next one.
     mutating func end(_ counts: LoadCounts, _ clock: PhaseClock) -> BenchReport.Sample {
         let now: UInt64 = clock.now
         let used: (server: UInt64?, client: UInt64?) = clock.processors

@@ -1,7 +1,7 @@
-/// Looks for the highest rate at which requests are answered as fast as they must be.
+/// Searches for the highest rate that meets a latency objective.
 ///
-/// Without a rate it sees how much the server does at all; between none and that it halves the range until the rest is a
-/// fiftieth of it, and then measures at what has held.
+/// An unthrottled trial finds the peak throughput. A binary search between zero and the peak then narrows the range to
+/// 2% of the peak, and the measurement runs at the highest rate that passed.
 struct RateSearch {
     /// How long each rate is tried.
     private static let trial: Duration = .seconds(5)
@@ -10,7 +10,7 @@ struct RateSearch {
     let phase: LoadPhase
     let objective: LatencyObjective
     let tell: @Sendable (String) -> Void
-    /// What verification found wrong in runs that are not reported.
+    /// Verification failures from trials that are not reported.
     var findings: Findings
 
     mutating func run(_ extent: BenchPlan.Extent, _ checkers: [RowChecker]) async throws -> BenchReport {
@@ -20,12 +20,12 @@ struct RateSearch {
         var (held, failed): (Double, Double) = (0, peak)
         while failed - held > peak * Self.precision, !phase.stop.isWanted {
             let rate: Double = (held + failed) / 2
-            // One bad moment of the machine is not the server's limit.
+            // Retry once: a transient stall of the machine is not the server's limit.
             var isHeld: Bool = try await holds(rate, checkers)
             if !isHeld, !phase.stop.isWanted { isHeld = try await holds(rate, checkers) }
             if isHeld { held = rate } else { failed = rate }
         }
-        // What has held for a moment must hold for as long as it is measured.
+        // A rate that passed a short trial must also hold for the full measurement.
         while held > peak * Self.precision / 2, !phase.stop.isWanted {
             var report: BenchReport = try await phase.run(extent, rate: held, checkers, isShown: true)
             if phase.stop.isWanted || isGood(report) {
@@ -63,7 +63,7 @@ struct RateSearch {
         return isGood
     }
 
-    /// Requests that fail, or that are never sent, are not fast.
+    /// Failed or unsent requests also violate the objective.
     private func isGood(_ report: BenchReport) -> Bool {
         report.errorCount == 0 && Double(report.backlog) < 0.01 * Double(max(1, report.requestCount))
             && objective.holds { report.latency(at: $0) }

@@ -1,12 +1,12 @@
 import Primitives
 
-/// Which row the next request is for, and of which kind it is.
+/// Generates the row and the operation of each request.
 ///
 /// Hot: once for every request.
 package struct RequestSequence: Sendable {
     package struct Choice: Equatable, Sendable {
         package let row: UInt64
-        /// The place of the request's kind among those of the workload.
+        /// The index of the operation in the workload.
         package let operation: Int
         /// Random bits for the values.
         package let noise: UInt64
@@ -15,30 +15,30 @@ package struct RequestSequence: Sendable {
     private enum Order: Sendable {
         case random(BenchPlan.Distribution)
         case drawn(ValueDistribution)
-        /// One row after the other, up to a last one or for ever from the start.
+        /// Sequential rows. With an `end`, the sequence wraps around; without one, it is unbounded.
         case inTurn(step: UInt64, end: UInt64?)
     }
 
     private var generator: SplitMix64
     private let rows: UInt64
-    /// For each kind of request but the last, up to where the random numbers are that stand for it.
+    /// The upper bound of the random numbers that select each operation, except for the last.
     private let limits: [UInt32]
     private let order: Order
     private var nextRow: UInt64
     private let first: UInt64
     private var ranks: ZipfianRanks = ZipfianRanks(count: 1)
-    /// Rows that came after `rows`, as far as they are known here, and how far apart they are.
+    /// The number of rows that this sequence has added after `rows`. They are `newRowStep` apart.
     private(set) var newRowCount: UInt64 = 0
-    /// How many of those are known to be there, and which later ones are too.
+    /// The number of leading added rows whose insert has completed, and the later ones that completed out of order.
     private var settledCount: UInt64 = 0
     private var settledEarly: Set<UInt64> = []
     private var newRowStep: UInt64 = 1
 
-    /// Random rows of `rows`.
+    /// Creates a sequence of random rows out of `rows`.
     ///
     /// - Parameters:
-    ///   - shares: how often each kind of request comes, by comparison with the others.
-    ///   - turn: of how many sequences that add rows this is which one.
+    ///   - shares: the relative frequency of each operation.
+    ///   - turn: the index of this sequence among those that add rows, and their count.
     package init(
         rows: Int, shares: [Double] = [1], distribution: BenchPlan.Distribution = .uniform,
         turn: (index: Int, count: Int) = (0, 1), seed: UInt64
@@ -49,12 +49,12 @@ package struct RequestSequence: Sendable {
         self.ranks = ZipfianRanks(count: distribution == .scrambled ? ZipfianRanks.scrambledCount : self.rows)
     }
 
-    /// Rows as a distribution draws them.
+    /// Creates a sequence that draws rows from a distribution.
     package init(drawing distribution: ValueDistribution, shares: [Double] = [1], seed: UInt64) {
         self.init(rows: 1, shares: shares, order: .drawn(distribution), first: 0, seed: seed)
     }
 
-    /// `first`, `first + step`, and so on, for ever or, with an end, again from the start when it is reached.
+    /// Creates the sequence `first`, `first + step` and so on. It wraps around at `end`, if there is one.
     package init(inTurnFrom first: Int, step: Int, end: Int? = nil, shares: [Double] = [1], seed: UInt64) {
         let order = Order.inTurn(step: UInt64(max(1, step)), end: end.map { UInt64(max(1, $0)) })
         self.init(rows: .max, shares: shares, order: order, first: UInt64(max(0, first)), seed: seed)
@@ -144,13 +144,13 @@ package struct RequestSequence: Sendable {
         settleAll()
     }
 
-    /// A row that did not exist before.
+    /// Returns a row that did not exist before.
     package mutating func addRow() -> UInt64 {
         newRowCount &+= 1
         return rows &+ first &+ (newRowCount &- 1) &* newRowStep
     }
 
-    /// Says that an added row is there, or never will be.
+    /// Records that the insert of an added row has succeeded or failed.
     package mutating func settle(_ row: UInt64) {
         guard row >= rows else { return }
         let index: UInt64 = (row - rows) / newRowStep
@@ -162,13 +162,13 @@ package struct RequestSequence: Sendable {
         while settledEarly.remove(settledCount) != nil { settledCount += 1 }
     }
 
-    /// Waits no longer for answers about added rows.
+    /// Stops waiting for the responses to outstanding inserts.
     mutating func settleAll() {
         settledCount = newRowCount
         settledEarly = []
     }
 
-    /// The newest row for rank 0. Of rows that others add meanwhile nothing is known.
+    /// Rank 0 is the newest row. Rows that other sequences add concurrently are not known.
     private mutating func latest(_ bits: UInt64) -> UInt64 {
         let new: UInt64 = settledCount &* newRowStep
         if ranks.count != rows &+ new { ranks = ZipfianRanks(count: rows &+ new) }

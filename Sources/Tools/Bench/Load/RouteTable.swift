@@ -1,16 +1,16 @@
 import DataModel
 import Driver
 
-/// Which targets hold the rows of a keyspace.
+/// Maps a token to the targets that are its replicas in one keyspace.
 ///
-/// Hot: looked at once for every request that is sent to a replica of its row.
+/// Hot: one lookup for every token-aware request.
 final class RouteTable: Sendable {
-    /// Where ranges of the ring end, ascending.
+    /// The end tokens of the ring's ranges, ascending.
     private let ends: [Token]
-    /// For each range, the targets that hold it.
+    /// For each range, the indexes of the targets that replicate it.
     private let holders: [[Int]]
 
-    /// - Parameter targets: where each target is, by its place.
+    /// - Parameter targets: the nodes, by target index.
     init(_ topology: ClusterTopology, keyspace: String, targets: [ClusterNode]) {
         let ends: [Token] = topology.nodes.flatMap(\.tokens).sorted()
         let places: [Int?] = topology.nodes.map { node in targets.firstIndex { $0.address == node.address } }
@@ -18,7 +18,7 @@ final class RouteTable: Sendable {
         self.holders = ends.map { end in topology.replicas(of: end, keyspace: keyspace).compactMap { places[$0] } }
     }
 
-    /// The targets that hold a row; empty when nobody knows.
+    /// Returns the targets that replicate a token; empty if unknown.
     func targets(of token: Token) -> [Int] {
         var (low, high): (Int, Int) = (0, ends.count)
         while low < high {

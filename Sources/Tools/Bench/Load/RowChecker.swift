@@ -1,17 +1,17 @@
 import CQL
 import Primitives
 
-/// What reads have shown to be other than it was written.
+/// The results of verifying reads against the acknowledged writes.
 package struct Findings: Sendable, Equatable {
-    /// Rows that reads were held against.
+    /// Rows that were checked.
     package var checkedCount = 0
     /// Reads that prove nothing, because this run has not written their rows.
     var skippedCount: Int = 0
-    /// Values that nobody has written there.
+    /// Values that were never written to that cell.
     package var wrongCount = 0
-    /// Values that were older than what had been confirmed before the read began.
+    /// Values older than a write that was acknowledged before the read started.
     package var oldCount = 0
-    /// Rows that were confirmed, and not found.
+    /// Rows that were acknowledged but not found.
     package var lostCount = 0
     /// Rows that could not be read at the end.
     package var unreadCount = 0
@@ -30,20 +30,20 @@ package struct Findings: Sendable, Equatable {
     }
 }
 
-/// Remembers with which version each value was confirmed last, and holds what is read against it.
+/// Tracks the last acknowledged version of each value and checks reads against it.
 ///
-/// The newest version wins in the database too, since it is the time of the write; so of two writes at once the
-/// result does not depend on who is first. Each row is written and read by one worker, whose checker this is.
+/// The version is the write timestamp, so the newest one also wins in the database, whatever the order of concurrent
+/// writes. Each row is written and read by one worker, which owns this checker.
 ///
-/// `Sendable` is unchecked because only the worker's loop touches it.
+/// `Sendable` is unchecked because only the worker's event loop accesses it.
 final class RowChecker: @unchecked Sendable {
     private let columns: Int
     private let turn: (index: Int, count: Int)
-    /// By row and column; 0 for what was never confirmed.
+    /// Indexed by row and column; 0 if no write was acknowledged.
     private var confirmed: [Int64]
     private var lastVersion: Int64 = 0
     private let valueByteCount: Int
-    /// From this row on, those that this run has not written may hold anything, such as values of an unverified run.
+    /// From this row on, rows that this run has not written may hold anything, such as values of an unverified run.
     private let firstUnknownRow: UInt64
 
     init(rows: Int, columns: Int, valueByteCount: Int, turn: (index: Int, count: Int), ignoresOtherRows: Bool) {
@@ -55,16 +55,16 @@ final class RowChecker: @unchecked Sendable {
         self.confirmed = [Int64](repeating: 0, count: rowCount * columns)
     }
 
-    /// Of some neighbouring rows the one that is this checker's. There are as many rows for each.
+    /// Maps a row to the neighboring row that this checker owns. All checkers own equally many rows.
     func own(_ row: UInt64) -> UInt64 { row - row % UInt64(turn.count) + UInt64(turn.index) }
 
-    /// A version that is newer than all before.
+    /// Returns a strictly increasing version.
     func nextVersion(_ microseconds: Int64) -> Int64 {
         lastVersion = max(lastVersion + 1, microseconds)
         return lastVersion
     }
 
-    /// How many rows there are to look at.
+    /// The number of rows to check.
     private(set) var rowCount: Int
 
     private func place(of row: UInt64) -> Int { Int(row / UInt64(turn.count)) * columns }
@@ -72,14 +72,14 @@ final class RowChecker: @unchecked Sendable {
     func confirm(_ row: UInt64, _ written: Range<Int>, version: Int64) {
         let start: Int = place(of: row)
         if start + columns > confirmed.count {
-            // Rows that were added; room for as many again, so that it is seldom made.
+            // A newly inserted row. Double the capacity to amortize the growth.
             confirmed += [Int64](repeating: 0, count: max(start + columns - confirmed.count, confirmed.count))
         }
         rowCount = max(rowCount, start / columns + 1)
         for column in written where confirmed[start + column] < version { confirmed[start + column] = version }
     }
 
-    /// What a read that begins now must see at least.
+    /// Stores the minimum versions that a read starting now must see.
     func expectations(of row: UInt64, into floors: inout [Int64], at offset: Int) {
         let start: Int = place(of: row)
         for column in 0..<columns {
@@ -89,9 +89,9 @@ final class RowChecker: @unchecked Sendable {
 
     var columnCount: Int { columns }
 
-    /// Holds the one row of an answer against what was expected when it was asked for.
+    /// Checks the single row of a response against the versions expected when the read was sent.
     ///
-    /// - Parameter body: a Rows result without the specifications of its columns.
+    /// - Parameter body: a Rows result without column specifications.
     func check(_ body: UnsafeRawBufferPointer, row: UInt64, _ floors: ArraySlice<Int64>, _ findings: inout Findings) {
         let isExpected: Bool = floors.contains { $0 > 0 }
         let isMissing: Bool = RowsBody.rowCount(body) == 0
@@ -125,24 +125,24 @@ final class RowChecker: @unchecked Sendable {
     }
 }
 
-/// A Rows result whose column specifications were left out, as is asked for: kind, flags, column count and row count stand
-/// in front, then the values (protocol specification, section 4.2.5.2).
+/// Parses a Rows result that was requested without metadata: kind, flags, column count and row count, followed by the
+/// values (protocol specification, section 4.2.5.2).
 enum RowsBody {
-    /// Where the first value starts.
+    /// The offset of the first value.
     static let firstValue = 16
 
-    /// Nil when it is not such a result.
+    /// Returns nil if the body is not such a result.
     static func rowCount(_ body: UnsafeRawBufferPointer) -> Int? {
         guard body.count >= firstValue else { return nil }
         let flags = UInt32(bigEndian: body.loadUnaligned(fromByteOffset: 4, as: UInt32.self))
         guard flags & 0x0C == 0x04 else { return nil }
         var offset: Int = 12
-        // A page that is not the last has its paging state before the count.
+        // Every page but the last has its paging state before the row count.
         guard flags & 0x02 == 0 || value(body, at: &offset) != nil, body.count - offset >= 4 else { return nil }
         return Int(UInt32(bigEndian: body.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
     }
 
-    /// Whether the last values of a result are these. Hot: compares eight bytes at a time.
+    /// Whether a result ends with the given encoded values. Hot: compares eight bytes at a time.
     static func ends(_ body: UnsafeRawBufferPointer, with values: UnsafeRawBufferPointer) -> Bool {
         let start: Int = body.count - values.count
         guard start >= firstValue else { return false }
@@ -154,7 +154,7 @@ enum RowsBody {
         return body[(start + wholeByteCount)...].elementsEqual(values[wholeByteCount...])
     }
 
-    /// The next value, empty for null; nil when the body ends before.
+    /// Reads the next value, which is empty for null. Returns nil if the body is truncated.
     static func value(_ body: UnsafeRawBufferPointer, at offset: inout Int) -> UnsafeRawBufferPointer? {
         guard body.count - offset >= 4 else { return nil }
         let length = Int(Int32(bigEndian: body.loadUnaligned(fromByteOffset: offset, as: Int32.self)))

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// Adds up the CPU time of server processes. The sum never falls when one of them exits or restarts.
+/// Sums the CPU time of server processes. The sum never decreases when one of them exits or restarts.
 package final class ServerClock: Sendable {
     /// Finds the current process of one server; nil while it is down.
     package typealias Lookup = @Sendable () -> Int32?

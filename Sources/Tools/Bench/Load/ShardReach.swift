@@ -1,9 +1,9 @@
-/// Which shards the connections of a load have come to.
+/// Tracks which server shards each client thread has a connection to.
 struct ShardReach {
     private let threadCount: Int
-    /// By node; 0 for one that names none.
+    /// By node; 0 for a node that does not advertise shards.
     private var shardCounts: [Int: Int] = [:]
-    /// Thread, node and shard.
+    /// The connected (thread, node, shard) triples.
     private var ways: Set<[Int]> = []
 
     init(threadCount: Int) {
@@ -15,7 +15,7 @@ struct ShardReach {
         if let shard { ways.insert([thread, node, Int(clamping: shard.index)]) }
     }
 
-    /// What the one who runs the load is told.
+    /// The summary shown to the user.
     var words: String {
         let wanted: Int = shardCounts.values.reduce(0, +) * threadCount
         guard wanted > 0 else { return "routing by node: no node advertises its shards" }

@@ -25,7 +25,7 @@ struct StatementBinder {
             checking: try await operations(checking.map { [$0] } ?? []).first)
     }
 
-    /// The operations in their order, and behind them those that others go on with.
+    /// Returns the operations in order, followed by their follow-up operations.
     private func operations(_ plans: [OperationPlan]) async throws -> [LoadOperation] {
         var operations: [LoadOperation] = []
         var later: [LoadOperation] = []

@@ -1,38 +1,38 @@
-/// What a worker is to send, and how far it is.
+/// The requests that a worker must send, and its progress.
 ///
-/// A class, so that the hot path copies one reference and not all the parts. `Sendable` is unchecked because whoever
-/// makes it hands it over to the worker's loop.
+/// A class, so that the hot path copies only one reference. `Sendable` is unchecked because the creator transfers it to
+/// the worker's event loop.
 final class WorkerLoad: @unchecked Sendable {
-    /// How often the preload sends a row again.
+    /// The maximum number of retries for a preloaded row.
     private static let retryLimit: Int = 4
 
     let operations: [LoadOperation]
     var sequence: RequestSequence
-    /// Requests of a connection that may be under way at once.
+    /// The maximum number of in-flight requests per connection.
     let inFlight: Int
-    /// Requests to send; `Int.max` until it is stopped.
+    /// The requests left to send; `Int.max` to run until stopped.
     var remainingCount: Int
     /// The limit on requests in flight over all connections, if there is one besides `inFlight`.
     var concurrency: Int?
     /// Whether a sequential order starts again after its last row.
     var wraps: Bool = true
-    /// Nil to send the next request when one is answered.
+    /// Nil for a closed loop, in which each response triggers the next request.
     var pace: Pace?
-    /// Holds what is read against what was written; nil when nobody wants to know.
+    /// Checks reads against acknowledged writes; nil without verification.
     var checker: RowChecker?
-    /// Whether rows are only read to be looked at.
+    /// Whether this is the final read-back for verification.
     var isSweep = false
-    /// Finds the nodes that have a row; nil to send to all alike.
+    /// Finds the replicas of a row; nil to spread requests evenly.
     var routes: RouteTable?
-    /// Whether every row of every partition is written, one after the other.
+    /// Whether this is the preload, which writes every row of every partition in order.
     var isFilling = false
     /// Nil if reads take their rows from `sequence`, as writes do.
     var lookback: ReadLookback?
-    /// Requests that no connection could take, or that are to be retried.
+    /// Requests that no connection could accept, or that await a retry.
     private var unsent: [(operation: Int, seed: RequestSeed)] = []
-    /// By the random bits of a request, which identify it.
+    /// Keyed by a request's random bits, which identify it.
     private var retryCounts: [UInt64: Int] = [:]
-    /// Of the partition that is being filled, the last row that was drawn, and how many come after it.
+    /// The last row generated for the partition being preloaded, and the number of rows that remain.
     private var place: (seed: RequestSeed, restCount: UInt64) = (RequestSeed(), 0)
 
     init(operations: [LoadOperation], sequence: RequestSequence, inFlight: Int, remainingCount: Int = .max) {
@@ -45,7 +45,7 @@ final class WorkerLoad: @unchecked Sendable {
     /// Whether there is nothing more to send.
     var isDone: Bool { remainingCount == 0 && unsent.isEmpty && place.restCount == 0 }
 
-    /// The next request: its operation and what its values follow from.
+    /// Returns the operation of the next request and the seed of its values.
     func next() -> (operation: Int, seed: RequestSeed) {
         if let again = unsent.popLast() { return again }
         if place.restCount > 0 {

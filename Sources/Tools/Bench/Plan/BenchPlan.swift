@@ -3,7 +3,7 @@ package import DataModel
 package import Driver
 package import Environment
 
-/// How often a kind of request comes, by comparison with the others.
+/// The relative frequency of an operation.
 package struct OperationShare: Sendable, Equatable {
     package let name: String
     package let weight: Double
@@ -13,7 +13,7 @@ package struct OperationShare: Sendable, Equatable {
         self.weight = weight
     }
 
-    /// Takes `insert=1,simple1=9`, also with `ops(…)` around it.
+    /// Parses `insert=1,simple1=9`, optionally enclosed in `ops(…)`.
     package static func list(_ text: String) throws(BenchError) -> [OperationShare] {
         let wrong = BenchError("\"\(text)\" is not a list of ratios, such as insert=1,simple1=9.")
         var inner: Substring = text.filter { !$0.isWhitespace }[...]
@@ -35,7 +35,7 @@ package struct OperationShare: Sendable, Equatable {
     }
 }
 
-/// What a benchmark does: everything that a person chooses on the command line.
+/// The parameters of a benchmark: everything that the user chooses on the command line.
 package struct BenchPlan: Sendable {
     package enum Workload: String, Sendable, CaseIterable {
         case read, write, mixed
@@ -48,15 +48,14 @@ package struct BenchPlan: Sendable {
         case wide, series, counter, conditional, bank, batch, scan, index
         /// Tables and statements of a profile.
         case user
-        /// Somebody's own statements.
+        /// Statements supplied by the user.
         case query
 
         package var isYCSB: Bool { rawValue.hasPrefix("ycsb") }
     }
 
-    /// Which rows are asked for more often than others.
+    /// The distribution of requests over rows.
     package enum Distribution: String, Sendable, CaseIterable {
-        /// None.
         case uniform
         /// Row k in proportion to 1 / (k + 1)^0.99.
         case zipfian
@@ -64,7 +63,7 @@ package struct BenchPlan: Sendable {
         case scrambled
         /// Zipfian, with the newest row as the most popular one.
         case latest
-        /// Four of five requests are for a fifth of the rows.
+        /// 80% of the requests go to 20% of the rows.
         case hotspot
     }
 
@@ -72,66 +71,64 @@ package struct BenchPlan: Sendable {
     package enum Extent: Sendable, Equatable {
         case duration(Duration)
         case requests(Int)
-        /// Until the rate's standard error is a small enough share of it, after some seconds and before some more.
+        /// Until the rate's relative standard error falls to `error`, within a minimum and maximum duration.
         case steady(error: Double, seconds: ClosedRange<Int>)
     }
 
     package var workload: Workload
     package var host = "127.0.0.1"
     package var port: UInt16 = BenchPlan.usualPort
-    /// Other nodes, over which connections are spread too.
+    /// Additional nodes over which the connections are spread.
     package private(set) var others: [(host: String, port: UInt16)] = []
     package var connections = 8
-    /// Requests that each connection has under way at once, at most.
+    /// The maximum number of in-flight requests per connection.
     package var inFlight = 32
     /// The threads of cassandra-stress: a limit on the requests in flight over all connections of the one client thread.
     package var concurrency: Int?
-    /// Requests a second over all connections, sent when their time has come whether or not earlier ones are answered;
-    /// nil to send the next when one is answered.
+    /// Requests per second over all connections, sent on schedule regardless of earlier responses (open loop). If nil,
+    /// each response triggers the next request.
     package var rate: Double?
-    /// The rate at the end, when it changes evenly from `rate` to this one.
+    /// The final rate of a linear ramp that starts at `rate`.
     package var lastRate: Double?
-    /// What must hold at the highest rate, which is looked for.
+    /// If set, the benchmark searches for the highest rate that meets this objective.
     package var objective: LatencyObjective?
-    /// Whether the other nodes of the cluster are found by the one that is named, and requests go to those who have the row.
+    /// Whether to discover the other nodes from the contact point and route requests to replicas.
     package var isTokenAware = false
-    /// Of which datacenter; nil for that of the node that is named.
+    /// Nil for the datacenter of the contact point.
     package var dataCenter: String?
     package var extent: Extent = .duration(.seconds(10))
     /// How long to send before measuring.
     package var warmup: Duration = .seconds(2)
-    /// How many different rows are read and written.
+    /// The number of distinct rows that are read and written.
     package var rows: Int?
     package var columns: Int?
     package var valueByteCount: Int?
-    /// Rows that a batch writes.
+    /// Rows per batch.
     package var batchSize = 10
-    /// Rows of a partition, where a table has more than one.
+    /// Rows per partition, for tables with clustering columns.
     package var partitionRows = 100
     package var consistency: Consistency = .localOne
     /// Further levels to compare with `consistency`.
     private var otherLevels: [Consistency] = []
-    /// Of conditional statements; nil for the one that goes with `consistency`.
+    /// Nil for the serial level that matches `consistency`.
     package var serialConsistency: Consistency?
     /// Nil for 1, or for up to 3 when levels are compared.
     package var replicationFactor: Int?
     package var keyspace = "bench"
-    /// Nil for the newest that the server speaks.
+    /// Nil for the newest version that the server supports.
     package var version: ProtocolVersion?
-    /// Of messages.
     package var compression: Compression = .none
-    /// How the server's certificate is checked; nil to speak no TLS.
+    /// How the server's certificate is verified; nil to disable TLS.
     package var security: ClientSecurity?
-    /// Who logs in, for servers that want to know.
     package var credentials: Credentials?
-    /// Of workloads that read and write.
+    /// Applies to mixed workloads.
     package var readPercent: Int?
-    /// Whether the rows are written before a workload that reads.
+    /// Whether to write the rows before a workload that reads.
     package var isPreloading = true
     package var distribution: Distribution?
-    /// Nil for other requests in each run.
+    /// Nil for different requests in each run.
     package var seed: UInt64?
-    /// Of the workload `user`.
+    /// For the `user` workload.
     package var profiles: [LoadProfile] = []
     package var generator: RowGenerator = .martlet
     package var rowLayout: RowLayout = .auto
@@ -140,25 +137,26 @@ package struct BenchPlan: Sendable {
     package var validatesReads: Bool = true
     /// Whether the run continues even if every request fails.
     package var ignoresErrors: Bool = false
-    /// How often each kind of request of a profile, or each statement, comes; empty for inserts only, or for all alike.
+    /// The relative frequencies of a profile's operations or of `statements`. If empty, a profile only inserts and all
+    /// statements are equally frequent.
     package var operations: [OperationShare] = []
-    /// Of the workload `query`.
+    /// For the `query` workload.
     package var statements: [String] = []
-    /// Which partitions of a profile are asked for; nil for as many as there are `rows`.
+    /// The partitions that a profile accesses; nil to derive them from `rows`.
     package var population: Population?
     /// How many writes back a read finds its partition; nil to take it from `population`.
     var lookback: ValueDistribution?
-    /// Whether rows say what they are and how old, and what is read is held against what was written.
+    /// Whether values encode their identity and version, and reads are checked against the writes.
     package var isVerified = false
-    /// Whether the table of a profile is emptied after the warm-up.
+    /// Whether a profile's table is truncated after the warm-up.
     package var truncates = false
-    /// Whether progress is told in the form of cassandra-stress.
+    /// Whether progress is printed in the format of cassandra-stress.
     package var showsStressLines = false
-    /// Whether the latencies of each second are kept for a log.
+    /// Whether per-second latency histograms are kept for a log.
     package var keepsHistograms = false
-    /// Whether the table may be made in a keyspace that holds tables of others.
+    /// Whether the table may be created in a keyspace that holds non-benchmark tables.
     package var joinsOthers = false
-    /// Whether the table is removed at the end.
+    /// Whether the table is dropped at the end.
     package var dropsTable = false
 
     private static let usualPort: UInt16 = 9_042
@@ -172,7 +170,7 @@ package struct BenchPlan: Sendable {
     /// All consistency levels to measure.
     var levels: [Consistency] { [consistency] + otherLevels }
 
-    /// Which of `operations` is the insert of a profile.
+    /// The index of a profile's insert in `operations`.
     var insertIndex: Int? { operations.firstIndex { $0.name == "insert" || $0.name.hasSuffix(".insert") } }
 
     /// The contact points, as `HOST:PORT`.
@@ -184,7 +182,7 @@ package struct BenchPlan: Sendable {
     /// Whether the user defines the tables and the statements.
     var isCustom: Bool { workload == .user || workload == .query }
 
-    /// How many of 100 requests read.
+    /// The percentage of requests that are reads.
     package var readShare: Int {
         switch workload {
         case .read: 100
@@ -194,14 +192,14 @@ package struct BenchPlan: Sendable {
         }
     }
 
-    // What is usual for a workload, where nothing was chosen.
+    // Workload-specific defaults for options that were not given.
     var rowCount: Int { rows ?? (workload == .conditional || workload == .bank ? 1_000 : 100_000) }
-    /// Of conditional writes and transactions; nil for the server's default.
+    /// The serial consistency of conditional writes and transactions; nil for the server's default.
     var serialLevel: Consistency? {
         let isLocal: Bool = (workload == .conditional || workload == .bank) && consistency.isDatacenterLocal
         return serialConsistency ?? (isLocal ? .localSerial : nil)
     }
-    /// No request of a profile has a higher partition number.
+    /// The upper bound of the partition numbers in a profile's requests.
     var highestPartitionNumber: Int64 {
         switch population {
         case .drawn(let numbers): numbers.most
@@ -224,9 +222,9 @@ package struct BenchPlan: Sendable {
         distribution ?? (workload == .ycsbD ? .latest : workload.isYCSB ? .scrambled : .uniform)
     }
 
-    /// Takes `HOST`, `HOST:PORT`, `[ADDRESS]:PORT` or an IPv6 address, or several with commas between.
+    /// Parses a comma-separated list of `HOST`, `HOST:PORT`, `[ADDRESS]:PORT` or IPv6 addresses.
     ///
-    /// - Parameter ports: those of hosts that are known, for where none is named; the usual one for all others.
+    /// - Parameter ports: the default ports of known hosts. Other hosts default to 9042.
     package mutating func setTarget(_ text: String, ports: [String: UInt16] = [:]) throws(BenchError) {
         var targets: [(host: String, port: UInt16)] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -266,7 +264,7 @@ package struct BenchPlan: Sendable {
         consistency = level
     }
 
-    /// Takes one consistency level, or a comma-separated list to compare.
+    /// Parses one consistency level, or a comma-separated list to compare.
     package mutating func setLevels(_ names: String) throws(BenchError) {
         var found: [Consistency] = []
         for name in names.filter({ !$0.isWhitespace }).split(separator: ",", omittingEmptySubsequences: false) {
@@ -287,14 +285,14 @@ package struct BenchPlan: Sendable {
     }
 
     package mutating func setVersion(_ number: UInt8) throws(BenchError) {
-        // The beta version is for those who try it out, and for nobody who measures.
+        // The beta version is for experiments, not for measurements.
         guard let known = ProtocolVersion(rawValue: number), !known.isBeta else {
             throw BenchError("Protocol version \(number) is not supported: use 3, 4 or 5.")
         }
         version = known
     }
 
-    /// - Throws: a sentence about the first number that cannot be.
+    /// - Throws: an error that describes the first invalid option.
     package func validate(clusterCount: Int = 1) throws(BenchError) {
         let runCount: Int = clusterCount * levels.count
         if runCount > 1, lastRate != nil || objective != nil {
@@ -352,7 +350,7 @@ package struct BenchPlan: Sendable {
         }
     }
 
-    /// The most values whose versions are remembered: 8 bytes each.
+    /// The maximum number of values whose versions are tracked, at 8 bytes each.
     package static let largestVerifiedCount = 100_000_000
 
     private func validateVerification(_ runCount: Int) throws(BenchError) {

@@ -1,6 +1,6 @@
-/// Durations as people write them.
+/// Parses durations given on the command line.
 package enum DurationText {
-    /// A number with `us`, `ms`, `s`, `m`, `h` or `d`; without a unit, seconds. Nil for anything else.
+    /// Parses a number with the unit `us`, `ms`, `s` (the default), `m`, `h` or `d`. Returns nil for anything else.
     package static func parse(_ text: String) -> Duration? {
         let digits: Substring = text.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
         guard let number = Double(digits), number.isFinite else { return nil }
@@ -15,7 +15,7 @@ package enum DurationText {
         default: return nil
         }
         let seconds: Double = number * factor
-        // Longer than a year is a mistake, and must not leave the range of what it is converted to.
+        // More than a year is a mistake, and could overflow in later conversions.
         guard seconds <= 31_536_000 else { return nil }
         return .nanoseconds(Int64(seconds * 1e9))
     }

@@ -1,4 +1,4 @@
-/// How fast requests must be answered: `p99<5ms`, or several of these with commas between.
+/// A latency target such as `p99<5ms`, or a comma-separated list of them.
 package struct LatencyObjective: Sendable, Equatable, CustomStringConvertible {
     private struct Limit: Equatable {
         let percentile: Double
@@ -24,7 +24,7 @@ package struct LatencyObjective: Sendable, Equatable, CustomStringConvertible {
         self.description = text
     }
 
-    /// - Parameter latency: the microseconds that a percentile of the requests took at most.
+    /// - Parameter latency: returns the latency at a percentile, in microseconds.
     package func holds(_ latency: (_ percentile: Double) -> Double) -> Bool {
         limits.allSatisfy { latency($0.percentile) < $0.microseconds }
     }

@@ -2,24 +2,24 @@ import CQL
 import Primitives
 import YAML
 
-/// A profile of cassandra-stress: a table, how its values are distributed, and statements about it.
+/// A cassandra-stress profile: a table, the distributions of its values, and its queries.
 package struct LoadProfile: Sendable {
     /// How the values of a column are distributed.
     struct Column: Sendable {
         var size: ValueDistribution = ColumnValues.usualSize
         var population: ValueDistribution = ColumnValues.usualPopulation
-        /// Of a clustering column: how many values below each one of the column before.
+        /// For a clustering column, the number of values under each value of the preceding column.
         var cluster: ValueDistribution = .fixed(1)
     }
 
     struct Query: Sendable {
         let name: String
         let text: String
-        /// Whether each marker may have its value from another row of the partition.
+        /// Whether each marker may take its value from a different row of the partition.
         let isOfAnyRow: Bool
     }
 
-    /// Reads pages of the whole table from any place on.
+    /// A paged scan of the table from an arbitrary token.
     struct RangeQuery: Sendable {
         let name: String
         let columns: String
@@ -29,7 +29,7 @@ package struct LoadProfile: Sendable {
     package internal(set) var keyspace = ""
     package internal(set) var table = ""
     private(set) var keyspaceDefinition: String?
-    /// Of the table, and whatever else there has to be.
+    /// The table definition, followed by any extra definitions.
     private(set) var definitions: [String] = []
     private(set) var columns: [String: Column] = [:]
     private(set) var insert = BatchPlan(type: .logged, partitions: .fixed(1), rows: .all)
@@ -37,13 +37,13 @@ package struct LoadProfile: Sendable {
     private(set) var queries: [Query] = []
     private(set) var rangeQueries: [RangeQuery] = []
     private var specificationName: String?
-    /// Set if the profile stands for a predefined command of cassandra-stress.
+    /// Set if the profile represents a predefined command of cassandra-stress.
     var standardTable: StressTable?
 
     /// The prefix of its operations in a run with several profiles.
     var name: String { (specificationName ?? "\(keyspace).\(table)").lowercased() }
 
-    /// The replication factors that the user asked for, by datacenter or as `replication_factor`.
+    /// The replication factors that the user requested, by datacenter or as `replication_factor`.
     var requestedFactors: [String: Int] {
         guard let keyspaceDefinition, standardTable?.replication.isEmpty != true else { return [:] }
         var factors: [String: Int] = [:]
@@ -54,7 +54,7 @@ package struct LoadProfile: Sendable {
         return factors
     }
 
-    /// Names that a share can be given to, besides `insert`.
+    /// The operation names that can be given a weight, besides `insert`.
     package var queryNames: [String] { queries.map(\.name) + rangeQueries.map(\.name) }
 
     init(
@@ -69,7 +69,7 @@ package struct LoadProfile: Sendable {
         self.queries = queries
     }
 
-    /// - Throws: a sentence that says what is wrong, and where.
+    /// - Throws: an error that describes what is wrong, and where.
     package init(_ text: [UInt8]) throws(BenchError) {
         let document: YAMLValue?
         do {
@@ -126,7 +126,7 @@ package struct LoadProfile: Sendable {
             case "select": insert.rows = try ShareDistribution(text)
             case "batchtype": insert.type = try ProfilePart.batchType(text)
             case "condition": condition = text
-            // Says how many of the columns have a value: all have one here.
+            // The fraction of columns that have a value. Only 1 is supported.
             case "row-population" where try ShareDistribution(text) == .all: continue
             default: throw BenchError("\"\(key): \(text)\" under insert is not supported.")
             }
@@ -169,7 +169,7 @@ package struct LoadProfile: Sendable {
         rangeQueries.append(RangeQuery(name: name.lowercased(), columns: columns, pageSize: pageSize))
     }
 
-    /// Takes what a command line says about inserts in the place of what the profile says.
+    /// Overrides the profile's insert settings with those from the command line.
     package mutating func replaceInsert(type: String?, partitions: String?, rows: String?) throws(BenchError) {
         if let type { insert.type = try ProfilePart.batchType(type) }
         if let partitions { insert.partitions = try ValueDistribution(partitions) }
@@ -177,7 +177,7 @@ package struct LoadProfile: Sendable {
     }
 }
 
-/// Values of a profile, as what they are meant to be.
+/// Converts a profile's YAML values to the expected types.
 private enum ProfilePart {
     static func entries(_ value: YAMLValue, of name: String) throws(BenchError) -> [(String, YAMLValue)] {
         switch value {

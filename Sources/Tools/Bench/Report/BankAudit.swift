@@ -1,4 +1,4 @@
-/// Whether the accounts of the bank workload still have their total.
+/// The result of checking that the accounts of the bank workload still add up to their total.
 package struct BankAudit: Sendable {
     let groupCount: Int
     var checkedCount: Int = 0

@@ -3,13 +3,13 @@ import DataModel
 import Environment
 package import Histogram
 
-/// What a phase took.
+/// The time and resources that a phase used.
 package struct TimeUsed: Sendable, Equatable {
     package var elapsedNanoseconds: UInt64
-    /// Processor time; nil when it is not known.
+    /// CPU time; nil if unknown.
     package var serverNanoseconds: UInt64?
     package var clientNanoseconds: UInt64?
-    /// The busiest of the load tool's machine; nil when it is not known.
+    /// The busiest devices of the load generator's machine; nil if unknown.
     package var disk: DeviceUse?
     package var network: DeviceUse?
 
@@ -44,7 +44,7 @@ package struct BenchReport: Sendable, Equatable {
         }
     }
 
-    /// One kind of failure and how often it came.
+    /// An error message and its number of occurrences.
     package struct Failure: Sendable, Equatable {
         package let words: String
         package let count: Int
@@ -55,14 +55,14 @@ package struct BenchReport: Sendable, Equatable {
         }
     }
 
-    /// What one second of a run has come to. Latencies are in microseconds.
+    /// The measurements of one second of a run. Latencies are in microseconds.
     package struct Sample: Sendable, Equatable {
-        /// Since the start, at the end of the second.
+        /// The time from the start of the run to the end of this interval.
         package var seconds: Double
         package var requestsPerSecond: Double
         package var errorsPerSecond: Double
         package var latencies: Latencies
-        /// How many processors each side has used; nil when it is not known.
+        /// The number of CPUs that the server and the client used; nil if unknown.
         package var serverProcessors: Double?
         package var clientProcessors: Double?
 
@@ -79,7 +79,7 @@ package struct BenchReport: Sendable, Equatable {
         }
     }
 
-    /// What one kind of request has come to.
+    /// The measurements of one operation.
     package struct Part: Sendable, Equatable {
         package var name: String
         package var requestCount: Int
@@ -96,7 +96,7 @@ package struct BenchReport: Sendable, Equatable {
     package struct Surroundings: Sendable, Equatable {
         package var startedMilliseconds: Int64
         package var target: String
-        /// That of the load tool, in words.
+        /// A description of the load generator's machine.
         package var machine: String
         package var processorCount: Int
         package var threadCount: Int
@@ -113,10 +113,10 @@ package struct BenchReport: Sendable, Equatable {
     }
 
     package var workload: String
-    /// Name and value of everything that was chosen, in the order in which it is shown.
+    /// The name and value of each setting, in display order.
     package var settings: [(name: String, value: String)]
     package var requestCount: Int
-    /// Rows that were written or read, and partitions that they are in.
+    /// The rows written or read, and the partitions that contain them.
     package var rowCount = 0
     package var partitionCount = 0
     package var errorCount: Int
@@ -127,25 +127,25 @@ package struct BenchReport: Sendable, Equatable {
     package var refusedCount = 0
     package var failures: [Failure]
     package var latencies: Latencies
-    /// By kind of request.
+    /// One for each operation.
     package var parts: [Part] = []
     package var used: TimeUsed
-    /// What was found out about the rows that were read; nil when nobody looked.
+    /// The verification results; nil without verification.
     package var verified: Findings?
-    /// Of the bank workload.
+    /// Set for the bank workload.
     var total: BankAudit?
     /// All latencies, in nanoseconds.
     package var histogram: Histogram<UInt64>?
-    /// Whether somebody has ended it early.
+    /// Whether the run was stopped early.
     package var wasStopped = false
     var hasFailedDrop: Bool = false
     /// Whether the run timed out and errors are not ignored, or was interrupted before it had sent all its requests.
     package var isIncomplete: Bool = false
-    /// Lines of an HdrHistogram log, if one was wanted.
+    /// The lines of an HdrHistogram log, if requested.
     package var histogramLog: [HistogramLog.Line] = []
-    /// Second by second.
+    /// One sample per second.
     package var series: [Sample] = []
-    /// How many of 100 requests took at most so many microseconds.
+    /// The latency at each displayed percentile.
     package var percentiles: [(percentile: Double, microseconds: Double)] = []
     package var surroundings: Surroundings?
     /// What distinguishes the run in a comparison; empty otherwise.
@@ -174,7 +174,7 @@ package struct BenchReport: Sendable, Equatable {
         left.json == right.json
     }
 
-    /// Whether every request got the answer that it should, and the table was dropped if that was asked for.
+    /// Whether every request got the expected response, and the table was dropped if requested.
     package var isClean: Bool {
         errorCount == 0 && !hasFailedDrop && !isIncomplete && verified?.isClean ?? true && total?.isClean ?? true
     }
@@ -182,7 +182,7 @@ package struct BenchReport: Sendable, Equatable {
     /// False for a run of a comparison that ended before the run's first turn.
     var wasMeasured: Bool { !wasStopped || used.elapsedNanoseconds > 0 }
 
-    /// The microseconds that a percentile of the requests took at most.
+    /// Returns the latency at a percentile, in microseconds.
     package func latency(at percentile: Double) -> Double {
         histogram.map { Double($0.valueAtPercentile(percentile)) / 1e3 } ?? 0
     }
@@ -200,9 +200,9 @@ package struct BenchReport: Sendable, Equatable {
         return Double(nanoseconds) / 1e3 / Double(requestCount)
     }
 
-    // MARK: Forms
+    // MARK: Output formats
 
-    /// For people: a line for each figure, ended by line feeds.
+    /// The human-readable report, with one newline-terminated line for each figure.
     package var text: String {
         var lines: [(String, String)] = []
         lines.append((workload, settings.map { "\($0.name) \($0.value)" }.joined(separator: ", ")))
@@ -236,7 +236,7 @@ package struct BenchReport: Sendable, Equatable {
         return BenchReport.aligned(lines + contextLines)
     }
 
-    /// The errors by kind, the setup and the warnings alone.
+    /// Only the errors by kind, the setup and the warnings.
     package var contextText: String { BenchReport.aligned(contextLines) }
 
     private var contextLines: [(String, String)] {
@@ -251,7 +251,7 @@ package struct BenchReport: Sendable, Equatable {
         }.joined()
     }
 
-    /// For programs: one object on one line.
+    /// The machine-readable report: one JSON object on one line.
     package var json: String {
         var fields: [String] = []
         fields.append("\"workload\":\(JSONText.string(workload))")
@@ -338,7 +338,7 @@ extension Findings {
 }
 
 extension BenchReport.Sample {
-    /// In the order: seconds, requests and errors a second, p50, p99, p99.9, the longest, processors of server and client.
+    /// An array of seconds, requests/s, errors/s, p50, p99, p99.9, maximum, server CPUs and client CPUs.
     fileprivate var json: String {
         let figures: [Double?] = [
             seconds, requestsPerSecond, errorsPerSecond, latencies.percentile50, latencies.percentile99,
@@ -363,7 +363,7 @@ extension BenchReport.Surroundings {
 }
 
 extension BenchReport {
-    /// Each further one leaves out a tenth, or a part of it, of those that are slower.
+    /// Spaced logarithmically toward the tail.
     private static let shownPercentiles: [Double] = [
         0, 10, 25, 50, 75, 90, 95, 97.5, 99, 99.5, 99.75, 99.9, 99.95, 99.975, 99.99, 99.995, 99.999, 100,
     ]

@@ -3,7 +3,7 @@ import DataModel
 
 /// What a benchmark ran against, as the servers describe it.
 package struct BenchSetup: Sendable {
-    /// The key of `factors` that names no datacenter.
+    /// The key in `factors` for a replication factor that is not specific to a datacenter.
     package static let anyDataCenter: String = "replication_factor"
 
     /// The contact points.
@@ -11,9 +11,9 @@ package struct BenchSetup: Sendable {
     /// The distinct values among the coordinators.
     package var versions: Set<String> = []
     package var durabilityModes: Set<String> = []
-    /// In the whole cluster; 0 if unknown.
+    /// The number of nodes in the cluster; 0 if unknown.
     package var nodeCount: Int = 0
-    /// That of the coordinators.
+    /// The datacenter of the coordinators.
     package var dataCenter: String = ""
     package var keyspace: String = ""
     /// The keyspace's replication factors by datacenter; empty if unknown.
@@ -31,7 +31,7 @@ package struct BenchSetup: Sendable {
     var durability: String { durabilityModes.sorted().joined(separator: ", ") }
     private var server: String { versions.sorted().joined(separator: ", ") }
 
-    /// The replicas that count for a level.
+    /// Returns the number of replicas that count toward a consistency level.
     func eligibleReplicas(_ level: Consistency) -> Int {
         level.isDatacenterLocal ? factors[dataCenter] ?? replicaCount : replicaCount
     }

@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// The reasons why a result may not answer the question that was asked.
+/// Produces warnings about conditions that may make a result misleading.
 package enum BenchWarnings {
     /// The utilization above which a CPU or a device limits the throughput.
     private static let processorLimit: Double = 0.9
@@ -10,7 +10,7 @@ package enum BenchWarnings {
     private static let lateSecondsLimit: Double = 0.5
     private static let lateShareLimit: Double = 0.01
 
-    /// What is known before the first request.
+    /// Returns the warnings that are known before the first request.
     package static func ofSetup(_ setup: BenchSetup, _ plan: BenchPlan) -> [String] {
         guard !setup.factors.isEmpty else { return [] }
         var found: [String] = []
@@ -67,7 +67,7 @@ package enum BenchWarnings {
                 ? ["The row layout option has no effect with the martlet generator."] : [])
     }
 
-    /// What makes a comparison of clusters unequal.
+    /// Returns warnings about differences between the compared clusters.
     package static func differences(_ setups: [BenchSetup]) -> [String] {
         let facts: [(name: String, values: [String])] = [
             ("node count", setups.map { "\($0.nodeCount)" }),
@@ -79,7 +79,7 @@ package enum BenchWarnings {
         }
     }
 
-    /// What the measurement has shown.
+    /// Returns the warnings that follow from the measurement.
     package static func ofResult(_ report: BenchReport, _ plan: BenchPlan) -> [String] {
         var found: [String] = []
         if report.wasStopped {

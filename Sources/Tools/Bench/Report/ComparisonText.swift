@@ -1,4 +1,4 @@
-/// The output of a benchmark: one run as it is, or several followed by a table that compares them.
+/// Formats a benchmark's output: a single run, or several runs followed by a comparison table.
 package enum ComparisonText {
     package static func json(_ reports: [BenchReport]) -> String {
         reports.count == 1 ? reports[0].json : "{\"runs\":[\(reports.map(\.json).joined(separator: ","))]}"

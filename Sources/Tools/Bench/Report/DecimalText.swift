@@ -1,4 +1,4 @@
-/// Numbers with a fixed count of decimal places.
+/// Formats numbers with a fixed number of decimal places.
 package enum DecimalText {
     package static func of(_ value: Double, places: Int) -> String {
         guard value.isFinite, abs(value) < 1e12 else { return "0" }
@@ -13,11 +13,11 @@ package enum DecimalText {
     }
 }
 
-/// Strings as JSON has them (RFC 8259, section 7).
+/// Encodes JSON strings (RFC 8259, section 7).
 enum JSONText {
     static func strings(_ texts: [String]) -> String { "[\(texts.map(string).joined(separator: ","))]" }
 
-    /// - Parameter fields: names, and values that are JSON already.
+    /// - Parameter fields: names with values that are already JSON.
     static func object(_ fields: [(String, String)]) -> String {
         "{\(fields.map { "\(string($0.0)):\($0.1)" }.joined(separator: ","))}"
     }

@@ -2,9 +2,9 @@ import CZlib
 import Histogram
 import Primitives
 
-/// Lines of a log that the tools around HdrHistogram read: a histogram of nanoseconds for each second and kind of request.
+/// Writes an HdrHistogram interval log, with one histogram of nanoseconds for each second and operation.
 package enum HistogramLog {
-    /// One interval of one kind of request.
+    /// One interval of one operation.
     package struct Line: Sendable {
         let tag: String
         /// Since 1970.
@@ -35,7 +35,7 @@ package enum HistogramLog {
     }
 
     /// - Parameters:
-    ///   - tag: the kind of request; empty where there is only one.
+    ///   - tag: the operation; empty if there is only one.
     ///   - start: seconds since 1970.
     static func line(_ histogram: Histogram<UInt64>, tag: String, start: Double, length: Double) -> Line {
         let longest: Double = histogram.totalCount == 0 ? 0 : Double(histogram.max) / 1e6
@@ -45,7 +45,7 @@ package enum HistogramLog {
             rest: (numbers + [Base64.encode(compressed(histogram))]).joined(separator: ","))
     }
 
-    /// The compressed form of its second version.
+    /// Returns HdrHistogram's compressed V2 encoding.
     private static func compressed(_ histogram: Histogram<UInt64>) -> [UInt8] {
         let counts: [UInt8] = encodedCounts(histogram)
         var plain = ByteWriter()
@@ -69,7 +69,7 @@ package enum HistogramLog {
         return whole.array()
     }
 
-    /// Counts in the order of their values, as numbers of variable length; a run of zeros is a negative number.
+    /// Encodes the counts in value order as varints. A run of zeros is encoded as a negative number.
     private static func encodedCounts(_ histogram: Histogram<UInt64>) -> [UInt8] {
         var bytes: [UInt8] = []
         var next = 0
@@ -82,13 +82,13 @@ package enum HistogramLog {
         return bytes
     }
 
-    /// Where a value is counted, with three digits that matter.
+    /// Returns the counts index of a value, for three significant digits.
     private static func place(of value: UInt64) -> Int {
         let bucket: Int = 53 - (value | 2_047).leadingZeroBitCount
         return bucket * 1_024 + Int(value >> UInt64(bucket))
     }
 
-    /// Seven bits in each byte, the lowest first; the ninth byte has eight.
+    /// Appends a ZigZag varint: seven bits per byte, least significant first. The ninth byte has eight bits.
     private static func append(_ value: Int64, to bytes: inout [UInt8]) {
         var rest = UInt64(bitPattern: value << 1 ^ value >> 63)
         for _ in 0..<8 where rest > 0x7F {

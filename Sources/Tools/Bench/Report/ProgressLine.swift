@@ -1,6 +1,6 @@
-/// One line about the last second.
+/// Formats the progress line for the last second.
 enum ProgressLine {
-    /// - Parameter left: until the measurement ends; nil where that is not known.
+    /// - Parameter left: the seconds until the measurement ends; nil if unknown.
     static func text(_ sample: BenchReport.Sample, errorCount: Int, left: Double?) -> String {
         let latencies: BenchReport.Latencies = sample.latencies
         func microseconds(_ value: Double) -> String { DecimalText.of(value, places: 1) + " µs" }

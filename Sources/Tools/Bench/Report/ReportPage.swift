@@ -1,8 +1,8 @@
 import CWebAssets
 
-/// A page with everything that runs have measured, which needs nothing from outside: one file to look at, to keep and to send.
+/// A self-contained HTML report of one or more runs.
 ///
-/// Runs stand in it one to a line, so that a later run can be put beside earlier ones.
+/// The runs are embedded one per line, so that a later run can be added for comparison.
 package enum ReportPage {
     private static let start = "<script id=\"runs\" type=\"application/json\">\n[\n"
     private static let end = "\n]\n</script>"
@@ -15,16 +15,16 @@ package enum ReportPage {
         .replacing(#" src="charts.js">"#, with: ">\n" + String(cString: martlet_charts_js()))
         .replacing(#" src="report.js">"#, with: ">\n" + String(cString: martlet_report_js()))
 
-    /// - Parameter runs: as `BenchReport.json` has them, the oldest first.
+    /// - Parameter runs: the `BenchReport.json` of each run, oldest first.
     package static func page(of runs: [String]) -> String {
-        // Nothing in the data ends the element that it stands in.
+        // Escape "<" so that the data cannot close its script element.
         let data: String = runs.map { run in
             run.split(separator: "<", omittingEmptySubsequences: false).joined(separator: "\\u003c")
         }.joined(separator: ",\n")
         return template.replacing(#"<script id="runs" type="application/json">[]</script>"#, with: start + data + end)
     }
 
-    /// The runs of a page that was made before; nil for any other text.
+    /// Extracts the runs from an existing report. Returns nil for any other text.
     package static func runs(of page: String) -> [String]? {
         guard let first = page.firstRange(of: start)?.upperBound,
             let last = page[first...].firstRange(of: end)?.lowerBound

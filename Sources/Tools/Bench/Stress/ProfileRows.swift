@@ -14,7 +14,7 @@ struct ProfileRows {
     let keyColumnCount: Int
     private let values: [MarkerValue]
 
-    /// - Parameter columns: those of `ProfileWorkload.rowSelection`.
+    /// - Parameter columns: the result columns of `ProfileWorkload.rowSelection`.
     init(_ workload: ProfileWorkload, columns: [ColumnSpecification]) {
         self.workload = workload
         self.partitionKeyColumnCount = workload.names("partition_key").count

@@ -1,8 +1,8 @@
-/// Chooses the partitions that reads ask for from those that were written last: `-pop read-lookback=`.
+/// Chooses the partitions to read from the most recently written ones: `-pop read-lookback=`.
 ///
-/// Only acknowledged writes count, so a read that finds no row is a real error. Owned by one worker's loop.
+/// Only acknowledged writes count, so a read that finds no row is a real error. Owned by one worker's event loop.
 final class ReadLookback {
-    /// The most writes that are remembered, at 8 bytes each.
+    /// The maximum number of remembered writes, at 8 bytes each.
     static let distanceLimit: Int64 = 100_000_000
 
     /// The index of the operation that writes.

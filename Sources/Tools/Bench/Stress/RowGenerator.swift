@@ -9,7 +9,7 @@ package enum RowGenerator: String, Sendable, CaseIterable {
     /// The default range of `-insert revisit=`.
     static let defaultRevisitCount: Int64 = 1_000_000
 
-    /// Returns what turns a partition number into a seed; nil if the rows are not those of cassandra-stress.
+    /// Returns the factor that turns a partition number into a seed; nil for Martlet's own generator.
     ///
     /// - Parameter revisitCount: the size of the range of `-insert revisit=`.
     func multiplier(revisitCount: Int64) -> Int64? {

@@ -9,12 +9,12 @@ final class SharedKeys: Sendable {
     private static let alwaysKnown: Int64 = 100
 
     private let columns: [StressValues]
-    /// By the hash of the key.
+    /// Keyed by the hash of the partition key.
     private let lowestNumbers: [UInt64: Int32]
 
     /// Returns nil if the population is too large for keys to repeat.
     ///
-    /// - Parameter highestNumber: of the run. It saves work, and does not affect any result.
+    /// - Parameter highestNumber: the run's highest partition number. It saves work and does not affect any result.
     init?(_ columns: [StressValues], highestNumber: Int64) {
         let keyCount: Double = columns.reduce(1) { $0 * $1.populationSize }
         guard !columns.isEmpty, keyCount < Double(ColumnValues.usualPopulation.most) else { return nil }

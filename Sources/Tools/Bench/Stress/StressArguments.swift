@@ -1,13 +1,13 @@
-/// The words of a command line of cassandra-stress, by the options that they belong to.
+/// The arguments of a cassandra-stress command line, grouped by option.
 ///
 ///     user profile=a.yaml ops(insert=1) n=100 -rate threads=50 -node 10.0.0.1
 struct StressArguments {
-    /// What is to be done, such as `write`.
+    /// The command, such as `write`.
     let command: String
-    /// Words behind the command, and behind each option; the empty name is the command's.
+    /// The arguments of each option. The empty key holds the command's own arguments.
     private var words: [String: [String]] = [:]
 
-    /// - Throws: a sentence for what is no command line.
+    /// - Throws: if the command line is malformed.
     init(_ arguments: [String]) throws(BenchError) {
         guard let first = arguments.first else { throw BenchError("Specify a command: write, read, mixed or user.") }
         command = StressArguments.command(named: first)
@@ -15,7 +15,7 @@ struct StressArguments {
         var open: String?
         words[option] = []
         for word in arguments.dropFirst().flatMap(StressArguments.parts) {
-            // A shell may have taken something in brackets apart.
+            // A shell may have split a parenthesized argument.
             if let started = open {
                 let whole: String = started + word
                 open = StressArguments.isOpen(whole) ? whole : nil
@@ -65,10 +65,10 @@ struct StressArguments {
 
     private static func isOpen(_ word: String) -> Bool { word.count { $0 == "(" } > word.count { $0 == ")" } }
 
-    /// Whether an option is there at all; `""` is the command.
+    /// Whether an option is present; `""` is the command.
     func has(_ option: String) -> Bool { words[option] != nil }
 
-    /// Takes the value of `name=value` or `name(value)`; nil when it is not there.
+    /// Consumes `name=value` or `name(value)` and returns the value; nil if absent.
     mutating func take(_ name: String, of option: String) -> String? {
         guard let found = words[option]?.firstIndex(where: { StressArguments.value(of: $0, name) != nil }) else {
             return nil
@@ -83,26 +83,26 @@ struct StressArguments {
         let start: String = word.prefix(name.count).lowercased()
         guard start == name.lowercased() else { return nil }
         let rest: Substring = word.dropFirst(name.count)
-        // With signs such as in "err<0.02" the sign is part of the name.
+        // In an argument such as "err<0.02", the operator is part of the name.
         if name.contains("<") || name.contains(">") { return String(rest) }
         if rest.hasPrefix("=") { return String(rest.dropFirst()) }
         return rest.hasPrefix("(") && rest.hasSuffix(")") ? String(rest.dropFirst().dropLast()) : nil
     }
 
-    /// Takes a word that stands for itself.
+    /// Consumes a flag without a value, and returns whether it was present.
     mutating func takeWord(_ names: String..., of option: String) -> Bool {
         let found: Int? = words[option]?.firstIndex { names.contains($0.lowercased()) }
         if let found { words[option]?.remove(at: found) }
         return found != nil
     }
 
-    /// Takes all words that are left of an option.
+    /// Consumes the remaining arguments of an option.
     mutating func takeRest(of option: String) -> [String] {
         defer { words[option]?.removeAll() }
         return words[option] ?? []
     }
 
-    /// - Throws: for the first word that nobody has taken.
+    /// - Throws: for the first argument that was not consumed.
     func checkEnd(known: [String]) throws(BenchError) {
         for (option, rest) in words.sorted(by: { $0.key < $1.key }) {
             let name: String = option.isEmpty ? command : "-\(option)"

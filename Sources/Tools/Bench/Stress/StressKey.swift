@@ -1,7 +1,7 @@
 /// The keys of cassandra-stress's tables `standard1` and `counter1`: the characters 0 to 9 and K to P.
 struct StressKey: Sendable {
     let byteCount: Int
-    /// Turns the number of a partition into its seed.
+    /// Turns a partition number into its seed.
     let multiplier: Int64
     private let salt: Int64 = StressValues.salt("randomstrkey")
 

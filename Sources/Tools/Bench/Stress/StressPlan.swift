@@ -4,27 +4,27 @@ package import Driver
 import Environment
 import Primitives
 
-/// What a command line of cassandra-stress asks for.
+/// A parsed cassandra-stress command line.
 package struct StressPlan: Sendable {
-    /// Files that the command line names.
+    /// Reads a file that the command line names.
     package typealias ReadFile = (_ path: String) throws(BenchError) -> [UInt8]
 
     package private(set) var plan = BenchPlan(.user)
-    /// Where to connect, with commas between; nil when nobody says it.
+    /// The comma-separated contact points; nil if none is given.
     package private(set) var target: String?
-    /// Requests under way at once; nil to try more and more of them until that brings nothing.
+    /// The number of concurrent requests; nil to increase it until the throughput stops improving.
     package private(set) var threads: Int?
-    /// From how many on, and up to how many, they are tried.
+    /// The range of thread counts to try.
     package private(set) var threadRange: ClosedRange<Int> = 4...1_000
-    /// Where a page with charts goes.
+    /// The path of the HTML report.
     package private(set) var page: String?
     package private(set) var histogramLog: String?
     package private(set) var printsSummary = true
-    /// What the parts of a run are called in the results, where it is not as in the profile.
+    /// The names of operations in the results, where they differ from those in the profile.
     package private(set) var partNames: [String: String] = [:]
-    /// What the command line says and does not mean anything here.
+    /// Notes about options that were given but have no effect.
     package private(set) var notes: [String] = []
-    /// Whether only the run with the first thread count empties the table.
+    /// Whether only the run with the first thread count truncates the table.
     private var truncatesOnce: Bool = false
 
     private static let options: [String] = [
@@ -32,7 +32,7 @@ package struct StressPlan: Sendable {
         "reporting", "schema", "tokenrange", "transport",
     ]
 
-    /// - Throws: a sentence for what is not understood, instead of a load that nobody has asked for.
+    /// - Throws: for any argument that is not understood, rather than running an unintended load.
     package init(_ arguments: [String], readFile: ReadFile) throws(BenchError) {
         var words = try StressArguments(arguments)
         plan.isPreloading = false
@@ -57,10 +57,10 @@ package struct StressPlan: Sendable {
         try words.checkEnd(known: StressPlan.options)
     }
 
-    /// Gives the name and password that the command line does not have.
+    /// Sets credentials that come from outside the command line.
     package mutating func logIn(_ credentials: Credentials?) { plan.credentials = credentials }
 
-    /// The plan with so many requests at once, spread over up to 16 connections.
+    /// Returns the plan for `threads` concurrent requests, spread over up to 16 connections.
     package func plan(threads: Int) -> BenchPlan {
         var plan: BenchPlan = self.plan
         let limit: Int = min(threads, Self.mostConnections)
@@ -82,9 +82,9 @@ package struct StressPlan: Sendable {
         return value
     }
 
-    // MARK: What and how much
+    // MARK: Workload and extent
 
-    /// - Returns: how many partitions there are when nothing else says it.
+    /// - Returns: the default population size.
     private mutating func takeExtent(_ words: inout StressArguments) throws(BenchError) -> Int64 {
         let error: String? = words.take("err<", of: "")
         let least: Int64? = try words.take("n>", of: "").map { (text) throws(BenchError) in try Self.number(text, "n>")
@@ -151,7 +151,7 @@ package struct StressPlan: Sendable {
         }
     }
 
-    /// The tables `standard1` and `counter1`.
+    /// Parses a command for the predefined tables `standard1` and `counter1`.
     private mutating func takeStandard(_ words: inout StressArguments) throws(BenchError) {
         let table: StressTable = try takeTable(&words)
         let shares: [OperationShare] =
@@ -186,7 +186,7 @@ package struct StressPlan: Sendable {
         ignore(["super", "comparator"], of: "col", &words, because: "it applies only to Thrift")
         if let size = words.take("keysize", of: "") { table.keySize = try Self.number(size, "keysize") }
         if let count = words.take("n", of: "col") {
-            // Here a distribution may say how many columns a row has: all have as many as there can be.
+            // The column count may be a distribution. Every row gets its maximum.
             let counts: ValueDistribution =
                 count.contains("(") ? try ValueDistribution(count) : .fixed(try Self.number(count, "-col n"))
             table.columns = (0..<max(1, min(1_000, counts.most))).map { "C\($0)" }
@@ -285,7 +285,7 @@ package struct StressPlan: Sendable {
         }
     }
 
-    // MARK: How fast, and where
+    // MARK: Rate and connections
 
     private mutating func takeRate(_ words: inout StressArguments, _ size: Int64) throws(BenchError) {
         for name in ["throttle", "fixed"] {

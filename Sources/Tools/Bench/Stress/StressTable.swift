@@ -1,6 +1,6 @@
 import DataModel
 
-/// The table that the commands `write`, `read` and `mixed` of cassandra-stress are about, or that of the counters.
+/// The predefined table of the cassandra-stress commands `write`, `read` and `mixed`, or of the counter commands.
 struct StressTable: Sendable {
     var isCounter: Bool
     var keyspace = "keyspace1"
@@ -21,7 +21,7 @@ struct StressTable: Sendable {
 
     var name: String { isCounter ? "counter1" : "standard1" }
 
-    /// `factor=3` or `strategy=NetworkTopologyStrategy,dc1=3`.
+    /// Parses `factor=3` or `strategy=NetworkTopologyStrategy,dc1=3`.
     static func options(_ text: String) -> [(name: String, value: String)] {
         text.filter { !$0.isWhitespace }.split(separator: ",").map { part in
             let sides: [Substring] = part.split(separator: "=", maxSplits: 1)
@@ -29,7 +29,7 @@ struct StressTable: Sendable {
         }
     }
 
-    /// Options as a map of CQL, the class first.
+    /// Formats options as a CQL map, with the class first.
     private static func map(_ options: [(name: String, value: String)], usual: String) -> String {
         let strategy: String = options.first { $0.name.lowercased() == "strategy" }?.value ?? usual
         let entries: [(String, String)] =
@@ -60,7 +60,7 @@ struct StressTable: Sendable {
 }
 
 extension LoadProfile {
-    /// The profile that the other commands of cassandra-stress stand for.
+    /// Creates the profile that is equivalent to a predefined cassandra-stress command.
     init(_ table: StressTable) {
         var columns: [String: Column] = ["key": Column(size: .fixed(table.keySize))]
         for name in table.columns { columns[name] = Column(size: table.valueSize) }

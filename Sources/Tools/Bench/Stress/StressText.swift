@@ -1,7 +1,7 @@
 import Histogram
 
-/// Progress and results in the form that cassandra-stress has, for people and scripts that know it. What it tells of
-/// Java's garbage collection is left out.
+/// Formats progress and results as cassandra-stress does, for users and scripts that expect its output. Java's garbage
+/// collection statistics are omitted.
 package enum StressText {
     private static let columns: [(name: String, width: Int)] = [
         ("total ops", 10), ("op/s", 8), ("pk/s", 8), ("row/s", 8), ("mean", 8), ("med", 8), (".95", 8), (".99", 8),
@@ -15,11 +15,11 @@ package enum StressText {
         return left(type, 10) + padded.joined(separator: ",")
     }
 
-    /// A line for the last second.
+    /// Returns the progress line for the last second.
     ///
     /// - Parameters:
-    ///   - total: everything up to now.
-    ///   - error: the standard error of the rate so far, as a share of it.
+    ///   - total: the cumulative counts.
+    ///   - error: the relative standard error of the rate so far.
     static func progress(
         _ counts: LoadCounts, total: LoadCounts, seconds: Double, elapsed: Double, error: Double
     ) -> String {
@@ -36,9 +36,9 @@ package enum StressText {
         return line("total,", amounts + nanoseconds.map { DecimalText.of($0 / 1e6, places: 1) } + rest)
     }
 
-    /// What stands at the end.
+    /// Returns the final summary.
     ///
-    /// - Parameter names: of parts that are called otherwise here.
+    /// - Parameter names: overrides the names of operations.
     package static func summary(_ report: BenchReport, names: [String: String] = [:]) -> String {
         let seconds: Double = max(1e-9, report.seconds)
         let parts: [BenchReport.Part] = report.parts
@@ -70,7 +70,7 @@ package enum StressText {
             + (faults.isEmpty ? "" : faults.joined(separator: "\n") + "\n") + "\nEND\n"
     }
 
-    /// Thousands with commas between.
+    /// Formats a number with commas as thousands separators.
     private static func grouped(_ number: Int) -> String {
         var digits: [Character] = Array(String(number))
         for place in stride(from: digits.count - 3, to: 0, by: -3) { digits.insert(",", at: place) }

@@ -7,7 +7,7 @@ import Primitives
 ///
 /// Hot: nothing is allocated.
 final class StressValues: Sendable {
-    /// What seeds the column.
+    /// The source of the column's seed.
     enum Origin: Sendable {
         /// For a partition key column of a profile.
         case partitionNumber(multiplier: Int64)

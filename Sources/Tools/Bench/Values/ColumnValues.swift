@@ -1,19 +1,19 @@
 import DataModel
 import Primitives
 
-/// Random bits that follow from a number, for everything here that must come out the same twice.
+/// Hashes a number to random bits, for values that must be reproducible.
 func scattered(_ number: UInt64) -> UInt64 {
     var generator = SplitMix64(state: number)
     return generator.next()
 }
 
-/// Makes the values of a column, of any type: the same number always gives the same value.
+/// Generates the values of a column of any type. The same number always gives the same value.
 ///
 /// Hot in loads that use it: nothing is allocated.
 struct ColumnValues: Sendable {
-    /// Characters of texts, or elements of collections.
+    /// The default size: characters of a text, or elements of a collection.
     static let usualSize = ValueDistribution.uniform(4...8)
-    /// How many different values there are, and which of them are frequent.
+    /// The default population, which determines the number of distinct values and their frequencies.
     static let usualPopulation = ValueDistribution.uniform(1...100_000_000_000)
 
     private let type: CQLType
@@ -67,7 +67,7 @@ struct ColumnValues: Sendable {
         case .bigint, .counter, .timestamp: writer.write(which)
         case .float: writer.write(Float(which).bitPattern)
         case .double: writer.write(Double(which).bitPattern)
-        // Days around 1970, which is in the middle of what a date can be.
+        // Days after 1970, which is the midpoint of the date range.
         case .date: writer.write(UInt32(1 << 31) + UInt32(truncatingIfNeeded: which.magnitude % 100_000))
         case .time: writer.write(Int64(which.magnitude % 86_400_000_000_000))
         case .inet: writer.write(UInt32(truncatingIfNeeded: bits))
@@ -102,7 +102,7 @@ struct ColumnValues: Sendable {
 
     private func length(_ bits: UInt64) -> Int { Int(clamping: max(0, size.value(scattered(bits)))) }
 
-    /// The first version, with a time of its own for each number: milliseconds after 1970, in steps of 100 ns since 1582.
+    /// Writes a version 1 UUID for `which` milliseconds after 1970, as 100 ns ticks since 1582.
     private func writeTimeUUID(_ which: Int64, _ bits: UInt64, to writer: inout ByteWriter) {
         let ticks = UInt64(bitPattern: 0x01B2_1DD2_1381_4000 &+ which &* 10_000)
         writer.write(UInt32(truncatingIfNeeded: ticks))
@@ -111,7 +111,7 @@ struct ColumnValues: Sendable {
         writer.write(bits >> 2 | 1 << 63)
     }
 
-    /// The shortest two's complement.
+    /// Writes the shortest two's complement encoding.
     private func writeInteger(_ value: Int64, to writer: inout ByteWriter) {
         let significant: Int = 65 - (value < 0 ? ~value : value).leadingZeroBitCount
         for index in stride(from: (significant + 7) / 8 - 1, through: 0, by: -1) {
@@ -124,7 +124,7 @@ struct ColumnValues: Sendable {
     ) {
         for index in 0..<dimension {
             if element == .float {
-                // Between -1 and 1, as embeddings are.
+                // Between -1 and 1, like an embedding.
                 let share = Float(Int32(truncatingIfNeeded: scattered(bits &+ UInt64(index))))
                 writer.write((share * 0x1p-31).bitPattern)
             } else if element.vectorElementByteCount != nil {
@@ -139,7 +139,7 @@ struct ColumnValues: Sendable {
     }
 }
 
-/// Bytes and characters that were drawn once, to be copied from.
+/// Precomputed pools of random bytes and characters from which values are copied.
 enum RandomBytes {
     private static let byteCount = 1 << 16
     static let pool: [UInt8] = {
@@ -152,7 +152,7 @@ enum RandomBytes {
         return pool.map { letters[Int($0 & 63)] }
     }()
 
-    /// Appends a text; of texts with eleven characters and more no two are alike.
+    /// Appends a text. With eleven or more characters, different `bits` give different texts.
     static func writeText(_ bits: UInt64, _ count: Int, to writer: inout ByteWriter) {
         write(bits, count, from: characters, to: &writer) { bits in characters[Int(truncatingIfNeeded: bits & 63)] }
     }
@@ -161,7 +161,7 @@ enum RandomBytes {
         write(bits, count, from: pool, to: &writer) { UInt8(truncatingIfNeeded: $0) }
     }
 
-    /// Ten bytes that say which value it is, then those of the pool.
+    /// Appends up to eleven bytes that identify the value, followed by bytes from the pool.
     private static func write(
         _ bits: UInt64, _ count: Int, from pool: [UInt8], to writer: inout ByteWriter, _ byte: (UInt64) -> UInt8
     ) {
@@ -170,7 +170,7 @@ enum RandomBytes {
         fill(Int(truncatingIfNeeded: bits), count - own, from: pool, to: &writer)
     }
 
-    /// Appends bytes of a pool, from a place on and again from its start.
+    /// Appends bytes from a pool, starting at an offset and wrapping around.
     static func fill(_ place: Int, _ count: Int, from pool: [UInt8], to writer: inout ByteWriter) {
         var offset: Int = place & (byteCount - 1)
         var left: Int = count

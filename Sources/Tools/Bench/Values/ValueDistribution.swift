@@ -1,19 +1,19 @@
 import DataModel
 
-/// Whole numbers of which some are drawn more often, written as for cassandra-stress: `uniform(1..100)`,
-/// `gaussian(1..10M,5)`, `exp(1..10)`, `fixed(3)`; a `~` in front turns the order around.
+/// A distribution of integers in cassandra-stress syntax: `uniform(1..100)`, `gaussian(1..10M,5)`, `exp(1..10)`,
+/// `fixed(3)`. A leading `~` inverts it.
 ///
-/// A number is found from 64 random bits and nothing else, so that the same bits always give the same number.
+/// A value depends only on 64 random bits, so the same bits always give the same value.
 package struct ValueDistribution: Sendable, Equatable {
     private enum Shape: Equatable {
         case uniform
-        /// The number itself that the bits stand for, again from the start behind the last.
+        /// The bits themselves, modulo the size of the range.
         case sequence
         case gaussian(mean: Double, deviation: Double)
         /// The Weibull distribution.
         case extreme(shape: Double, scale: Double)
         case exponential(mean: Double)
-        /// The same in parts that come equally often, with all numbers of a part alike.
+        /// The Weibull distribution, quantized into equally probable parts that are uniform inside.
         case quantizedExtreme(shape: Double, scale: Double, partCount: Double)
     }
 
@@ -38,9 +38,9 @@ package struct ValueDistribution: Sendable, Equatable {
     var rangeText: String { isFixed ? "\(least)" : "\(least)..\(most)" }
     var isSequence: Bool { shape == .sequence }
 
-    /// The number that some random bits stand for.
+    /// Maps random bits to a value.
     ///
-    /// Hot for uniform ones: a multiplication.
+    /// Hot: one multiplication for a uniform distribution.
     package func value(_ bits: UInt64) -> Int64 {
         if isFixed { return least }
         let found: Int64 = straightValue(bits)
@@ -65,7 +65,7 @@ package struct ValueDistribution: Sendable, Equatable {
     }
 
     private func straightValue(_ bits: UInt64) -> Int64 {
-        // Ranges are shorter than 2^63 by how they are read.
+        // The parser guarantees that ranges are shorter than 2^63.
         let count = UInt64(most - least) + 1
         switch shape {
         case .uniform: return least + Int64(bits.multipliedFullWidth(by: count).high)
@@ -90,7 +90,7 @@ package struct ValueDistribution: Sendable, Equatable {
         return value >= Double(most) ? most : Int64(value)
     }
 
-    /// Bits as a number from 0 up to 1, without 1.
+    /// Converts bits to a number in `0..<1`.
     private static func share(_ bits: UInt64) -> Double { Double(bits >> 11) * 0x1p-53 }
 
     private static func extreme(_ share: Double, _ shape: Double, _ scale: Double) -> Double {
@@ -115,7 +115,7 @@ package struct ValueDistribution: Sendable, Equatable {
         -1.328068155288572e+01,
     ]
 
-    /// The number that a share of all normally distributed ones is below.
+    /// The inverse cumulative distribution function of N(0, 1).
     private static func standardNormal(_ share: Double) -> Double {
         let limit = 0.02425
         if share < limit || share > 1 - limit {
@@ -133,7 +133,7 @@ package struct ValueDistribution: Sendable, Equatable {
 }
 
 extension ValueDistribution {
-    /// - Throws: a sentence that says what cannot be understood.
+    /// - Throws: an error that lists the valid forms.
     package init(_ text: String) throws(BenchError) {
         var rest: Substring = text.drop { $0.isWhitespace }
         let isInverted: Bool = rest.hasPrefix("~")
@@ -164,7 +164,7 @@ extension ValueDistribution {
 
     private static func shape(_ name: String, _ range: ClosedRange<Int64>, _ numbers: [Double]) -> Shape? {
         let length = Double(range.upperBound - range.lowerBound)
-        // The end of the range is as rare as the square root of its length says: rarer, and nobody would see it.
+        // The tail probability at the end of the range is 1/√length. A rarer end would hardly ever be drawn.
         func scale(_ shape: Double) -> Double {
             let furthest: Double = ElementaryFunctions.logarithm(max(2, length)) / 2
             return length / ElementaryFunctions.exponential(ElementaryFunctions.logarithm(furthest) / shape)
@@ -186,7 +186,7 @@ extension ValueDistribution {
         }
     }
 
-    /// `1..100` with any number of points between.
+    /// Parses a range such as `1..100`, with two or more dots.
     package static func range(_ text: String) -> ClosedRange<Int64>? {
         guard let points = text.firstRange(of: "..") else { return nil }
         let end: Substring = text[points.upperBound...].drop { $0 == "." }
@@ -195,7 +195,7 @@ extension ValueDistribution {
         return least...most
     }
 
-    /// A whole number, also in thousands (K), millions (M) or billions (B); nil for what is more than 10^18.
+    /// Parses an integer with an optional suffix K, M or B (billions). Returns nil above 10^18.
     package static func number(_ text: String) -> Int64? {
         var digits: Substring = text[...]
         var factor: Int64 = 1
@@ -212,7 +212,7 @@ extension ValueDistribution {
     }
 }
 
-/// A share that is drawn anew each time: `fixed(1)/10`, `uniform(1..10)/10`.
+/// A distribution of fractions, such as `fixed(1)/10` or `uniform(1..10)/10`.
 package struct ShareDistribution: Sendable, Equatable {
     private let part: ValueDistribution
     private let whole: Double

@@ -4,7 +4,7 @@ import DataModel
 ///
 /// The method is that of Gray et al., "Quickly Generating Billion-Record Synthetic Databases", SIGMOD 1994.
 struct ZipfianRanks: Sendable {
-    /// What YCSB's scrambled distribution draws from, whatever the number of rows.
+    /// The rank count of YCSB's scrambled distribution, regardless of the number of rows.
     static let scrambledCount: UInt64 = 10_000_000_001
     private static let exponent: Double = 0.99
     /// The sums of the first 0 to 100 weights.

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Driver
 
-/// The workload that a profile describes, once its table is there.
+/// The workload that a profile describes. Its table must already exist.
 struct ProfileWorkload {
     private let profile: LoadProfile
     private let plan: BenchPlan
@@ -151,7 +151,7 @@ struct ProfileWorkload {
             answer: .page, pageSize: query.pageSize)
     }
 
-    /// What markers have that belong to no column.
+    /// The default values of markers that belong to no column.
     static let usualNumbers: [String: MarkerSource] = [
         "[limit]": .number(.fixed(100)), "[ttl]": .number(.fixed(86_400)),
         "[per_partition_limit]": .number(.fixed(100)), "[timestamp]": .number(.nowMicroseconds),
@@ -162,7 +162,7 @@ struct ProfileWorkload {
         columns.filter { $0.kind == kind }.map { CQLIdentifier.quoted($0.name) }
     }
 
-    /// Sets all columns of a row, and adds to those that are counted or collected.
+    /// Sets all columns of a row. Counters, sets and lists are added to instead.
     private var insert: OperationPlan {
         let table: String = CQLIdentifier.quoted(profile.table)
         let keys: [String] = names("partition_key") + names("clustering")

@@ -3,9 +3,9 @@ import DataModel
 import Driver
 import Primitives
 
-/// Somebody's own statements about tables that are there, with values from rows that are in them.
+/// Runs the user's statements on existing tables, with values sampled from their rows.
 struct QueryWorkload {
-    /// Rows whose values are asked for again, and from how many places on the ring they are taken.
+    /// The number of sampled rows, and the number of ring positions that they are read from.
     private static let sampleRows = 10_000
     private static let samplePlaces = 25
 
@@ -57,7 +57,7 @@ struct QueryWorkload {
             operations: operations, needsRows: false)
     }
 
-    /// Takes values for the markers from rows; where there are none they stay values of their type.
+    /// Samples values for the markers from existing rows. Other markers keep generated values of their type.
     private func sample(_ markers: [ColumnSpecification], into statement: inout StatementPlan) async throws {
         let words: [Substring] = OperationPlan.Answer.words(of: statement.text)
         guard !words.contains("insert") else { return }
@@ -102,7 +102,7 @@ struct QueryWorkload {
         var found: [[[UInt8]?]] = []
         var seen: Set<[[UInt8]?]> = []
         for place in 0..<Self.samplePlaces {
-            // The first one from the start of the ring, so that a table with few rows is seen as a whole.
+            // Begin at the start of the ring, so that a small table is sampled completely.
             let token: Int64 = place == 0 ? .min + 1 : Int64(bitPattern: scattered((plan.seed ?? 1) &+ UInt64(place)))
             for row in try await control.query(question, values: [token]).rows {
                 let values: [[UInt8]?] = (0..<columnCount).map { row.bytes(at: $0) }

@@ -2,19 +2,19 @@ import CQL
 import DataModel
 import Primitives
 
-/// What the values of one request follow from.
+/// The seed from which the values of one request are derived.
 struct RequestSeed: Sendable {
-    /// The number of the partition; of tables with one row in each, that of the row.
+    /// The partition number, which is also the row number if partitions have one row.
     var row: UInt64 = 0
-    /// The number of the row within its partition.
+    /// The index of the row within its partition.
     var place: UInt64 = 0
     /// Random bits for everything else.
     var noise: UInt64 = 0
-    /// Microseconds since 1970 with which a verified row is written, or a number that an earlier answer has brought.
+    /// The write timestamp of a verified row (microseconds since 1970), or a number from an earlier response.
     var carried: Int64 = 0
 }
 
-/// How many values each clustering column has below every value of the one before it, and so how many rows a partition.
+/// The rows of a partition, given as the fan-out of each clustering column under the preceding one.
 struct PartitionShape: Sendable {
     private let levels: [ValueDistribution]
     /// Nil if every partition number has its own rows.
@@ -59,7 +59,7 @@ struct PartitionShape: Sendable {
         return max(1, count)
     }
 
-    /// Any row of a partition.
+    /// Returns the index of a random row of a partition.
     func place(of row: UInt64, _ bits: UInt64) -> UInt64 { isSingle ? 0 : bits % rowCount(of: row) }
 
     /// Appends the [value] of a clustering column: the same for all rows that share it.
@@ -79,50 +79,50 @@ struct PartitionShape: Sendable {
     }
 }
 
-/// What is bound to a marker, found anew for each request.
+/// The source of a bind marker's value, evaluated for each request.
 enum MarkerSource: Sendable {
-    /// 16 bytes, of which the first half spreads neighbouring rows as keys of real data are.
+    /// 16 bytes. The first half scatters adjacent rows, as real keys do.
     case rowKey
     /// The key that YCSB gives a row.
     case userName
-    /// Random bytes; `index` chooses other ones for each column.
+    /// Random bytes; `index` makes them differ between columns.
     case bytes(Int, index: Int)
     case text(Int, index: Int)
-    /// A value that says whose it is and how old, for `--verify`.
+    /// A `VerifiedValue`, for `--verify`.
     case verified(Int, index: Int)
     case number(Number)
     case partition(ColumnValues)
-    /// Of the row itself if `draw` is nil. Otherwise of a random row of its partition, chosen again for each `draw`.
+    /// The row's own value if `draw` is nil; otherwise that of a random row of its partition, one for each `draw`.
     case clustering(ColumnValues, level: Int, PartitionShape, draw: Int?)
     case row(ColumnValues, PartitionShape)
-    /// As cassandra-stress generates them.
+    /// Values as cassandra-stress generates them.
     case stressKey(StressKey)
     case stress(StressValues)
-    /// From rows that were read before.
+    /// Values sampled from existing rows.
     case sample(RowSamples, column: Int, offset: Int)
 
-    /// Numbers take as many bytes as the type of their marker.
+    /// An integer, encoded in the width of its marker's type.
     enum Number: Sendable {
         case row, place
         case fixed(Int64)
         case drawn(ValueDistribution)
-        /// A place on the ring.
+        /// A random token.
         case token
-        /// What an earlier answer has brought, and how much is added.
+        /// The number from an earlier response, plus an increment.
         case carried(plus: Int64)
-        /// One of so many groups that the rows are in.
+        /// The row's group, out of the given number of groups.
         case group(of: UInt64)
-        /// Another row among the consecutive ones of its group.
+        /// Another row in the same group of consecutive rows.
         case neighbor(groupSize: UInt64)
-        /// Milliseconds since 1970, now.
+        /// The current time in milliseconds since 1970.
         case now
         case nowMicroseconds
-        /// Today, as the type `date` counts: the first of January 1970 is 2^31.
+        /// Today in the encoding of the `date` type, in which 1970-01-01 is 2^31.
         case today
     }
 }
 
-/// Values of rows that are in a table.
+/// Values sampled from the existing rows of a table.
 final class RowSamples: Sendable {
     let rows: [[[UInt8]?]]
 
@@ -133,10 +133,10 @@ final class RowSamples: Sendable {
     func value(_ column: Int, of row: UInt64) -> [UInt8]? { rows[Int(row % UInt64(rows.count))][column] }
 }
 
-/// A marker and what is bound to it.
+/// Generates the value of one bind marker.
 struct MarkerValue: Sendable {
     let source: MarkerSource
-    /// Of a number.
+    /// The encoded size of a number.
     let byteCount: Int
 
     init(_ source: MarkerSource, type: CQLType) {
@@ -218,10 +218,10 @@ struct MarkerValue: Sendable {
     }
 }
 
-/// Keys as YCSB writes them: `user` and a hash of the row's number (its `buildKeyName` with hashed order), so that tables
-/// that it has filled can be read.
+/// Generates keys as YCSB does, so that tables loaded by YCSB can be read: `user` followed by a hash of the row number
+/// (its `buildKeyName` with hashed order).
 enum UserName {
-    /// The number behind `user`.
+    /// Returns the number that follows `user`.
     static func number(of row: UInt64) -> UInt64 {
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
         for shift in stride(from: UInt64(0), to: 64, by: 8) { hash = (hash ^ row >> shift & 0xFF) &* 0x100_0000_01B3 }

@@ -1,23 +1,23 @@
 import CQL
 
-/// The workloads that need nothing but their names.
+/// The built-in workloads.
 extension WorkloadPlan {
-    /// Rows that are found by an index together.
+    /// The number of rows that share an indexed value.
     private static let groupRows: UInt64 = 10
-    /// Rows that one request of a scan or a slice asks for.
+    /// The number of rows that one scan or slice request reads.
     private static let scanRows = 1_000
     private static let sliceRows = 20
-    /// Names of the tables that are made here.
+    /// The names of the built-in workloads' tables.
     private static let tables: Set<String> = [
         "usertable", "wide", "series", "counts", "versions", "people", "bank_accounts",
     ]
 
-    /// Whether a table is one that benchmarks make.
+    /// Whether a table belongs to a built-in workload.
     static func isOwn(_ table: String) -> Bool {
         tables.contains(table) || table.hasPrefix("kv") && Int(table.dropFirst(2)) != nil
     }
 
-    /// - Throws: `BenchError` for the workloads that consist of what somebody gives.
+    /// - Throws: `BenchError` for the user-defined workloads.
     init(standard plan: BenchPlan) throws(BenchError) {
         switch plan.workload {
         case .read, .write, .mixed: self = Self.keyValue(plan)
@@ -39,14 +39,14 @@ extension WorkloadPlan {
             + "{'class': 'SimpleStrategy', 'replication_factor': \(plan.replicationFactor ?? 1)}"
     }
 
-    /// Two kinds of requests with the plan's share of reads.
+    /// Mixes a read and a write according to the plan's read percentage.
     private static func mixed(_ plan: BenchPlan, _ read: OperationPlan, _ write: OperationPlan) -> [OperationPlan] {
         var (read, write) = (read, write)
         (read.share, write.share) = (Double(plan.readShare), Double(100 - plan.readShare))
         return [read, write].filter { $0.share > 0 }
     }
 
-    // MARK: A key and some values
+    // MARK: Key-value
 
     private static func keyValue(_ plan: BenchPlan) -> WorkloadPlan {
         let names: [String] = (0..<plan.columnCount).map { "c\($0)" }
@@ -169,7 +169,7 @@ extension WorkloadPlan {
         }
     }
 
-    // MARK: Many rows in a partition
+    // MARK: Wide partitions
 
     private static func wideRows(_ plan: BenchPlan) -> WorkloadPlan {
         let table = "\"\(plan.keyspace)\".wide"
@@ -234,7 +234,7 @@ extension WorkloadPlan {
             needsRows: plan.readShare > 0)
     }
 
-    /// Reads a row and changes it if nobody has changed it meanwhile.
+    /// Compare-and-set: reads a row and updates it if its version is unchanged.
     private static func conditions(_ plan: BenchPlan) -> WorkloadPlan {
         let table = "\"\(plan.keyspace)\".versions"
         let values: [String: MarkerSource] = [

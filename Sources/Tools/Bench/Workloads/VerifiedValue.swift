@@ -1,12 +1,12 @@
 import Primitives
 
-/// Values that say whose they are and how old, so that whoever reads them knows whether they are right:
-/// 16 hexadecimal digits of the version, 16 of a checksum of key, column and version, then characters that follow from it.
+/// A self-verifying value. It consists of 16 hexadecimal digits of the version, 16 of a checksum of key, column and
+/// version, and then characters derived from the checksum.
 package enum VerifiedValue {
-    /// The shortest value that can say it.
+    /// The size of the version and the checksum.
     package static let leastByteCount = 32
 
-    /// - Parameter version: microseconds since 1970, with which the row is written.
+    /// - Parameter version: the write timestamp, in microseconds since 1970.
     static func write(_ count: Int, index: Int, row: UInt64, version: Int64, to writer: inout ByteWriter) {
         let checksum: UInt64 = checksum(UserName.number(of: row), index, version)
         writer.write(UInt32(truncatingIfNeeded: count))
@@ -16,9 +16,9 @@ package enum VerifiedValue {
         RandomBytes.fill(Int(truncatingIfNeeded: checksum), rest, from: RandomBytes.characters, to: &writer)
     }
 
-    /// The version of a value; nil when it is not what was written into this column of this row.
+    /// Returns the version of a value, or nil if the value was not generated for this row and column.
     ///
-    /// - Parameter number: of the row's key, as `UserName` has it.
+    /// - Parameter number: the `UserName.number` of the row.
     static func version(of value: UnsafeRawBufferPointer, index: Int, number: UInt64) -> Int64? {
         guard value.count >= leastByteCount, let version = digits(value, at: 0), let found = digits(value, at: 16)
         else { return nil }

@@ -1,30 +1,30 @@
 import CQL
 import DataModel
 
-/// What a load consists of: tables, how they are filled, and the requests with their shares.
+/// The definition of a workload: its tables, its preload, and its operations with their weights.
 struct WorkloadPlan: Sendable {
-    /// As it stands in reports.
+    /// The name in reports.
     var name: String
-    /// Statements that make what is missing, in their order.
+    /// The statements that create the missing schema, in order.
     var schema: [String]
     var keyspace: String
-    /// The table that is in use, without its keyspace.
+    /// The unqualified table name.
     var table: String
     /// Whether statements name the table without its keyspace.
     var usesKeyspace = false
-    /// Writes a row for each one that reads may ask for; nil for tables that somebody else fills.
+    /// Preloads the rows that reads need; nil for tables that are populated externally.
     var filling: OperationPlan?
     /// Reads a row with all its verified columns.
     var checking: OperationPlan?
     var operations: [OperationPlan]
-    /// Whether the requests are about rows that must be there.
+    /// Whether the requests need existing rows.
     var needsRows = true
-    /// Which partitions are asked for, where a profile says it; nil to leave it to the plan.
+    /// The partitions to access, if a profile specifies them; nil to leave that to the plan.
     var population: Population?
     var shape = PartitionShape.single
-    /// Columns whose values `--verify` looks at, in the order in which reads answer with them.
+    /// The number of columns that `--verify` checks, in the order in which reads return them.
     var verifiedColumns = 0
-    /// What was asked for and has no effect.
+    /// Warnings about options that have no effect.
     var warnings: [String] = []
     /// The TRUNCATE statements that follow the warm-up.
     var truncations: [String] = []
@@ -35,10 +35,10 @@ struct WorkloadPlan: Sendable {
     }
 }
 
-/// Numbers of the partitions that requests are for.
+/// The partition numbers that requests access.
 package enum Population: Sendable, Equatable {
     case drawn(ValueDistribution)
-    /// One after the other, and then again from the start or no more.
+    /// In ascending order, optionally wrapping around at the end.
     case inTurn(ClosedRange<Int64>, wraps: Bool)
 
     var text: String {
@@ -49,22 +49,22 @@ package enum Population: Sendable, Equatable {
     }
 }
 
-/// A kind of request that a load consists of.
+/// One operation of a workload.
 struct OperationPlan: Sendable {
     enum Form: Sendable {
         case single
-        /// Some rows of some partitions in one request.
+        /// Several rows of several partitions in one request.
         case batch(BatchPlan)
     }
 
-    /// What the answer means.
+    /// How the response is interpreted.
     enum Answer: Sendable {
         case done
-        /// Rows; none is worth to be counted where there should be one.
+        /// Rows; an empty result counts as a missing row.
         case rows
-        /// Rows of a table, from some place on: there may be none.
+        /// A page of a scan, which may be empty.
         case page
-        /// Whether a condition held.
+        /// The `[applied]` result of a conditional statement.
         case applied
 
         /// Classifies a user's statement by its keywords outside comments and quotes.
@@ -88,18 +88,18 @@ struct OperationPlan: Sendable {
     }
 
     var name: String
-    /// How often it comes, by comparison with the others.
+    /// The relative frequency.
     var share: Double
-    /// Of several, which differ in a column, one is chosen for each request.
+    /// Variants that differ in a column; one is chosen for each request.
     var statements: [StatementPlan]
     var form = Form.single
     var answer = Answer.done
-    /// Rows that did not exist before.
+    /// Whether the operation adds new rows.
     var insertsRows = false
-    /// What is sent for the same row when the answer is there. Both together count as one request.
+    /// The follow-up for the same row, sent after the response. Both together count as one request.
     var following: [OperationPlan] = []
     var isSerial = false
-    /// Rows that are asked for at once; nil for all.
+    /// Nil to disable paging.
     var pageSize: Int?
     /// The keyspace and the shape of its table; nil for those of the workload.
     var keyspace: String?
@@ -111,18 +111,18 @@ struct OperationPlan: Sendable {
 struct BatchPlan: Sendable {
     var type: BatchType
     var partitions: ValueDistribution
-    /// The share of a partition's rows that is written.
+    /// The fraction of a partition's rows that is written.
     var rows: ShareDistribution
 }
 
-/// A statement, and what is bound to its markers.
+/// A statement with the value sources of its bind markers.
 struct StatementPlan: Sendable {
     var text: String
-    /// By the names of markers; the second of the same name is known as "name 2".
+    /// Keyed by marker name. The second marker with the same name has the key "name 2".
     var values: [String: MarkerSource]
-    /// For the markers that are not among `values`; nil for values of their type that belong to the row.
+    /// Provides the markers that are not in `values`; nil to generate values of their type from the row.
     var others: (@Sendable (ColumnSpecification, _ occurrence: Int) -> MarkerSource)?
-    /// The verified columns that it writes.
+    /// The verified columns that the statement writes.
     var verified: Range<Int> = 0..<0
 
     init(_ text: String, _ values: [String: MarkerSource] = [:], verified: Range<Int> = 0..<0) {
@@ -131,9 +131,9 @@ struct StatementPlan: Sendable {
         self.verified = verified
     }
 
-    /// What is bound to a marker.
+    /// Returns the value source of a marker.
     ///
-    /// - Parameter occurrence: how many markers have had its name so far, itself included.
+    /// - Parameter occurrence: the number of markers with this name so far, including this one.
     func source(of marker: ColumnSpecification, occurrence: Int) -> MarkerSource {
         if occurrence > 1, let named = values["\(marker.name) \(occurrence)"] { return named }
         return values[marker.name] ?? others?(marker, occurrence)
