@@ -1,7 +1,7 @@
 package import Driver
 import Synchronization
 
-/// Where exported changes go.
+/// The destination of exported changes.
 package protocol ChangeSink: Sendable {
     /// Returns when the destination has acknowledged all changes. After an error, any of them may have arrived.
     func deliver(_ changes: [FeedRow]) async throws

@@ -13,7 +13,7 @@ extension FeedRow {
     }
 }
 
-/// Joins values that are JSON already, and omits those that are nil. The names need no escapes.
+/// Builds an object from values that are already JSON, omitting nil values. The names must not need escaping.
 func jsonObject(_ members: KeyValuePairs<String, String?>) -> String {
     "{" + members.compactMap { name, value in value.map { "\"\(name)\": \($0)" } }.joined(separator: ", ") + "}"
 }

@@ -1,4 +1,4 @@
-/// A topic, and the librdkafka properties to reach it with. Errors never quote values, which may be secrets.
+/// A topic, and the librdkafka properties needed to reach it. Errors never quote values, which may be secrets.
 package struct KafkaDestination: Sendable {
     package struct Invalid: Error, CustomStringConvertible {
         package let description: String
@@ -16,7 +16,7 @@ package struct KafkaDestination: Sendable {
     ]
     private static let topicByteLimit: Int = 249
 
-    /// Reads `kafka://broker[:port][,broker…]/topic`.
+    /// Parses `kafka://broker[:port][,broker…]/topic`.
     package init(_ url: String) throws(Invalid) {
         if url.contains("@") {
             throw Invalid(description: "--to takes no login: set KAFKA_SASL_USERNAME and KAFKA_SASL_PASSWORD")
