@@ -1,9 +1,9 @@
 import Driver
 import Environment
 
-/// Finds out whether a node serves clients.
+/// Checks whether a node serves CQL clients.
 enum CQLProbe {
-    /// Says hello as a client does. A node that wants to know who we are answers too.
+    /// Performs a client handshake. A node that requires authentication also counts as responding.
     static func answers(at address: SocketAddress, _ host: Host) async -> Bool {
         do {
             try await connect(to: address, nil, host)
@@ -15,7 +15,7 @@ enum CQLProbe {
         }
     }
 
-    /// Whether a client can log in. That is not tried with TLS, for which we would have to know the authority.
+    /// Whether a client can log in. A TLS-only node passes untested, because its CA is not known here.
     static func takes(_ credentials: Credentials, at address: SocketAddress, _ host: Host) async -> Bool {
         do {
             try await connect(to: address, credentials, host)
@@ -25,7 +25,7 @@ enum CQLProbe {
         }
     }
 
-    /// A node ends a connection without a word when it takes clients with TLS alone.
+    /// A node that accepts only TLS clients closes a plaintext connection without a response.
     private static func wantsTLS(_ error: any Error) -> Bool {
         if case ClientError.unreachable(_, .closed) = error { true } else { false }
     }

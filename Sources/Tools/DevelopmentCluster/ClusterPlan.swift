@@ -2,7 +2,7 @@ package import Administration
 package import DataModel
 import Driver
 
-/// A datacenter and how many nodes it is to have, as `dc1:3` says.
+/// A datacenter and its node count, as in `dc1:3`.
 package struct DatacenterSize: Equatable, Sendable {
     package var name: String
     package var count: Int
@@ -12,7 +12,7 @@ package struct DatacenterSize: Equatable, Sendable {
         self.count = count
     }
 
-    /// - Parameter text: names and counts, with commas between: `dc1:3,dc2:3`.
+    /// - Parameter text: comma-separated names and counts, such as `dc1:3,dc2:3`.
     package static func parse(_ text: String) throws(ClusterFailure) -> [DatacenterSize] {
         var sizes: [DatacenterSize] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -30,7 +30,7 @@ package struct DatacenterSize: Equatable, Sendable {
     }
 }
 
-/// The ports at which every node listens, each at its own address.
+/// The ports on which every node listens, each on its own address.
 package struct ClusterPorts: Equatable, Sendable {
     package var native: UInt16 = 9_042
     package var internode: UInt16 = 7_000
@@ -41,9 +41,9 @@ package struct ClusterPorts: Equatable, Sendable {
     var all: [UInt16] { [native, internode, admin] }
 }
 
-/// Which nodes a cluster has and what they are started with. Kept in the cluster's folder.
+/// The nodes of a cluster and their settings. Stored in the cluster's directory.
 package struct ClusterPlan: Report {
-    /// One node. Its number is its place in the cluster and the last part of its address, and is never given again.
+    /// One node. Its number is also the last octet of its address, and is never reused.
     package struct Node: Equatable, Sendable {
         package let number: Int
         package let datacenter: String
@@ -52,9 +52,9 @@ package struct ClusterPlan: Report {
         package var address: String { "127.0.0.\(number)" }
     }
 
-    /// The last part of an address ends there, and so does what a laptop bears.
+    /// Limited by the last octet of the address and by the capacity of a laptop.
     package static let maximumNodeCount = 100
-    /// Replicas spread over racks; with three of them, three replicas never share one.
+    /// Replicas are spread over racks. With three racks, three replicas never share one.
     private static let rackCount = 3
     private static let seedCount = 3
 
@@ -85,7 +85,7 @@ package struct ClusterPlan: Report {
 
     /// Adds a node.
     ///
-    /// - Parameter datacenter: the one with the fewest nodes when nil.
+    /// - Parameter datacenter: nil for the datacenter with the fewest nodes.
     package mutating func add(to datacenter: String? = nil) throws(ClusterFailure) -> Node {
         guard nextNumber <= ClusterPlan.maximumNodeCount else {
             throw ClusterFailure("A cluster on one machine has at most \(ClusterPlan.maximumNodeCount) nodes.")
@@ -99,7 +99,7 @@ package struct ClusterPlan: Report {
         return node
     }
 
-    /// Forgets a node; its number is not given again.
+    /// Removes a node. Its number is not reused.
     package mutating func remove(_ number: Int) {
         nodes.removeAll { $0.number == number }
     }
@@ -110,7 +110,7 @@ package struct ClusterPlan: Report {
         throw ClusterFailure("There is no node \(number); the cluster has the nodes \(numbers).")
     }
 
-    /// In the order in which they were named.
+    /// In order of first appearance.
     package var datacenters: [DatacenterSize] {
         var sizes: [DatacenterSize] = []
         for node in nodes {
@@ -123,14 +123,14 @@ package struct ClusterPlan: Report {
         return sizes
     }
 
-    /// What each node asks for the cluster: the first node of each datacenter, then others, up to three.
+    /// Up to three seed nodes: the first node of each datacenter, then others.
     package var seeds: [String] {
         let firsts: [Node] = datacenters.compactMap { size in nodes.first { $0.datacenter == size.name } }
         let others: [Node] = nodes.filter { node in !firsts.contains { $0.number == node.number } }
         return (firsts + others).prefix(ClusterPlan.seedCount).sorted { $0.number < $1.number }.map(\.address)
     }
 
-    /// The command line of a node, without the program.
+    /// Returns the command-line arguments of a node, without the executable.
     package func arguments(of node: Node, dataDirectory: String) -> [String] {
         var arguments: [String] = ["node", "--data-dir", dataDirectory, "--listen", node.address]
         arguments += ["--native-port", String(ports.native), "--internode-port", String(ports.internode)]
@@ -139,22 +139,22 @@ package struct ClusterPlan: Report {
         if nodes.allSatisfy({ $0.datacenter == ClusterPlan.usualDatacenter }) {
             arguments += ["--set", "data_center_alias=\(ClusterPlan.formerDatacenter)"]
         }
-        // Several nodes share the machine: each has one thread, and less memory than a node that is alone.
+        // The nodes share the machine, so each gets one thread and less memory than a standalone node.
         for setting in ClusterPlan.smallSettings + settings { arguments += ["--set", setting] }
         return arguments
     }
 
-    /// That of a node that is told none, and of every tutorial's first keyspace.
+    /// The default datacenter of a node, which tutorials also use for their first keyspace.
     package static let usualDatacenter = "datacenter1"
-    /// Its name in the first release, which scripts still use.
+    /// The default in the first release, which scripts still use.
     private static let formerDatacenter: String = "dc1"
 
-    /// For a cluster whose clients log in, and may do what their roles may.
+    /// The settings that enable authentication and authorization.
     package static let loginSettings: [String] = [
         "authenticator=PasswordAuthenticator", "authorizer=CassandraAuthorizer", "initial_password=cassandra",
     ]
 
-    /// The first role of a cluster whose clients log in; nil for other clusters.
+    /// The credentials of the initial superuser; nil without authentication.
     var firstLogin: Credentials? {
         guard value(of: "authenticator")?.hasSuffix("PasswordAuthenticator") == true else { return nil }
         return value(of: "initial_password").map { Credentials(user: "cassandra", password: $0) }
@@ -166,7 +166,7 @@ package struct ClusterPlan: Report {
 
     package static let smallSettings: [String] = ["shards=1", "memtable_heap_space=64MiB", "file_cache_size=32MiB"]
 
-    // MARK: The form in the folder
+    // MARK: Stored format
 
     package init(json: JSONValue) throws(MalformedReport) {
         let record = try JSONRecord(json)

@@ -6,16 +6,16 @@ package struct LocalEndpoint: Equatable, Sendable {
 }
 
 extension LocalCluster {
-    /// The nodes, whether they run or not, for tools that are not told the port; empty when there is no cluster in the
-    /// folder.
+    /// Returns the endpoints of all nodes, running or not, for tools that are not given a port. Returns none if the
+    /// directory holds no cluster.
     ///
-    /// Those that run come first: the first one is for who names no node. The name `localhost` is behind the addresses.
+    /// Running nodes come first, because the first endpoint is the default. `localhost` comes last.
     package func endpoints() async -> [LocalEndpoint] {
         guard let plan = try? await knownPlan() else { return [] }
         var running: [String] = []
         var idle: [String] = []
         for node in plan.nodes {
-            // A node of which it is not known whether it runs has its ports all the same.
+            // A node whose state cannot be determined still has known ports.
             if (try? await runningProcess(of: node)) != nil {
                 running.append(node.address)
             } else {

@@ -3,14 +3,14 @@ import Driver
 import Environment
 
 extension LocalCluster {
-    /// How many lines of a log explain why a node did not start.
+    /// The number of log lines shown when a node fails to start.
     private static let explainingLineCount = 20
 
-    /// Starts nodes at once; `finish` waits for them.
+    /// Starts nodes concurrently; `finish` waits for them.
     ///
     /// - Parameters:
-    ///   - limit: for how long it waits; as long as a start takes when nil.
-    ///   - replaces: whether they take their own places again, without the data that they had.
+    ///   - limit: how long `finish` waits; nil for the default.
+    ///   - replaces: whether the nodes replace themselves in the ring, without their previous data.
     func begin(
         _ nodes: [ClusterPlan.Node], of plan: ClusterPlan, within limit: Duration? = nil, replaces: Bool = false
     ) async throws(ClusterFailure) -> Begun {
@@ -30,31 +30,31 @@ extension LocalCluster {
         return Begun(plan: plan, nodes: started, limit: limit ?? (replaces ? patience.move : patience.start))
     }
 
-    /// Returns when all that were started answer CQL and the running nodes see each other.
+    /// Waits until all started nodes respond to CQL and the running nodes see each other.
     func finish(_ begun: Begun) async throws(ClusterFailure) {
         for one in begun.nodes { try await awaitAnswer(of: one, begun.plan, within: begun.limit) }
         if !begun.nodes.isEmpty { await awaitGreeting(begun.plan) }
     }
 
-    /// Nodes that were started.
+    /// A set of nodes that are starting.
     struct Begun: Sendable {
         let plan: ClusterPlan
         let nodes: [Started]
         let limit: Duration
-        /// Whether the cluster has not been there before.
+        /// Whether the cluster was just created.
         var isNew = false
     }
 
-    /// A node that was started and has not answered yet.
+    /// A node that was started and has not responded yet.
     struct Started: Sendable {
         let node: ClusterPlan.Node
         let place: NodeFolder
         let process: NodeProcess
-        /// Where the log of this start begins.
+        /// The log offset at which this start begins.
         let logStart: Int
     }
 
-    /// Throws when somebody listens already where a node is to listen: a stranger's answers must not be taken for the
+    /// Throws if one of a node's ports is already in use. Another process's responses must not be mistaken for the
     /// node's.
     func checkPorts(of nodes: [ClusterPlan.Node], _ plan: ClusterPlan) async throws(ClusterFailure) {
         for node in nodes {
@@ -107,13 +107,13 @@ extension LocalCluster {
         return ClusterFailure("\(words) The end of \(started.place.log):\n\(lines)")
     }
 
-    /// Waits until every running node believes that all running nodes are up, so that the first statement finds its
-    /// replicas. Nodes that do not in time are left alone: they answer, which is what was asked for.
+    /// Waits until every running node sees all running nodes as up, so that the first statement finds its replicas. A
+    /// timeout is not an error, because the nodes already respond to CQL.
     private func awaitGreeting(_ plan: ClusterPlan) async {
         var running: [ClusterPlan.Node] = []
         for node in plan.nodes where (try? await runningProcess(of: node)) != nil {
             let client = AdminClient(node.address, port: plan.ports.admin, timeout: .seconds(2), host: host)
-            // A node that has left the ring runs on, and nobody sees it.
+            // A node that has left the ring keeps running, but no peer lists it.
             if let ring = try? await client.get("/status", as: RingReport.self),
                 !ring.nodes.contains(where: { $0.endpoint.address == node.address })
             {
@@ -132,7 +132,7 @@ extension LocalCluster {
         }
     }
 
-    /// Waits until every node of a new cluster knows the first role, so that the first client can log in at once.
+    /// Waits until every node of a new cluster has the initial superuser, so that a client can log in immediately.
     func awaitFirstLogin(_ begun: Begun) async throws(ClusterFailure) {
         guard let login = begun.plan.firstLogin else { return }
         for one in begun.nodes {
@@ -145,9 +145,9 @@ extension LocalCluster {
         say("Authentication is enabled: use 'martlet cql -u \(login.user)'; the password is \(word).")
     }
 
-    // MARK: One command at a time
+    // MARK: Locking
 
-    /// Does something while no other command does anything with the folder.
+    /// Runs `work` with an exclusive lock on the cluster's directory.
     func alone<Value: Sendable>(
         _ work: () async throws(ClusterFailure) -> Value
     ) async throws(ClusterFailure) -> Value {
@@ -178,7 +178,7 @@ extension LocalCluster {
 
     // MARK: Waiting
 
-    /// Asks again and again whether something holds; false when it does not in time.
+    /// Polls a condition. Returns false if it does not hold before the timeout.
     func holds(within patience: Duration, _ condition: () async -> Bool) async -> Bool {
         let deadline: UInt64 = deadline(after: patience)
         while !(await condition()) {
@@ -193,7 +193,7 @@ extension LocalCluster {
             &+ UInt64(clamping: attoseconds / 1_000_000_000)
     }
 
-    /// False when the wait was cancelled.
+    /// Sleeps for one poll interval. Returns false if cancelled.
     private func pause() async -> Bool {
         do throws(CancellationError) {
             try await host.time.sleep(for: patience.interval)
@@ -206,7 +206,7 @@ extension LocalCluster {
     }
 }
 
-/// Takes no connection.
+/// Closes every connection.
 private final class ClosingHandler: ConnectionHandler {
     func opened(_ connection: any Connection) { connection.close() }
     func received(_ bytes: UnsafeRawBufferPointer) -> Int { bytes.count }

@@ -1,16 +1,16 @@
 package import Administration
 package import DataModel
 
-/// How the nodes of a cluster are, for whoever runs it.
+/// The state of a cluster's nodes, as shown to the user.
 package struct ClusterStatus: Report {
     package enum State: String, Sendable {
-        /// It answers CQL.
+        /// The node responds to CQL.
         case up
-        /// Its process runs and does not answer CQL.
+        /// The process is running but does not respond to CQL.
         case starting
-        /// It is out of the ring; its process runs on without clients.
+        /// The node has left the ring; its process keeps running without clients.
         case left
-        /// It has no process.
+        /// The node has no process.
         case down
     }
 
@@ -67,10 +67,8 @@ package struct ClusterStatus: Report {
 
     package var json: JSONValue { .record(["nodes": .array(nodes.map(\.json))]) }
 
-    /// For programs.
     package var jsonText: String { json.indentedText + "\n" }
 
-    /// For people.
     package var text: String {
         var table = TextTable(separator: "  ")
         table.add("Node", "State", "Address", "Datacenter", "Rack", "Process")
@@ -84,13 +82,13 @@ package struct ClusterStatus: Report {
 }
 
 extension LocalCluster {
-    /// Whether a node that runs says that it is out of the ring.
+    /// Whether a running node reports that it has left the ring.
     func hasLeft(_ node: ClusterPlan.Node, _ plan: ClusterPlan) async -> Bool {
         let client = AdminClient(node.address, port: plan.ports.admin, timeout: .seconds(2), host: host)
         return (try? await client.get("/info", as: NodeReport.self))?.state == .left
     }
 
-    /// Whether the nodes that run know a ring without this one; nil when none of them can be asked.
+    /// Whether the running nodes report a ring without this node; nil if none of them responds.
     func isGone(_ node: ClusterPlan.Node, _ plan: ClusterPlan) async throws(ClusterFailure) -> Bool? {
         for other in plan.nodes where other.number != node.number {
             guard try await runningProcess(of: other) != nil else { continue }

@@ -3,28 +3,28 @@ import DataModel
 package import Driver
 package import Environment
 
-/// A cluster for development: one process a node, on this machine, at 127.0.0.1, 127.0.0.2 and so on.
+/// A development cluster on this machine, with one process per node at 127.0.0.1, 127.0.0.2 and so on.
 ///
-///     FOLDER/cluster.json      which nodes there are, and their settings
+///     FOLDER/cluster.json      the nodes and their settings
 ///     FOLDER/node1/            martlet.pid   martlet.log   data/
 ///
-/// Everything is in the folder and in the processes, so that each command may be a process of its own. A command has the
-/// folder for itself (`lockDirectory`) while it decides what there is to be and begins it, and not while it waits for
-/// nodes: a node can be killed while another one joins. A process that is noted in a pid file and does not run this node
-/// is left alone.
+/// All state is in the directory and the node processes, so each command can run in a separate process. A command locks
+/// the directory (`lockDirectory`) while it decides and starts its changes, but not while it waits for nodes: a node
+/// can be killed while another joins. A process that is recorded in a PID file but does not run that node is left
+/// alone.
 package struct LocalCluster: Sendable {
-    /// How long things may take.
+    /// The timeouts of cluster commands.
     package struct Patience: Sendable {
         package var start: Duration = .seconds(120)
-        /// For a new node to fetch its data, or for one to hand over what it has.
+        /// For a node to bootstrap or to decommission.
         package var move: Duration = .seconds(3_600)
         package var stop: Duration = .seconds(60)
         package var kill: Duration = .seconds(10)
-        /// For the nodes to see each other, once they answer.
+        /// For the nodes to see each other once they respond to CQL.
         package var greeting: Duration = .seconds(15)
-        /// For the first role to be there.
+        /// For the initial superuser to be created.
         package var login: Duration = .seconds(30)
-        /// For another command to be done with the folder.
+        /// For another command to release the directory lock.
         package var turn: Duration = .seconds(10)
         package var interval: Duration = .milliseconds(100)
 
@@ -35,14 +35,14 @@ package struct LocalCluster: Sendable {
     let host: Host
     let processes: any NodeProcesses
     let patience: Patience
-    /// Whether somebody answers CQL at an address.
+    /// Checks whether an address responds to CQL.
     let answers: @Sendable (SocketAddress) async -> Bool
-    /// Whether somebody can log in there.
+    /// Checks whether an address accepts the credentials.
     let takes: @Sendable (Credentials, SocketAddress) async -> Bool
-    /// Tells the person who waits what happens.
+    /// Prints a progress message for the user.
     let say: @Sendable (String) -> Void
 
-    /// - Parameter folder: an absolute path; nodes that were started by another one of the same folder are known too.
+    /// - Parameter folder: an absolute path. Nodes started through another path to it are recognized too.
     package init(
         folder: String, host: Host, processes: any NodeProcesses, patience: Patience = Patience(),
         answers: (@Sendable (SocketAddress) async -> Bool)? = nil,
@@ -59,11 +59,11 @@ package struct LocalCluster: Sendable {
 
     // MARK: Commands
 
-    /// Starts all nodes that do not run, of the cluster that is there or of a new one; returns when they answer CQL.
+    /// Starts all stopped nodes of the existing cluster, or creates a cluster. Returns when they respond to CQL.
     ///
     /// - Parameters:
-    ///   - wanted: what a new cluster is to be.
-    ///   - mustMatch: whether one that is there must have as many nodes, and, when `byName`, the same datacenters.
+    ///   - wanted: the plan for a new cluster.
+    ///   - mustMatch: whether an existing cluster must have as many nodes and, if `byName`, the same datacenters.
     package func up(
         _ wanted: ClusterPlan, mustMatch: Bool, byName: Bool = true
     ) async throws(ClusterFailure) {
@@ -117,10 +117,10 @@ package struct LocalCluster: Sendable {
         return Begun(plan: plan, nodes: begun.nodes + starting, limit: begun.limit, isNew: known == nil)
     }
 
-    /// - Parameter replaces: whether the nodes, whose data are gone, take their own places again as new nodes.
+    /// - Parameter replaces: whether the nodes have lost their data and replace themselves in the ring.
     package func start(_ numbers: [Int], replaces: Bool = false) async throws(ClusterFailure) {
         _ = try await knownPlan()
-        // Those that take their own places do so one after the other: each fetches what the others have.
+        // Replacing nodes start one at a time, because each streams its data from the others.
         let groups: [[Int]] = replaces ? numbers.map { [$0] } : [numbers]
         for group in groups {
             let begun: Begun = try await alone { () async throws(ClusterFailure) in
@@ -143,7 +143,7 @@ package struct LocalCluster: Sendable {
         return try await begin(nodes, of: plan, replaces: replaces)
     }
 
-    /// Adds a node and starts it; returns when it has its data and answers.
+    /// Adds a node and starts it. Returns when it has bootstrapped and responds to CQL.
     package func add(to datacenter: String?) async throws(ClusterFailure) {
         _ = try await knownPlan()
         let begun: Begun = try await alone { () async throws(ClusterFailure) in
@@ -156,8 +156,8 @@ package struct LocalCluster: Sendable {
         try await finish(begun)
     }
 
-    /// Takes nodes out, one after the other: each hands over what it has, then ends, and its folder goes. Of those that are
-    /// out of the ring already only that is left to be done.
+    /// Removes nodes one at a time: decommissions each, stops it and deletes its directory. A node that has already
+    /// left the ring skips the decommission.
     package func remove(_ numbers: [Int]) async throws(ClusterFailure) {
         for number in numbers {
             let plan: ClusterPlan = try await knownPlan()
@@ -200,7 +200,7 @@ package struct LocalCluster: Sendable {
         }
     }
 
-    /// Asks nodes to end, and waits until they have.
+    /// Shuts nodes down gracefully and waits until they have exited.
     package func stop(_ numbers: [Int]) async throws(ClusterFailure) {
         for (node, process) in try await running(numbers) {
             processes.terminate(process.number)
@@ -213,7 +213,7 @@ package struct LocalCluster: Sendable {
         }
     }
 
-    /// Ends nodes without asking.
+    /// Kills nodes without a graceful shutdown.
     package func kill(_ numbers: [Int]) async throws(ClusterFailure) {
         for (node, process) in try await running(numbers) {
             try await end(node, process)
@@ -228,7 +228,7 @@ package struct LocalCluster: Sendable {
         }
     }
 
-    /// Stops all nodes; their data stays.
+    /// Stops all nodes and keeps their data.
     package func down() async throws(ClusterFailure) {
         _ = try await knownPlan()
         try await alone { () async throws(ClusterFailure) in try await stopAll() }
@@ -250,7 +250,7 @@ package struct LocalCluster: Sendable {
         say(ending.count == 1 ? "1 node has stopped." : "\(ending.count) nodes have stopped.")
     }
 
-    /// Kills all nodes and removes what there is of them.
+    /// Kills all nodes and deletes their files.
     package func destroy() async throws(ClusterFailure) {
         _ = try await knownPlan()
         try await alone { () async throws(ClusterFailure) in try await removeAll() }
@@ -265,13 +265,13 @@ package struct LocalCluster: Sendable {
         for node in plan.nodes { try await nodeFolder(node).remove() }
         try await SmallFile.attempt { () async throws(DiskError) in
             try await host.disk.remove(planFile)
-            // The folder may hold what is not ours.
+            // The directory may contain unrelated files.
             if try await host.disk.list(folder).isEmpty { try await host.disk.remove(folder) }
         }
         say("The cluster was destroyed.")
     }
 
-    // MARK: What there is
+    // MARK: Stored state
 
     func knownPlan() async throws(ClusterFailure) -> ClusterPlan {
         if let plan = try await loadPlan() { return plan }

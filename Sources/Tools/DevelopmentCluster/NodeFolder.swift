@@ -1,6 +1,6 @@
 import Environment
 
-/// What is kept of one node: `martlet.pid`, `martlet.log` and `data/`.
+/// The directory of one node: `martlet.pid`, `martlet.log` and `data/`.
 struct NodeFolder: Sendable {
     let path: String
     private let disk: any Disk
@@ -21,7 +21,7 @@ struct NodeFolder: Sendable {
         try await SmallFile.attempt { () async throws(DiskError) in try await disk.createDirectory(path) }
     }
 
-    /// The process that was noted last; nil when none is noted.
+    /// Returns the PID in the PID file, if any.
     func process() async -> Int32? {
         guard let bytes = try? await SmallFile.read(processFile, disk) else { return nil }
         let text = String(decoding: bytes, as: UTF8.self).filter { !$0.isWhitespace }
@@ -37,30 +37,30 @@ struct NodeFolder: Sendable {
     }
 
     func forgetProcess() async {
-        // Whether it is there or not, the process is looked at before it is believed.
+        // A stale PID file is harmless, because the process is verified before it is trusted.
         try? await disk.remove(processFile)
     }
 
-    /// Whether a path leads to the data of this node.
+    /// Whether a path leads to this node's data directory.
     ///
-    /// What is made in this folder is there too, if it does. So links and `..` mean what they mean to the system, and a
-    /// copy of the folder is told from the folder.
+    /// Creates a marker file here and looks for it there. This lets the system resolve links and `..`, and
+    /// distinguishes the directory from a copy of it.
     ///
-    /// - Parameter mark: a number that nobody else uses now.
+    /// - Parameter mark: a number that no other process is using.
     func hasData(at other: String, mark: UInt64) async throws(ClusterFailure) -> Bool {
         if other == dataDirectory { return true }
         guard other.hasSuffix(NodeFolder.dataName) else { return false }
         let name = "/martlet.mark-\(mark)"
         return try await SmallFile.attempt { () async throws(DiskError) in
             try await disk.open(path + name, .create).close()
-            // Where we may not look, our folder is not.
+            // An inaccessible path cannot be this directory.
             let found: DiskEntryKind? = try? await disk.kind(of: other.dropLast(NodeFolder.dataName.count) + name)
             try await disk.remove(path + name)
             return found != nil
         }
     }
 
-    /// Whether a process has the data for itself, as a node has from its start to its end.
+    /// Whether the data directory is locked. A node holds the lock from startup to exit.
     func isInUse() async throws(ClusterFailure) -> Bool {
         try await SmallFile.attempt { () async throws(DiskError) in
             guard try await disk.kind(of: dataDirectory) == .directory else { return false }
@@ -80,7 +80,7 @@ struct NodeFolder: Sendable {
         return byteCount
     }
 
-    /// The last lines of the log behind an offset.
+    /// Returns the last lines of the log that follow an offset.
     func logEnd(after offset: Int, lineCount: Int) async -> String {
         let byteCount: Int = await logByteCount()
         let start: Int = max(offset, byteCount - NodeFolder.maximumLogTail)
@@ -96,11 +96,11 @@ struct NodeFolder: Sendable {
     }
 }
 
-/// Whole files and folders on a `Disk`.
+/// Reads, writes and removes whole files and directories on a `Disk`.
 enum SmallFile {
     private static let maximumByteCount = 1 << 20
 
-    /// - Throws: when the disk fails, in words.
+    /// Runs `work` and converts a disk error into a `ClusterFailure`.
     static func attempt<Value>(_ work: () async throws(DiskError) -> Value) async throws(ClusterFailure) -> Value {
         do throws(DiskError) {
             return try await work()
@@ -119,7 +119,7 @@ enum SmallFile {
         return try result.get()
     }
 
-    /// Replaces a file in one step.
+    /// Replaces a file atomically.
     static func write(_ bytes: [UInt8], to path: String, _ disk: any Disk) async throws(DiskError) {
         let fresh: String = path + ".new"
         let file: any DiskFile = try await disk.open(fresh, .update)
@@ -134,7 +134,7 @@ enum SmallFile {
         try await disk.rename(fresh, to: path)
     }
 
-    /// Removes a folder and all that is in it; does nothing when it is not there.
+    /// Removes a directory recursively. Does nothing if it does not exist.
     static func removeTree(_ path: String, _ disk: any Disk) async throws(DiskError) {
         switch try await disk.kind(of: path) {
         case nil: return

@@ -1,4 +1,4 @@
-/// Why something cannot be done with a cluster, in a sentence for the person who asked for it.
+/// The failure of a cluster command, with a message for the user.
 package struct ClusterFailure: Error, Equatable, Sendable, CustomStringConvertible {
     package let description: String
 
@@ -7,13 +7,13 @@ package struct ClusterFailure: Error, Equatable, Sendable, CustomStringConvertib
     }
 }
 
-/// What a cluster on this machine needs of the system beyond files and sockets.
+/// The process control that a local cluster needs from the operating system.
 package protocol NodeProcesses: Sendable {
-    /// Starts a node that goes on when this process has ended; its output goes behind what the log has.
+    /// Starts a node that outlives this process. Its output is appended to the log.
     func start(_ arguments: [String], log: String) throws(ClusterFailure) -> Int32
-    /// Program and arguments of a process; nil when there is none, or it has ended.
+    /// Returns the executable and arguments of a process; nil if it does not exist or has exited.
     func commandLine(of process: Int32) -> [String]?
-    /// Whether there is no such process any more, and what it held is free: its ports and its files.
+    /// Whether the process is gone and has released its ports and files.
     func hasEnded(_ process: Int32) -> Bool
     func terminate(_ process: Int32)
     func kill(_ process: Int32)
