@@ -1,10 +1,10 @@
-/// Cassandra's commands that have nothing to do here, or that there is no way to do: each with one sentence.
+/// Cassandra commands that are unnecessary or unsupported in Martlet, each with an explanation.
 enum AbsentCommands {
     static let all: [NodetoolCommand] =
         needless.map { NodetoolCommand($0.name, .needless($0.sentence)) }
         + impossible.map { NodetoolCommand($0.name, .impossible($0.sentence)) }
 
-    /// What scripts may go on after: there is nothing to be done.
+    /// Commands with nothing to do. They succeed, so that scripts can continue.
     private static let needless: [(name: String, sentence: String)] = [
         ("gcstats", "There is no garbage collector: memory is freed when it is no longer used."),
         ("invalidatekeycache", "There is no key cache: partition index blocks are kept in the block cache."),

@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// The audit log of a node.
+/// Commands for a node's audit log.
 enum AuditCommands {
     static let all: [NodetoolCommand] = [
         NodetoolCommand(
@@ -28,7 +28,7 @@ enum AuditCommands {
         },
     ]
 
-    /// What is not given is as in the node's configuration.
+    /// An omitted option keeps its value from the node's configuration.
     private static let options: [(name: String, setting: String, value: String, meaning: String)] = [
         (
             "--logger", "logger", "NAME",

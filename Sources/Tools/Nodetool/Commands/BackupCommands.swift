@@ -49,15 +49,14 @@ enum BackupCommands {
             [.init(["--if-exists"], "Do nothing if there is no such schedule.")]),
     ]
 
-    /// A path below `/backups`.
+    /// A path under `/backups`.
     private enum Route {
         case list(String)
         case change(String)
         case job(String)
     }
 
-    /// - Parameters:
-    ///   - parameters: those that the operands become. An option `--a-b` becomes the parameter `a_b`.
+    /// - Parameter parameters: the query parameters that the operands map to. An option `--a-b` maps to `a_b`.
     private static func command(
         _ name: String, _ summary: String, _ route: Route, _ operands: String = "", _ parameters: [String] = [],
         _ options: [NodetoolCommand.Option] = []

@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Flushing, merging, checking and rewriting files, and the operations that do so.
+/// Commands that flush, compact, verify and rewrite SSTables, and that manage such operations.
 enum FileCommands {
     static let all: [NodetoolCommand] = writing + checking + operations
 
@@ -47,7 +47,7 @@ enum FileCommands {
             "rebuild_index", "Rebuild a table's secondary indexes", operands: "KEYSPACE TABLE [INDEX…]", 2...1_000,
             options: NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
-            // Cassandra's tool takes names of indexes with their table's before them too.
+            // Cassandra's nodetool also accepts index names qualified with the table name.
             let names: [String] = call.operands.dropFirst(2).map { name in
                 name.hasPrefix(call.operands[1] + ".") ? String(name.dropFirst(call.operands[1].count + 1)) : name
             }
@@ -72,7 +72,7 @@ enum FileCommands {
             options: [.init(["-v", "--no-verify"], "Do not verify the SSTables first.")]
                 + NodetoolCall.workOptions
         ) { (call) throws(AdminClientError) in
-            // A path has a slash, and no keyspace has one.
+            // A path contains a slash, which a keyspace name cannot.
             let named: Int = call.operands[0].contains("/") ? 0 : 2
             guard call.operands.count > named else {
                 throw .invalid("Specify at least one directory by its absolute path, such as /restore/night.")
@@ -93,7 +93,7 @@ enum FileCommands {
         },
     ]
 
-    /// What was taken in of a table.
+    /// Formats the import summary of one table.
     private static func line(_ table: JSONValue) -> String {
         func count(_ name: String) -> String { table[name].plainText }
         let source: String = table["directory"] == .null ? "" : " in \(count("directory"))"
@@ -101,12 +101,12 @@ enum FileCommands {
             + "tombstones, from \(count("files")) SSTables\(source)\n"
     }
 
-    /// Folders as they fit into a request each.
+    /// Splits the directories into groups that each fit into one request.
     private static func parts(of folders: ArraySlice<String>) -> [[String]] {
         var parts: [[String]] = []
         var byteCount = 0
         for folder in folders {
-            // A byte may take three signs, and the parameter's name stands before it.
+            // Percent-encoding may triple each byte, and the parameter name precedes the value.
             let needed: Int = folder.utf8.count * 3 + 16
             if parts.isEmpty || byteCount + needed > 6 << 10 {
                 parts.append([])

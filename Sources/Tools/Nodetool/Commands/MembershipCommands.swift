@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Nodes that come, go and move.
+/// Commands that add, remove and move nodes.
 enum MembershipCommands {
     static let all: [NodetoolCommand] = departures + aborts + arrivals + recoveries + data
 
@@ -65,7 +65,7 @@ enum MembershipCommands {
         return NodetoolOutput(operation, "")
     }
 
-    /// Taking back what is in progress, by the names that Cassandra has for it.
+    /// Commands that abort a ring change, under their Cassandra names.
     private static let aborts: [NodetoolCommand] = [
         ("abortdecommission", "leave", "Abort the decommission of a node"),
         ("abortmove", "move", "Abort the move of a node"),
@@ -164,7 +164,7 @@ enum MembershipCommands {
     ]
 }
 
-/// Changes of the ring in words.
+/// Formats ring changes.
 enum MembershipText {
     static func removals(_ json: JSONValue) -> String {
         let removals: [JSONValue] = json["changes"].elements.filter { $0["kind"] == .string("remove") }

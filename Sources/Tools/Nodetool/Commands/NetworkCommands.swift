@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Names for ranges of addresses, which `ACCESS FROM CIDRS` of a role takes.
+/// Commands for CIDR groups: the named address ranges in a role's `ACCESS FROM CIDRS`.
 enum NetworkCommands {
     static let all: [NodetoolCommand] = [
         NodetoolCommand("listcidrgroups", "List the CIDR groups", operands: "[GROUP]", 0...1) {

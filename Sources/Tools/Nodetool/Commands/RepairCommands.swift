@@ -2,7 +2,7 @@ import Administration
 import DataModel
 import Synchronization
 
-/// Making the copies of data equal, and seeing how equal they are.
+/// Commands that repair replicas and show their repair status.
 enum RepairCommands {
     static let all: [NodetoolCommand] = [repair, repairAdmin]
 
@@ -74,7 +74,7 @@ enum RepairCommands {
         arguments.flags.contains("-prv") || arguments.flags.contains("-vd")
     }
 
-    /// Refuses options that would be ignored.
+    /// Rejects options that would be ignored.
     private static func checkOptions(_ call: NodetoolCall) throws(AdminClientError) {
         let given: [String] = call.arguments.flags + call.arguments.values.map(\.name) + call.operands
         let resuming: Set<String> = ["--resume", "--cluster", "--progress", "--no-progress", "--background"]
@@ -115,7 +115,7 @@ enum RepairCommands {
 
     private static func run(_ call: NodetoolCall) async throws(AdminClientError) -> NodetoolOutput {
         let kinds: [(String, String)] = [("-full", "full"), ("-prv", "preview"), ("-vd", "validate")]
-        // A plain preview uses cached hashes; the kind that reads everything is a validation.
+        // A plain preview uses cached hashes. A full preview reads all data, which makes it a validation.
         let kind: String? = call.has("-full") && call.has("-prv") ? "validate" : kinds.last { call.has($0.0) }?.1
         var datacenters: [String] = list(call.values("-dc"))
         if call.has("-local") { datacenters.append(try await call.get("/info")["datacenter"].plainText) }
@@ -156,7 +156,7 @@ enum RepairCommands {
 
     private static let resumeAdvice: String = " 'nodetool repair --resume' on the same node continues the repair."
 
-    /// Waits for the end of a repair, and shows its progress.
+    /// Waits for a repair to finish, and shows its progress.
     private static func follow(
         _ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
     ) async throws(AdminClientError) -> OperationReport {
@@ -180,7 +180,7 @@ enum RepairCommands {
         }
     }
 
-    /// Has the node begin a repair, and waits only until it is known by the name that 'repair_admin' knows.
+    /// Starts a repair, and waits only until it has the ID that `repair_admin` uses.
     private static func begin(
         _ path: String, _ query: [HTTPRequest.Parameter], _ call: NodetoolCall
     ) async throws(AdminClientError) -> NodetoolOutput {
@@ -195,7 +195,7 @@ enum RepairCommands {
                 + "'repair_admin cancel' with the same ID cancels it.\n")
     }
 
-    /// Names with commas between are several.
+    /// Splits comma-separated values.
     private static func list(_ values: [String]) -> [String] {
         values.flatMap { $0.split(separator: ",").map(String.init) }
     }

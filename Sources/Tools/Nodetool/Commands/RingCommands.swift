@@ -1,11 +1,11 @@
 import Administration
 import DataModel
 
-/// The cluster, its nodes and where data is.
+/// Commands that show the cluster, its nodes and data placement.
 enum RingCommands {
     static let all: [NodetoolCommand] = nodes + cluster + messages
 
-    /// A question whose answer is a report.
+    /// Fetches a report and formats it.
     private static func ask<Answer: Report>(
         _ call: NodetoolCall, _ path: String, _ query: [HTTPRequest.Parameter] = [], as type: Answer.Type,
         _ text: (Answer) -> String
@@ -118,7 +118,7 @@ enum RingCommands {
             ]
         ) { (call) throws(AdminClientError) in
             let report: NetworkReport = try await call.client.get("/netstats", as: NetworkReport.self)
-            // A node that has no parts yet has no streams either.
+            // A node that is still starting has no streams yet.
             let streams: JSONValue =
                 report.mode == "STARTING" ? .record(["streams": .array([])]) : try await call.get("/streams")
             return NodetoolOutput(

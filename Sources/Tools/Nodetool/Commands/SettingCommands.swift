@@ -1,11 +1,11 @@
 import Administration
 import DataModel
 
-/// What can be looked at and changed while a node runs.
+/// Commands that read and change settings at run time.
 enum SettingCommands {
     static let all: [NodetoolCommand] = general + rates + timeouts + logging
 
-    /// The value of a setting, as it is in the file.
+    /// Fetches a setting, with its value in the syntax of the configuration file.
     private static func value(_ name: String, _ call: NodetoolCall) async throws(AdminClientError) -> JSONValue {
         try await call.get("/settings", .given(["name": name]))["settings"].elements.first ?? .null
     }
@@ -69,7 +69,7 @@ enum SettingCommands {
 
     // MARK: Rates
 
-    /// A setting that is a rate: its commands, and the unit that they take.
+    /// A throughput setting, with the name and unit of its commands.
     private struct Rate {
         let word: String
         let setting: String
@@ -131,9 +131,9 @@ enum SettingCommands {
         ]
     }
 
-    // MARK: Time-outs
+    // MARK: Timeouts
 
-    /// Cassandra's words for time-outs, with the settings behind them.
+    /// Maps Cassandra's timeout types to settings.
     private static let timeoutSettings: [(word: String, setting: String)] = [
         ("read", "read_request_timeout"), ("range", "range_request_timeout"), ("write", "write_request_timeout"),
         ("counterwrite", "counter_write_request_timeout"), ("cascontention", "cas_contention_timeout"),
@@ -189,14 +189,14 @@ enum SettingCommands {
     ]
 }
 
-/// Values of settings, as texts and as the numbers that Cassandra's tool has.
+/// Converts setting values between their text form and the numbers that Cassandra's nodetool uses.
 enum SettingValue {
     static func number(_ text: String) throws(AdminClientError) -> String {
         guard let number = Int64(text), number >= 0 else { throw .invalid("\(text) is not a non-negative number.") }
         return String(number)
     }
 
-    /// A duration such as `3h` in milliseconds.
+    /// Converts a duration such as `3h` to milliseconds.
     static func milliseconds(_ text: String) -> Int {
         let (number, unit) = parts(text)
         let factors: [String: Double] = [
@@ -205,7 +205,7 @@ enum SettingValue {
         return Int(number * (factors[unit] ?? 0))
     }
 
-    /// A size or a rate such as `64MiB/s` in a unit such as `MiB/s`.
+    /// Converts a size or a rate such as `64MiB/s` to a unit such as `MiB/s`.
     static func inUnit(_ text: String, _ unit: String, isPrecise: Bool) -> String {
         let (number, own) = parts(text)
         let factors: [String: Double] = ["": 1, "B": 1, "KiB": 1_024, "MiB": 1_048_576, "GiB": 1_073_741_824]
@@ -213,7 +213,7 @@ enum SettingValue {
             factors[unit.hasSuffix("/s") ? String(unit.dropLast(2)) : unit] ?? 1
         }
         let value: Double = number * factor(own) / factor(unit)
-        // What is less than one would look like no limit.
+        // A value rounded to 0 would read as "unlimited".
         if value > 0, value < 1, !isPrecise { return FigureText.decimal(max(value, 0.001), places: 3) }
         return isPrecise ? String(value) : FigureText.decimal(value, places: 0)
     }

@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Snapshots.
+/// Commands that take, list and clear snapshots.
 enum SnapshotCommands {
     static let all: [NodetoolCommand] = [
         NodetoolCommand(

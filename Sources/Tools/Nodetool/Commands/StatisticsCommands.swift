@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// What tables, requests, compactions and clients are like.
+/// Commands that show statistics of tables, requests, compactions and clients.
 enum StatisticsCommands {
     static let all: [NodetoolCommand] = tables + requests + compactions
 
@@ -50,7 +50,7 @@ enum StatisticsCommands {
         let query: [HTTPRequest.Parameter] =
             .tables(operands)
             + .given(["duration": duration, "size": call.value("-s"), "top": call.value("-k")])
-        // The node counts first and answers then.
+        // The node responds only after the sampling period.
         let patient = try await call.withPatience(for: duration)
         let json: JSONValue = try await patient.get("/toppartitions", query)
         let known: [String] = ["READS", "WRITES", "WRITE_SIZE"]
@@ -115,7 +115,7 @@ enum StatisticsCommands {
 }
 
 extension NodetoolCall {
-    /// The same call with more patience than the node needs for a time in milliseconds.
+    /// Returns the same call with a timeout that exceeds the given duration in milliseconds.
     func withPatience(for milliseconds: String?) async throws(AdminClientError) -> NodetoolCall {
         let duration: Int = milliseconds.flatMap { Int($0) } ?? 10_000
         return NodetoolCall(

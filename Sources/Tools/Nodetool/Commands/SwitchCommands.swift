@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// What can be switched off and on while a node runs.
+/// Commands that enable and disable features at run time.
 enum SwitchCommands {
     static let all: [NodetoolCommand] = clients + gossip + hints + compaction + backup + certificates
 
@@ -14,7 +14,7 @@ enum SwitchCommands {
         }
     }
 
-    /// Whether something runs, in one line.
+    /// Creates a command that prints a one-line status.
     private static func look(
         _ name: String, _ summary: String, _ path: String, _ words: @escaping @Sendable (JSONValue) -> String
     ) -> NodetoolCommand {
@@ -26,7 +26,7 @@ enum SwitchCommands {
 
     private static func running(_ json: JSONValue) -> String { json["running"].isTrue ? "running" : "not running" }
 
-    /// For scripts that restart nodes one after the other.
+    /// For rolling restart scripts.
     private static let stopping = NodetoolCommand(
         "maystop", "Check whether this node can be stopped without losing QUORUM",
         options: [.init(["--wait"], value: "SECONDS", "Wait up to this long for it to become safe.")]

@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Building and checking materialized views.
+/// Commands that build and check materialized views.
 enum ViewCommands {
     static let all: [NodetoolCommand] = [
         NodetoolCommand(

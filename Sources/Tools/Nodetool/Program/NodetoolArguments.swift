@@ -1,7 +1,7 @@
 package import Administration
 import Primitives
 
-/// What a command line of the tool asks for.
+/// A parsed nodetool command line.
 package struct NodetoolArguments: Equatable, Sendable {
     package enum Format: String, CaseIterable, Sendable {
         case table, json, yaml
@@ -9,21 +9,21 @@ package struct NodetoolArguments: Equatable, Sendable {
 
     package enum Request: Equatable, Sendable {
         case run(NodetoolCommand)
-        /// Everything, or one command.
+        /// The general help, or the help for one command.
         case help(NodetoolCommand?)
     }
 
-    /// Why a command line asks for nothing that there is.
+    /// An invalid command line.
     package struct Fault: Error, Equatable, Sendable {
         package let words: String
     }
 
     package var host = "127.0.0.1"
     package var port: UInt16 = 7_199
-    /// Whether they were given, or are what is usual.
+    /// Whether the host and the port were given explicitly.
     package private(set) var isHostGiven = false
     package private(set) var isPortGiven = false
-    /// The port that stands with the host.
+    /// The port in `-h HOST:PORT`.
     private var portOfHost: UInt16?
     package var format = Format.table
     /// Whether addresses are shown with their port.
@@ -31,25 +31,25 @@ package struct NodetoolArguments: Equatable, Sendable {
     package var user: String?
     package var password: String?
     package var passwordFile: String?
-    /// Whether the admin port is asked with TLS.
+    /// Whether to connect to the admin port with TLS.
     package var usesTLS = false
-    /// A file with the certificates that the node's must stand on; nil for those that the machine trusts.
+    /// The CA certificates that verify the node's certificate; nil for the system's trust store.
     package var trustFile: String?
-    /// Files with the certificate that is shown to the node, and its key; nil for none.
+    /// The files with the client certificate and its key; nil for none.
     package var certificateFile: String?
     package var keyFile: String?
-    /// Whether the node may be anybody.
+    /// Whether to skip verification of the node's certificate.
     package var trustsAnybody = false
     package var request = Request.help(nil)
     package var operands: [String] = []
-    /// What was given and changes nothing, each with the reason.
+    /// Notes about options that have no effect, with the reasons.
     package var remarks: [String] = []
-    /// The switches of the command that were given, by their first name.
+    /// The command's flags that were given, by primary name.
     package var flags: [String] = []
-    /// The options of the command that were given with a value, by their first name.
+    /// The command's options that were given with a value, by primary name.
     package var values: [HTTPRequest.Parameter] = []
 
-    /// Options may stand in front of the command and behind it; `--` ends them.
+    /// Options may precede or follow the command; `--` ends them.
     package init(_ arguments: [String]) throws(Fault) {
         var rest: ArraySlice<String> = arguments[...]
         var command: NodetoolCommand?
@@ -97,11 +97,11 @@ package struct NodetoolArguments: Equatable, Sendable {
         }
     }
 
-    /// Negative numbers are operands where a command takes any: `setcompactionthroughput -1` is refused by the node.
+    /// A negative number is an operand if the command has any. The node rejects `setcompactionthroughput -1`.
     private func isOperand(_ argument: String, of command: NodetoolCommand?) -> Bool {
         guard let command, command.operandCounts.upperBound > 0 || !command.isPresent else { return false }
         if !command.isPresent {
-            // Whatever was given to it: there is only one answer, in the form that was asked for.
+            // An absent command ignores its arguments. Only global options apply, such as the output format.
             let name = String(argument.prefix { $0 != "=" })
             return !NodetoolArguments.optionsWithValue.contains(name)
                 && !NodetoolArguments.switches.contains(name) && name != "--help"
@@ -156,7 +156,7 @@ package struct NodetoolArguments: Equatable, Sendable {
         }
     }
 
-    /// Takes `HOST`, `HOST:PORT`, `[ADDRESS]:PORT` or an IPv6 address.
+    /// Parses `HOST`, `HOST:PORT`, `[ADDRESS]:PORT` or an IPv6 address.
     private mutating func takeHost(_ text: String) throws(Fault) {
         (host, portOfHost, isHostGiven) = (text, nil, true)
         var rest = Substring(text)

@@ -1,15 +1,15 @@
 import Administration
 package import DataModel
 
-/// A word of the operator's tool: one of Cassandra's nodetool, with its meaning, or one that Martlet has besides.
+/// A nodetool command: one of Cassandra's, with the same meaning, or a Martlet extension.
 package struct NodetoolCommand: Sendable, Equatable {
-    /// A switch of one command, or an option with a value.
+    /// A flag of one command, or an option with a value.
     package struct Option: Sendable {
         package let names: [String]
-        /// What stands for the value in the help; nil for a switch.
+        /// The value's placeholder in the help; nil for a flag.
         package let value: String?
         package let meaning: String
-        /// Whether it is only taken because Cassandra's has it; then the meaning is why it changes nothing.
+        /// Whether it is accepted only for compatibility with Cassandra. `meaning` then says why it has no effect.
         let isNeedless: Bool
 
         init(_ names: [String], value: String? = nil, _ meaning: String, isNeedless: Bool = false) {
@@ -20,21 +20,20 @@ package struct NodetoolCommand: Sendable, Equatable {
         }
     }
 
-    /// What a command comes to.
+    /// The implementation of a command.
     typealias Work = @Sendable (NodetoolCall) async throws(AdminClientError) -> NodetoolOutput
 
     enum Action: Sendable {
         case ask(Work)
-        /// There is nothing to be done, and why.
+        /// The command has nothing to do, for the given reason.
         case needless(String)
-        /// It cannot be done, and why.
+        /// The command is not supported, for the given reason.
         case impossible(String)
     }
 
     package let name: String
-    /// Other words for it.
     package let aliases: [String]
-    /// What it does, as a line of the help.
+    /// The one-line description in the help.
     package let summary: String
     /// The operands as the help shows them.
     package let operands: String
@@ -55,7 +54,7 @@ package struct NodetoolCommand: Sendable, Equatable {
         self.action = .ask(work)
     }
 
-    /// A command of Cassandra's that has nothing to do here, or cannot be done.
+    /// Creates a Cassandra command that is unnecessary or unsupported in Martlet.
     init(_ name: String, _ action: Action) {
         self.name = name
         self.aliases = []
@@ -69,7 +68,7 @@ package struct NodetoolCommand: Sendable, Equatable {
         }
     }
 
-    /// Whether it does anything.
+    /// Whether the command is implemented.
     var isPresent: Bool { if case .ask = action { true } else { false } }
 
     package static func == (left: NodetoolCommand, right: NodetoolCommand) -> Bool { left.name == right.name }
@@ -83,9 +82,9 @@ package struct NodetoolCommand: Sendable, Equatable {
         return operands.isEmpty ? usage : usage + " " + operands
     }
 
-    // MARK: All of them
+    // MARK: Registry
 
-    /// Those that do something, by name.
+    /// The implemented commands, sorted by name.
     package static let all: [NodetoolCommand] =
         (RingCommands.all + FileCommands.all + SnapshotCommands.all + StatisticsCommands.all + SettingCommands.all
         + NetworkCommands.all + SwitchCommands.all + AuditCommands.all + RepairCommands.all + MembershipCommands.all
@@ -94,7 +93,7 @@ package struct NodetoolCommand: Sendable, Equatable {
             $0.name < $1.name
         }
 
-    /// Those of Cassandra's that answer with a sentence, by name.
+    /// The Cassandra commands that only print an explanation, sorted by name.
     package static let absent: [NodetoolCommand] = AbsentCommands.all.sorted { $0.name < $1.name }
 
     package static func named(_ name: String) -> NodetoolCommand? {
@@ -102,11 +101,11 @@ package struct NodetoolCommand: Sendable, Equatable {
     }
 }
 
-/// What a command shows.
+/// The output of a command.
 package struct NodetoolOutput: Sendable {
     package var json: JSONValue
     package var text: String
-    /// Whether the command ran, and found what it was asked to fail on.
+    /// Whether the command ran and found a condition on which it was told to fail.
     var failsCheck: Bool = false
 
     init(_ json: JSONValue, _ text: String) {
@@ -114,17 +113,17 @@ package struct NodetoolOutput: Sendable {
         self.text = text
     }
 
-    /// Of something that was done, and says nothing.
+    /// The output of a command that succeeds silently.
     static let done = NodetoolOutput(.object([]), "")
 }
 
-/// One command with what was given to it, and the node that it asks.
+/// One invocation of a command: its arguments and the client for the node.
 struct NodetoolCall: Sendable {
     let client: AdminClient
     let arguments: NodetoolArguments
-    /// Where progress is told.
+    /// Prints progress.
     let tell: @Sendable (String) -> Void
-    /// Whether a line of progress may be drawn over the last one.
+    /// Whether a progress line may overwrite the previous one.
     let canRedraw: Bool
 
     var operands: [String] { arguments.operands }
@@ -134,7 +133,7 @@ struct NodetoolCall: Sendable {
     func value(_ name: String) -> String? { arguments.values.last { $0.name == name }?.value }
     func values(_ name: String) -> [String] { arguments.values.filter { $0.name == name }.map(\.value) }
 
-    /// An answer as it is.
+    /// Returns the raw JSON response.
     func get(_ path: String, _ query: [HTTPRequest.Parameter] = []) async throws(AdminClientError) -> JSONValue {
         try await client.get(path, query, as: Document.self).json
     }
@@ -144,9 +143,9 @@ struct NodetoolCall: Sendable {
         try await client.post(path, query)
     }
 
-    /// Has the node do something that takes long, and waits for it.
+    /// Starts a long-running operation on the node and waits for it.
     ///
-    /// - Returns: what it has come to.
+    /// - Returns: the operation's report.
     func operate(
         _ path: String, _ query: [HTTPRequest.Parameter] = []
     ) async throws(AdminClientError) -> JSONValue {
@@ -166,7 +165,7 @@ struct NodetoolCall: Sendable {
         return report.json
     }
 
-    /// The options of all commands that take long.
+    /// The options of all long-running commands.
     static let workOptions: [NodetoolCommand.Option] = [
         NodetoolCommand.Option(["--progress"], "Print progress to standard error."),
         NodetoolCommand.Option(["--background"], "Return immediately; 'operations' shows the progress."),
@@ -179,12 +178,12 @@ extension [HTTPRequest.Parameter] {
         pairs.compactMap { name, value in value.map { HTTPRequest.Parameter(name, $0) } }
     }
 
-    /// Several values of one parameter.
+    /// Repeats one parameter for several values.
     static func many(_ name: String, _ values: some Sequence<String>) -> [HTTPRequest.Parameter] {
         values.map { HTTPRequest.Parameter(name, $0) }
     }
 
-    /// A keyspace and then tables, as most commands take them.
+    /// Converts the operands `KEYSPACE TABLE…`, which most commands accept.
     static func tables(_ operands: [String]) -> [HTTPRequest.Parameter] {
         .given(["keyspace": operands.first]) + .many("table", operands.dropFirst())
     }

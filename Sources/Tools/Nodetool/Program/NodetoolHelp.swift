@@ -1,6 +1,6 @@
 import Administration
 
-/// What the tool says about itself.
+/// The help text of nodetool.
 enum NodetoolHelp {
     static let whole: String = {
         var lines: [String] = [

@@ -1,14 +1,14 @@
 import Administration
 
-/// Who asks a node, where the command line does not say it: what the environment has, or the person at the terminal.
+/// Provides credentials that the command line lacks, from the environment or from a terminal prompt.
 package struct NodetoolPerson: Sendable {
     private let user: String?
     private let password: String?
     private let ask: @Sendable (_ question: String, _ isSecret: Bool) -> String?
 
     /// - Parameters:
-    ///   - user: the name that the environment has, and `password` what belongs to it.
-    ///   - ask: puts a question to the person; its answer is nil when nobody is there.
+    ///   - user: the user name from the environment; `password` belongs to it.
+    ///   - ask: prompts the user. Returns nil if there is no terminal.
     package init(
         user: String? = nil, password: String? = nil,
         ask: @escaping @Sendable (_ question: String, _ isSecret: Bool) -> String? = { _, _ in nil }
@@ -18,8 +18,8 @@ package struct NodetoolPerson: Sendable {
         self.ask = ask
     }
 
-    /// - Parameter name: whose password is wanted; nil when that is not known either.
-    /// - Returns: nil when nobody says it.
+    /// - Parameter name: the user whose password is needed; nil if that is unknown too.
+    /// - Returns: nil if no credentials are available.
     func credentials(of name: String? = nil) -> AdminClient.Credentials? {
         let isOwn: Bool = name == nil || user == nil || name == user
         guard let name = name ?? user ?? ask("Username: ", false), !name.isEmpty,

@@ -2,9 +2,9 @@ import Administration
 import DataModel
 package import Environment
 
-/// The operator's tool: one question to the admin port of one node, and its answer as text, as JSON or as YAML.
+/// The nodetool program: sends a request to one node's admin port and prints the response as text, JSON or YAML.
 package struct NodetoolProgram: Sendable {
-    /// An admin port that is known without being named.
+    /// An admin endpoint that is known without being specified.
     package struct Place: Equatable, Sendable {
         let host: String
         let port: UInt16
@@ -22,17 +22,17 @@ package struct NodetoolProgram: Sendable {
     private let nearby: [Place]
     private let person: NodetoolPerson
 
-    /// Done, a wrong question, not done.
+    /// Exit statuses: success, usage error, failure and failed check.
     private static let done: Int32 = 0
     private static let misused: Int32 = 1
     private static let failed: Int32 = 2
     private static let failedCheck: Int32 = 3
 
     /// - Parameters:
-    ///   - nearby: nodes of a cluster in the working folder: their ports are taken where none is given, and the first is
-    ///     asked where no node is.
-    ///   - person: who asks, as far as the command line does not say it.
-    ///   - isErrorTerminal: whether somebody watches what `writeError` gets, and not a file.
+    ///   - nearby: the nodes of a local cluster in the working directory. They supply the default port, and the first
+    ///     is the default node.
+    ///   - person: provides credentials that the command line lacks.
+    ///   - isErrorTerminal: whether `writeError` writes to a terminal rather than a file.
     package init(
         host: Host, nearby: [Place] = [], person: NodetoolPerson = NodetoolPerson(), isErrorTerminal: Bool = true,
         write: @escaping @Sendable (String) -> Void, writeError: @escaping @Sendable (String) -> Void
@@ -45,10 +45,10 @@ package struct NodetoolProgram: Sendable {
         self.writeError = writeError
     }
 
-    /// Does what a command line says.
+    /// Runs a command line.
     ///
-    /// - Returns: the exit status: 0 when it was done, 1 when the question was wrong, 2 when it could not be done,
-    ///   3 when a preview has found differences and was asked to fail on them.
+    /// - Returns: the exit status: 0 for success, 1 for a usage error, 2 for a failure, and 3 if a preview found
+    ///   differences with `--fail-on-differences`.
     package func run(_ arguments: [String]) async -> Int32 {
         var parsed: NodetoolArguments
         do throws(NodetoolArguments.Fault) {
@@ -68,7 +68,7 @@ package struct NodetoolProgram: Sendable {
         return NodetoolProgram.done
     }
 
-    /// What to say when a command line is interrupted; nil when nothing goes on without it.
+    /// Returns the message to print on interruption; nil if no operation continues on the node.
     package static func farewell(_ arguments: [String]) -> String? {
         guard let parsed = try? NodetoolArguments(arguments), case .run(let command) = parsed.request,
             command.options.contains(where: { $0.names == ["--background"] }), !parsed.flags.contains("--status")
@@ -109,8 +109,8 @@ package struct NodetoolProgram: Sendable {
         return NodetoolProgram.done
     }
 
-    /// Asks the node; when it wants to know who asks, and the command line does not say it, once more with what the person
-    /// says. The node has done nothing then.
+    /// Runs the command. If the node requires credentials that the command line lacks, obtains them and retries. The
+    /// retry is safe because the node has done nothing yet.
     private func answer(
         _ work: NodetoolCommand.Work, _ arguments: NodetoolArguments
     ) async throws(AdminClientError) -> NodetoolOutput {
@@ -204,7 +204,7 @@ package struct NodetoolProgram: Sendable {
         }
     }
 
-    /// With the options that help.
+    /// Returns the error message with a hint about the relevant options.
     private static func words(_ error: AdminClientError, _ arguments: NodetoolArguments) -> String {
         switch error {
         case .mute where arguments.usesTLS:

@@ -13,13 +13,13 @@ final class ProgressLine: Sendable {
         self.write = write
     }
 
-    /// Writes a line that stays.
+    /// Writes a permanent line.
     func append(_ line: String) {
         erase()
         show(line + "\n")
     }
 
-    /// Draws a line over the one that was drawn before.
+    /// Overwrites the previously drawn line.
     func draw(_ line: String) {
         show("\r" + TextTable.padded(String(line.prefix(ProgressLine.width)), ProgressLine.width))
     }

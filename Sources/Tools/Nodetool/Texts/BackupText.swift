@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// The rows of the backup routes.
+/// Formats the rows that the backup routes return.
 enum BackupText {
     static func table(_ rows: [JSONValue]) -> String {
         guard let first = rows.first else { return "There are none.\n" }

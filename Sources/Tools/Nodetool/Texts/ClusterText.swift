@@ -1,6 +1,6 @@
 import Administration
 
-/// The cluster, in the form of Cassandra's `describecluster`.
+/// Formats the output of `describecluster` as Cassandra does.
 enum ClusterText {
     static func describe(_ report: ClusterReport, withPorts: Bool) -> String {
         func list(_ endpoints: [Endpoint]) -> String {

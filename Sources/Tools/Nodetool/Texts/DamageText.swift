@@ -1,9 +1,9 @@
 import Administration
 import DataModel
 
-/// Damaged files, as people read about them.
+/// Formats reports about corrupt SSTables.
 enum DamageText {
-    /// How far the reader of all files is, and what is damaged now.
+    /// Formats the progress of background verification and the SSTables that are currently corrupt.
     static func status(_ json: JSONValue) -> String {
         var text: String
         let window: Int = json["window_seconds"].integerValue
@@ -33,7 +33,7 @@ enum DamageText {
         return text
     }
 
-    /// What a scrub made of the damaged files, a line for each.
+    /// Formats the outcome of a scrub, with one line for each corrupt SSTable.
     static func scrubbed(_ files: [JSONValue]) -> String {
         files.map { file in
             let saved =

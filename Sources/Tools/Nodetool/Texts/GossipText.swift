@@ -1,6 +1,6 @@
 import Administration
 
-/// Gossip, in the form of Cassandra's `gossipinfo` and `failuredetector`.
+/// Formats the output of `gossipinfo` and `failuredetector` as Cassandra does.
 enum GossipText {
     static func states(_ report: GossipReport, withPorts: Bool) -> String {
         var text = ""
@@ -10,7 +10,7 @@ enum GossipText {
             for value in node.values where value.name != "TOKENS" {
                 text += "  \(value.name):\(value.version):\(value.value)\n"
             }
-            // Tokens would hide everything else.
+            // The token list would swamp the rest of the output.
             if let tokens = node.values.first(where: { $0.name == "TOKENS" }) {
                 text += "  TOKENS:\(tokens.version):<hidden>\n"
             } else {

@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Hints, in the form of Cassandra's `statushandoff` and `listpendinghints`.
+/// Formats the output of `statushandoff` and `listpendinghints` as Cassandra does.
 enum HintText {
     static func handoff(_ report: HandoffReport) -> String {
         var text = "Hinted handoff is \(report.isEnabled ? "running" : "not running")\n"

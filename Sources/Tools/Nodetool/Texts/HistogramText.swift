@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Distributions, in the form of Cassandra's `tablehistograms` and `proxyhistograms`.
+/// Formats the output of `tablehistograms` and `proxyhistograms` as Cassandra does.
 enum HistogramText {
     private static let rows: [(label: String, key: String)] = [
         ("50%", "p50"), ("75%", "p75"), ("95%", "p95"), ("98%", "p98"), ("99%", "p99"), ("Min", "min"), ("Max", "max"),
@@ -51,7 +51,7 @@ enum HistogramText {
     }
 }
 
-/// The busiest partitions, in the form of Cassandra's `toppartitions`.
+/// Formats the output of `toppartitions` as Cassandra does.
 enum PartitionText {
     static func top(_ json: JSONValue, _ samplers: [String]) -> String {
         let titles: [(sampler: String, key: String, title: String)] = [
@@ -76,7 +76,7 @@ enum PartitionText {
     }
 }
 
-/// The ranges of a keyspace, in the form of Cassandra's `describering`.
+/// Formats the output of `describering` as Cassandra does.
 enum RangeText {
     static func describe(_ json: JSONValue) -> String {
         var text = "Schema Version:\(json["schema_version"].plainText)\nTokenRange: \n"

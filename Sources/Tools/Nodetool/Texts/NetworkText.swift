@@ -1,9 +1,9 @@
 import Administration
 import DataModel
 
-/// Messages between nodes, in the form of Cassandra's `netstats`.
+/// Formats the internode message statistics of `netstats` as Cassandra does.
 enum NetworkText {
-    /// - Parameter flags: of the command, by their first names.
+    /// - Parameter flags: the command's flags, by primary name.
     static func statistics(
         _ report: NetworkReport, _ streams: JSONValue, flags: [String], withPorts: Bool
     ) -> String {

@@ -1,6 +1,6 @@
 import Administration
 
-/// One node, in the form of Cassandra's `info` and `version`.
+/// Formats the output of `info` and `version` as Cassandra does.
 enum NodeText {
     static func info(_ report: NodeReport, showsTokens: Bool) -> String {
         var lines: [(String, String)] = [
@@ -11,7 +11,7 @@ enum NodeText {
             ("Uptime (seconds)", String(report.uptimeSeconds)),
         ]
         if let used = report.residentByteCount, let whole = report.memoryByteCount {
-            // There is no heap of its own: what counts is what the process has of the machine.
+            // There is no managed heap, so report the resident memory and the total memory.
             lines.append(("Heap Memory (MB)", "\(megabytes(used)) / \(megabytes(whole))"))
         }
         lines += [

@@ -40,7 +40,7 @@ enum RepairPreviewText {
         Array(records.sorted { $0["differences"].integerValue > $1["differences"].integerValue }.prefix(limit))
     }
 
-    /// Keys are users' data, so control characters must not reach the terminal.
+    /// Keys are user data, so control characters must not reach the terminal.
     private static func quoted(_ key: String) -> String {
         let parts: [String] = key.unicodeScalars.map { scalar in
             let category: Unicode.GeneralCategory = scalar.properties.generalCategory

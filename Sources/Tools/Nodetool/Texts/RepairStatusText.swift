@@ -41,7 +41,7 @@ enum RepairStatusText {
         return lines.joined() + (restCount > 0 ? "and \(restCount) more; 'nodetool repair_admin' lists them\n" : "")
     }
 
-    /// Greater for a table that is listed earlier. A system table precedes others only if it alone is missed or overdue.
+    /// A higher priority is listed earlier. A system table precedes others only if it alone is missed or overdue.
     private static func priority(_ row: (name: String, counts: [Int])) -> [Int] {
         [row.counts.prefix(2).contains { $0 > 0 } ? 1 : 0, row.name.hasPrefix("system_") ? 0 : 1] + row.counts
     }
@@ -89,7 +89,7 @@ enum RepairStatusText {
         return table.text()
     }
 
-    /// How many ranges there are, and in which states.
+    /// Returns the number of ranges in total and by state.
     private static func sum(_ found: [String]) -> String {
         let counts: [String] = (["running"] + states).compactMap { state in
             let count: Int = found.count { $0 == state }

@@ -1,15 +1,15 @@
 import Administration
 import DataModel
 
-/// Repairs, as people read them.
+/// Formats the progress and results of repairs.
 enum RepairText {
     private static let barWidth = 30
     private static let shortBarWidth: Int = 16
     private static let keyspaceLimit: Int = 10
 
-    /// A line that says how far a repair is; nil when that cannot be said.
+    /// Returns the progress line of a repair; nil if its progress is unknown.
     ///
-    /// The node says it as `id · share of 1000 · rows compared · rows streamed · bytes streamed · [milliseconds left]`.
+    /// The node reports `id · thousandths done · rows compared · rows streamed · bytes streamed · [milliseconds left]`.
     static func progress(_ report: OperationReport) -> String? {
         if let activity = report.activity, activity.hasPrefix("Waiting") { return activity }
         let parts: [Substring] = (report.activity ?? "").split(separator: " ")
@@ -35,7 +35,7 @@ enum RepairText {
         return "[\(String(repeating: "#", count: full))\(String(repeating: ".", count: width - full))]"
     }
 
-    /// The id by which the node knows the repair that an operation is; nil while there is none.
+    /// Returns the repair ID of an operation; nil until the node has assigned one.
     static func id(_ report: OperationReport) -> String? {
         if let activity = report.activity, progress(activity: activity) != nil {
             return activity.split(separator: " ").first.map(String.init)
@@ -44,7 +44,7 @@ enum RepairText {
         return id == .null ? nil : id.plainText
     }
 
-    /// What the numbers of a repair mean; nil for other words.
+    /// Formats the numbers in a repair's activity string; nil for any other text.
     static func progress(activity: String) -> String? {
         let parts: [Substring] = activity.split(separator: " ")
         guard parts.count >= 5, parts[1...].allSatisfy({ Int($0) != nil }), let bytes = Int(parts[4]) else {
@@ -91,7 +91,7 @@ enum RepairText {
             + RepairPreviewText.text(json["differing_tables"].elements, isDetailed: isDetailed)
     }
 
-    /// What the repair has left out, and why.
+    /// Describes what the repair skipped, and why.
     static func skipped(_ json: JSONValue) -> String {
         // An older node gives no reasons.
         guard case .array(let skipped) = json["skipped"] else { return "" }

@@ -1,9 +1,9 @@
 import Administration
 
-/// The nodes of the ring, in the form of Cassandra's `status` and `ring`, which scripts read.
+/// Formats the output of `status` and `ring` as Cassandra does, because scripts parse it.
 enum RingText {
     static func status(_ report: RingReport, withPorts: Bool, _ sorting: RingSorting = .usual) -> String {
-        // A node with one token shows it; with several, their number.
+        // If every node has one token, show the token; otherwise show the token count.
         let hasOneToken: Bool = !report.nodes.isEmpty && report.nodes.allSatisfy { $0.tokens.count == 1 }
         let owns: String = report.isOwnershipEffective ? "Owns (effective)" : "Owns"
         var tables: [TextTable] = []
@@ -39,7 +39,7 @@ enum RingText {
             + report.openDoors.map { "Warning: \($0)\n" }.joined()
     }
 
-    /// What nodes that are up cannot do at present.
+    /// Returns notes on the health of live nodes that are degraded.
     private static func conditions(_ report: RingReport, withPorts: Bool) -> String {
         report.nodes.compactMap { node in
             node.condition.map { "Note: \(node.endpoint.text(withPort: withPorts)) \($0)\n" }
@@ -59,7 +59,7 @@ enum RingText {
             places.sort { $0.token < $1.token }
             text += "Datacenter: \(datacenter)\n==========\n"
             text += line(["Address", "Rack", "Status", "State", "Load", "Owns", "Token"])
-            // The ring closes: in front of its first token lies its last.
+            // The ring wraps around: its last token precedes its first.
             text += places.count > 1 ? line(["", "", "", "", "", "", String(places[places.count - 1].token)]) : "\n"
             for (token, node) in places {
                 let load: String = node.loadByteCount.map(FigureText.byteCount) ?? "?"
@@ -94,7 +94,7 @@ enum RingText {
     }
 }
 
-/// In which order the nodes of a datacenter are shown.
+/// The order in which the nodes of a datacenter are shown.
 struct RingSorting {
     private enum Key: String {
         case ip, load, owns, token, rack, status
@@ -121,7 +121,7 @@ struct RingSorting {
             throw .invalid("The sort order must be asc or desc, not \(order ?? "").")
         }
         self.key = known
-        // The greatest figures come first, and the first names.
+        // By default, load and ownership sort in descending order and other keys in ascending order.
         self.isDescending = order.map { $0 == "desc" } ?? (known == .load || known == .owns)
     }
 

@@ -1,23 +1,23 @@
 import Administration
 import DataModel
 
-/// Streams of data between nodes, in the form of Cassandra's `netstats`.
+/// Formats the streams in `netstats` as Cassandra does.
 enum StreamText {
-    /// Those that run.
+    /// Formats the active streams.
     static func running(_ json: JSONValue, isHuman: Bool, withPorts: Bool) -> String {
         let streams: [JSONValue] = json["streams"].elements.filter { !$0["is_done"].isTrue }
         if streams.isEmpty { return "Not sending any streams.\n" }
         return operations(streams, isHuman: isHuman, withPorts: withPorts)
     }
 
-    /// Those that run and the last ones that have ended.
+    /// Formats the active and the recently finished streams.
     static func all(_ json: JSONValue, isHuman: Bool, withPorts: Bool) -> String {
         let streams: [JSONValue] = json["streams"].elements
         if streams.isEmpty { return "There are no streams.\n" }
         return operations(streams, isHuman: isHuman, withPorts: withPorts)
     }
 
-    /// One block for each operation, in it one for each node.
+    /// Formats one block for each operation, with a section for each peer.
     private static func operations(_ streams: [JSONValue], isHuman: Bool, withPorts: Bool) -> String {
         var text = ""
         for stream in firsts(streams, by: ["id", "title"]) {
@@ -48,7 +48,7 @@ enum StreamText {
             .text(withPort: withPorts && stream["port"] != .null)
     }
 
-    /// What goes one way between two nodes for one operation; a node that sends has a stream for each table.
+    /// The totals of one operation, peer and direction. A sending node has one stream for each table.
     private struct Sum {
         var files = 0
         var fileTotal = 0
@@ -77,7 +77,7 @@ enum StreamText {
         }
 
         func text(_ verb: String, _ participle: String, isHuman: Bool) -> String {
-            // How much there is, is known only about; more of it may have come.
+            // The totals are estimates, which the transferred amounts may exceed.
             let wholeBytes: Int = max(bytes, byteTotal)
             let wholeFiles: Int = max(files, fileTotal)
             func size(_ count: Int) -> String { isHuman ? FigureText.byteCount(count) : "\(count) bytes" }

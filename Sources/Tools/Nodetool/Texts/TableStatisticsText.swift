@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Which tables are shown, in what order.
+/// Selects and orders the tables that `tablestats` shows.
 struct TableSelection {
     private let key: String?
     private let limit: Int?
@@ -19,7 +19,7 @@ struct TableSelection {
 
     var isSorted: Bool { key != nil }
 
-    /// The answer with `tables_sorted`, when an order is wanted.
+    /// Returns the response with `tables_sorted` if a sort key is set.
     func applied(to json: JSONValue) throws(AdminClientError) -> JSONValue {
         guard let key else { return json }
         var tables: [(name: String, figures: JSONValue)] = []
@@ -48,7 +48,7 @@ struct TableSelection {
     }
 }
 
-/// Tables and keyspaces, in the form of Cassandra's `tablestats`, which scripts read.
+/// Formats the output of `tablestats` as Cassandra does, because scripts parse it.
 enum TableStatisticsText {
     private enum Form {
         case count, bytes, milliseconds, ratio, decimal
@@ -128,7 +128,7 @@ enum TableStatisticsText {
         }.joined()
     }
 
-    /// What was never measured is not a number.
+    /// A latency without samples is shown as NaN.
     private static func milliseconds(_ value: JSONValue) -> String {
         value == .null ? "NaN" : FigureText.decimal(value.decimalValue, places: 3)
     }

@@ -1,6 +1,6 @@
 import Administration
 
-/// Where an upgrade stands: the nodes, then what the cluster writes, what it waits for, and whether a node can go back.
+/// Formats the upgrade status: the nodes, the format being written, what blocks the upgrade, and rollback safety.
 enum UpgradeText {
     static func text(_ report: UpgradeReport, withPorts: Bool) -> String {
         var table = TextTable(separator: "  ")

@@ -1,7 +1,7 @@
 import Administration
 import DataModel
 
-/// Stages, in the form of Cassandra's `tpstats`.
+/// Formats the output of `tpstats` as Cassandra does.
 enum StageText {
     static func text(_ json: JSONValue) -> String {
         var stages = TextTable(separator: " ")
@@ -26,7 +26,7 @@ enum StageText {
     }
 }
 
-/// Compactions, in the form of Cassandra's `compactionstats` and `compactionhistory`.
+/// Formats the output of `compactionstats` and `compactionhistory` as Cassandra does.
 enum CompactionText {
     static func running(_ json: JSONValue, isHuman: Bool, asTable: Bool) -> String {
         func bytes(_ value: JSONValue) -> String {
@@ -119,7 +119,7 @@ enum CompactionText {
     }
 }
 
-/// Snapshots, in the form of Cassandra's `listsnapshots`.
+/// Formats the output of `listsnapshots` as Cassandra does.
 enum SnapshotText {
     static func list(_ json: JSONValue) -> String {
         let all: [JSONValue] = json["snapshots"].elements
@@ -144,7 +144,7 @@ enum SnapshotText {
     }
 }
 
-/// Connections of clients, in the form of Cassandra's `clientstats`.
+/// Formats the output of `clientstats` as Cassandra does.
 enum ClientText {
     static func text(_ json: JSONValue, flags: [String]) -> String {
         if flags.contains("--by-protocol") { return byProtocol(json) }
@@ -201,7 +201,7 @@ enum ClientText {
     }
 }
 
-/// What operators have a node do.
+/// Formats the long-running operations that operators start on a node.
 enum OperationText {
     static func table(_ operations: [JSONValue]) -> String {
         if operations.isEmpty { return "No operations since the node started\n" }
@@ -210,7 +210,7 @@ enum OperationText {
         for operation in operations {
             let seconds: String = FigureText.decimal(operation["duration_ms"].decimalValue / 1_000, places: 1)
             let activity: String = operation["activity"] == .null ? "" : operation["activity"].plainText
-            // What a repair tells of itself is numbers; the reason of a failure is a sentence.
+            // A repair reports its activity as numbers, which need formatting. An error is already text.
             let told: String =
                 operation["error"] == .null
                 ? RepairText.progress(activity: activity) ?? activity : operation["error"].plainText
@@ -227,7 +227,7 @@ enum OperationText {
         return table.text()
     }
 
-    /// How far one is, in a line.
+    /// Returns the progress line of an operation.
     static func line(_ report: OperationReport) -> String {
         var line: String = report.name + ": " + report.state.rawValue
         if report.unit == "thousandths" {
