@@ -6,7 +6,7 @@ enum BatchBounds {
     /// Whether the text begins a batch and does not end it.
     static func opens(_ text: String) -> Bool {
         if continuesTransaction(text) { return true }
-        // Scripts are long, so most statements are ruled out without being divided into words.
+        // Scripts are long, so rule out most statements without splitting them into words.
         guard text.suffix(11).lowercased() != "apply batch", containsBegin(text) else { return false }
         let words: [String] = words(text)
         // A statement whose end lacks its semicolon may be followed by another.

@@ -1,9 +1,9 @@
 import CQL
 package import DataModel
 
-/// A command that the shell carries out itself, as opposed to a statement that a server does.
+/// A command that the shell executes itself, unlike a statement, which the server executes.
 package enum ClientCommand: Equatable, Sendable {
-    /// What an on-off setting is told to become.
+    /// The argument of an on/off setting.
     package enum Switch: Equatable, Sendable {
         case show, on, off, toggle
         case value(Int)
@@ -22,12 +22,12 @@ package enum ClientCommand: Equatable, Sendable {
     case use(keyspace: String)
     case unicode
     case showReplicas(token: Int64, keyspace: String?)
-    /// Sent to the server; `subject` is the word behind DESCRIBE, in lower case.
+    /// Sent to the server; `subject` is the word after DESCRIBE, in lower case.
     case describe(statement: String, subject: String)
     case showVersion
     case showHost
     case showSession(String)
-    /// The levels at which statements are carried out.
+    /// Shows the session's consistency levels.
     case showConsistency
     case source(path: String)
     case capture(path: String)
@@ -38,7 +38,7 @@ package enum ClientCommand: Equatable, Sendable {
     case exit
     case login(user: String, password: String?)
     case history(limit: Int?)
-    /// A command that is known but not written as it should be.
+    /// A known command with invalid syntax.
     case improper(command: String)
     /// A word that starts with a backslash and is not a shortcut.
     case unknownShortcut(String)
@@ -49,7 +49,7 @@ package enum ClientCommand: Equatable, Sendable {
         "edit", "history", "login", "on", "paging", "quit", "serial", "show", "source", "timing", "tracing", "unicode",
     ]
 
-    /// Reads a command; nil when the text is a statement.
+    /// Parses a command; nil if the text is a statement.
     package static func parse(_ text: String) -> ClientCommand? {
         let command: ClientCommand? = parse(text, words: CommandWords.split(text))
         // Comments are removed only now, because an unquoted path or password may look like one.
@@ -176,7 +176,7 @@ package enum ClientCommand: Equatable, Sendable {
     }
 }
 
-/// The words of a command: separated by blanks, except between quotes.
+/// Splits a command into words at unquoted whitespace.
 enum CommandWords {
     static func split(_ text: String) -> [String] {
         var words: [String] = []
@@ -198,7 +198,7 @@ enum CommandWords {
         return words
     }
 
-    /// The text inside of single or double quotes, doubled ones made single; other words as they are.
+    /// Strips single or double quotes and unescapes doubled quotes. Returns other words unchanged.
     static func unquoted(_ word: String) -> String {
         let scalars: String.UnicodeScalarView = word.unicodeScalars
         guard let quote = scalars.first, quote == "'" || quote == "\"", scalars.dropFirst().last == quote else {

@@ -2,7 +2,7 @@
 ///
 /// The statement starts on the same line. At the end of a line, the same words set the session's level.
 struct LevelPrefix {
-    /// The CONSISTENCY and SERIAL CONSISTENCY commands before the statement, which may be improper.
+    /// The CONSISTENCY and SERIAL CONSISTENCY commands before the statement, which may be `.improper`.
     private(set) var commands: [ClientCommand] = []
     let statement: String
 

@@ -1,9 +1,9 @@
 import CQL
 
-/// Cuts lines into statements and commands.
+/// Splits lines into statements and commands.
 ///
-/// A statement ends at its semicolon, however many lines it takes; a command of the shell ends with its line, or at a
-/// semicolon before. A pure value: prompts, files and pipes are read by others.
+/// A statement ends at its semicolon and may span lines. A shell command ends with its line or at a semicolon. A pure
+/// value: the caller reads prompts, files and pipes.
 package struct ScriptReader {
     /// A statement or a command without its semicolon.
     package struct Entry: Equatable, Sendable {
@@ -15,14 +15,14 @@ package struct ScriptReader {
     private var splitter = StatementSplitter()
     private var byteCount = 0
     private var lineCount = 0
-    /// Where the lines of the statement that is not complete start, as offsets into all text.
+    /// The line starts of the incomplete statement, as offsets into the whole input.
     private var lineStarts: [(offset: Int, line: Int)] = []
-    /// The parts so far of a batch that `splitter` cuts at each semicolon: see `BatchBounds`.
+    /// The accumulated parts of a batch that `splitter` cuts at each semicolon: see `BatchBounds`.
     private var batch: (text: String, line: Int)?
 
     package init() {}
 
-    /// Whether a statement has begun and not ended.
+    /// Whether a statement is incomplete.
     package var isInsideStatement: Bool { splitter.remainder != .nothing || batch != nil }
 
     /// Whether the next line continues a string, a quoted name or a comment.
@@ -30,14 +30,14 @@ package struct ScriptReader {
 
     var isInsideComment: Bool { splitter.remainder == .comment }
 
-    /// Where the statement starts that is not complete, or else the line that comes next.
+    /// The first line of the incomplete statement, or else the next line.
     package var nextLine: Int {
         isInsideStatement ? batch?.line ?? lineStarts.first?.line ?? lineCount : lineCount + 1
     }
 
-    /// Takes a line, without its end, and returns what is complete with it.
+    /// Consumes a line, without its terminator, and returns the entries that it completes.
     ///
-    /// - Parameter end: how the line ended. Inside a string, that is part of the value.
+    /// - Parameter end: the line terminator. Inside a string, it is part of the value.
     package mutating func append(line: String, end: String = "\n") -> [Entry] {
         // A carriage return alone also ends a line, but inside a string it is data.
         let parts: [Substring.UTF8View] = line.utf8.split(separator: 0x0D, omittingEmptySubsequences: false)
@@ -63,7 +63,7 @@ package struct ScriptReader {
         }
         // The earlier lines belong to complete statements.
         if isFresh { lineStarts.removeFirst(lineStarts.count - 1) }
-        // What is left of the line may be a command, which needs no semicolon.
+        // The rest of the line may be a command, which needs no semicolon.
         if batch == nil, splitter.remainder == .statement,
             isFresh ? startsCommand(line, from: end - lineOffset) : wasInsideComment && isCommandPending,
             let piece = splitter.takeRemainder()
@@ -89,7 +89,7 @@ package struct ScriptReader {
         lineCount += count
     }
 
-    /// Takes what has no semicolon at the end of the input; nil when there is nothing.
+    /// Takes the unterminated text at the end of the input, if any.
     package mutating func takeRemainder() -> Entry? {
         if let open = batch.take() {
             return Entry(text: open.text + (splitter.takeRemainder()?.text ?? ""), line: open.line)

@@ -1,4 +1,4 @@
-/// The characters that a file of comma-separated values is made with, each of one byte.
+/// The special characters of a CSV file, one byte each.
 package struct CSVDialect: Equatable, Sendable {
     package var delimiter = UInt8(ascii: ",")
     package var quote = UInt8(ascii: "\"")
@@ -13,9 +13,9 @@ package struct CSVDialect: Equatable, Sendable {
     /// Whether quotes and escapes are those of cqlsh, which differ from RFC 4180.
     var escapesWithBackslash: Bool { escape == CSVDialect().escape && quote == CSVDialect().quote }
 
-    /// Whether a text is read back unchanged only between quotes.
+    /// Whether a text must be quoted to be read back unchanged.
     func needsQuotes(_ text: String) -> Bool {
-        // At the start of a file U+FEFF would be taken for a byte order mark.
+        // At the start of a file, U+FEFF would be read as a byte order mark.
         text.unicodeScalars.first == "\u{FEFF}"
             || text.utf8.contains { byte in
                 byte == delimiter || byte == quote || byte == UInt8(ascii: "\n") || byte == UInt8(ascii: "\r")
@@ -36,10 +36,10 @@ package struct CSVField: Equatable, Sendable {
     var hasInitialSpace: Bool { !isQuoted && text.utf8.first == UInt8(ascii: " ") }
 }
 
-/// Cuts bytes into the rows and fields of comma-separated values.
+/// Parses bytes into CSV rows and fields.
 ///
-/// A field between quotes may hold delimiters and line ends; a quote inside of it is escaped or doubled. A pure value
-/// that reads every byte once, however the bytes are cut into pieces.
+/// A quoted field may contain delimiters and line breaks; a quote inside it is escaped or doubled. A pure value that
+/// reads every byte once, however the input is chunked.
 package struct CSVReader {
     private enum Place {
         case fieldStart, plain, quoted, behindQuote, plainEscape, quotedEscape
@@ -53,9 +53,9 @@ package struct CSVReader {
     private var row: [CSVField] = []
     private var isFinished = false
     private var hasCarriageReturn = false
-    /// Whether the current field began with a quote, with which even an empty field is one.
+    /// Whether the current field began with a quote, so that it counts even if it is empty.
     private var hasQuotes = false
-    /// Counts line ends, also those inside of quotes.
+    /// Counts line breaks, including those inside quotes.
     private var line = 1
     /// The line on which the last row begins, from 1.
     package private(set) var rowLine = 1
@@ -88,7 +88,7 @@ package struct CSVReader {
         bytes.append(contentsOf: more)
     }
 
-    /// Says that nothing follows, so that a last row without a line end is a row too.
+    /// Marks the end of the input, which completes a last row without a line break.
     package mutating func finish() {
         isFinished = true
     }
@@ -122,7 +122,7 @@ package struct CSVReader {
         return isFinished && unclosedQuoteLine == nil ? takeRow() : nil
     }
 
-    /// Looks at one byte; true when it ends a row.
+    /// Consumes one byte. Returns true if it ends a row.
     private mutating func step(_ byte: UInt8) -> Bool {
         switch place {
         case .fieldStart:
@@ -146,7 +146,7 @@ package struct CSVReader {
             }
         case .behindQuote:
             if byte != dialect.delimiter, byte > UInt8(ascii: " ") { hasUnescapedQuotes = true }
-            // A doubled quote is one of the text; anything else has ended the quotes.
+            // A doubled quote is a literal quote; anything else ends the quoted part.
             if byte == dialect.quote {
                 field.append(byte)
                 place = .quoted
@@ -203,7 +203,7 @@ package struct CSVReader {
     }
 }
 
-/// Lays fields out as comma-separated values.
+/// Encodes fields as CSV.
 package struct CSVWriter {
     private let dialect: CSVDialect
     package private(set) var bytes: [UInt8] = []
@@ -232,7 +232,7 @@ package struct CSVWriter {
 
     private mutating func write(_ field: CSVField, isAlone: Bool) {
         let text: String = field.text
-        // An empty line is no row, and `\.` ends the rows of standard input.
+        // An empty line is not a row, and `\.` ends the rows of standard input.
         let needsQuotes: Bool =
             field.isQuoted || dialect.needsQuotes(text) || isAlone && (text.isEmpty || text == "\\.")
         if needsQuotes { bytes.append(dialect.quote) }

@@ -29,9 +29,9 @@ struct CSVSample: Sendable {
         return rows
     }
 
-    /// The settings with which the rows fit the table best. None replaces a setting of the statement.
+    /// Returns the settings with which the rows fit the table best. They never override a setting of the statement.
     ///
-    /// - Throws: when two delimiters fit equally well, as in `Anna;12,5`.
+    /// - Throws: if two delimiters fit equally well, as in `Anna;12,5`.
     func layout(for header: CopyHeader, _ options: CopyOptions, source: CopyRows? = nil) throws(CopyCommand.Fault)
         -> [CopySetting]
     {

@@ -1,4 +1,4 @@
-/// COPY: a table into a file of comma-separated values, or such a file into a table.
+/// A COPY command, which exports a table to a CSV file or imports one.
 package struct CopyCommand: Equatable, Sendable {
     package enum Direction: Equatable, Sendable {
         case from, to
@@ -6,25 +6,25 @@ package struct CopyCommand: Equatable, Sendable {
 
     package var keyspace: String?
     package var table: String
-    /// The columns in the order of the file; empty for all, in the order of the table.
+    /// The columns in file order; empty for all columns, in table order.
     package var columns: [String]
     package var direction: Direction
-    /// For FROM also several, or patterns, with commas between; nil for standard input or output.
+    /// Nil for standard input or output. COPY FROM also accepts comma-separated paths and patterns.
     package var path: String?
     package var options: CopyOptions
 
-    /// Why a COPY cannot be carried out as it is written.
+    /// Why a COPY command is invalid.
     package struct Fault: Error, Equatable, CustomStringConvertible {
         package let message: String
 
         package var description: String { message }
     }
 
-    /// Reads a COPY; nil when the text is something else.
+    /// Parses a COPY command; nil if the text is something else.
     ///
     /// - Parameters:
     ///   - defaults: cqlshrc, for the options that the statement does not set.
-    ///   - keyspace: that of the session.
+    ///   - keyspace: the session's keyspace.
     package static func parse(
         _ text: String, defaults: ShellConfiguration = ShellConfiguration(""), keyspace: String? = nil
     ) -> Result<CopyCommand, Fault>? {
@@ -34,7 +34,7 @@ package struct CopyCommand: Equatable, Sendable {
         return Result { () throws(Fault) in try parser.command(defaults, sessionKeyspace: keyspace) }
     }
 
-    /// Whether a text is a COPY that takes its rows from standard input, even with improper options.
+    /// Whether a text is a COPY FROM STDIN, even one with invalid options.
     static func readsInput(_ text: String) -> Bool {
         guard text.drop(while: \.isWhitespace).prefix(4).lowercased() == "copy" else { return false }
         let words: [CopyWord] = CopyWord.split(TextSpans(text).withoutComments.lowercased())
@@ -42,7 +42,7 @@ package struct CopyCommand: Equatable, Sendable {
     }
 }
 
-/// A piece of a COPY.
+/// A lexeme of a COPY command.
 private enum CopyWord: Equatable {
     case name(String)
     case quotedName(String)
@@ -156,7 +156,7 @@ private struct CopyParser {
         let value: String
         switch words[index] {
         case .name(var text):
-            // A number with a point is three words.
+            // A decimal number is split into three lexemes.
             if index + 2 < words.count, words[index + 1] == .symbol("."), case .name(let more) = words[index + 2] {
                 text += "." + more
                 index += 2

@@ -1,4 +1,4 @@
-/// What became of the rows of a COPY FROM.
+/// The row counts and errors of a COPY FROM.
 struct CopyCounts {
     private static let messageLimit: Int = 20
     private static let reasonLengthLimit: Int = 600
@@ -7,20 +7,20 @@ struct CopyCounts {
     private let header: [String]?
     var parseErrors = 0
     var insertErrors = 0
-    /// How many rows have been read, those that are skipped among them.
+    /// The number of rows read, including skipped rows.
     var read = 0
     var skipped = 0
-    /// Whether the person did not want the rest.
+    /// Whether the user interrupted the import.
     var isInterrupted = false
     /// Whether reading stopped because of too many errors.
     var isAbandoned: Bool = false
     private var hasTakenRows: Bool = false
-    /// The rows that are not in the table, as a file that the same command takes.
+    /// The rows that failed, in a format that the same command can import.
     private var failedRows: CSVWriter
-    /// How often each reason has come, in the order in which they came, and where it came first.
+    /// The distinct errors in order of appearance, each with its count and first location.
     private var reasons: [(text: String, count: Int, place: String?)] = []
 
-    /// - Parameter header: the names of the columns, where the files have them.
+    /// - Parameter header: the column names, if the files have a header.
     init(_ options: CopyOptions, header: [String]?) {
         self.options = options
         self.header = header

@@ -20,7 +20,7 @@ private struct CopyCheck {
     var failureCount: Int { fault == nil ? counts.parseErrors : .max }
 }
 
-/// COPY FROM with DRYRUN: detects the options that a file needs and parses every row. It writes no row and no file.
+/// COPY FROM with DRYRUN: detects the options that a file needs and parses every row. It writes nothing.
 struct CopyDryRun {
     let client: CQLSession
     let table: CopyTable
@@ -32,7 +32,7 @@ struct CopyDryRun {
         var check: CopyCheck
         session.say("\nDry run of the import into \(table.shownName): nothing is written.")
         do {
-            // What was detected also explains an error that ends the dry run.
+            // The detected options also help explain an error that ends the dry run.
             defer {
                 let added: [CopySetting] = Array(command.options.stated.dropFirst(given.options.stated.count))
                 if !added.isEmpty { session.say("Detected: \(CopySetting.clause(added))") }
@@ -46,7 +46,7 @@ struct CopyDryRun {
         report(check, of: command, isAsGiven: command == given, in: session)
     }
 
-    /// Adds the settings that the beginning of the first file calls for.
+    /// Adds the settings that are detected from the beginning of the first file.
     private func detectOptions(_ command: inout CopyCommand, in session: isolated ShellSession) async throws {
         guard let list = command.path else { return }
         let paths: [String] = try await session.copyPaths(list)
@@ -61,7 +61,7 @@ struct CopyDryRun {
             command.options = try command.options.adding([CopySetting("encoding", encoding.rawValue)])
             sample = try await CopyFile.examined(path, session.host.disk, command.options).sample
         }
-        // Only the columns of a header may make the statement valid; its error comes below.
+        // The statement may be valid only with the header's columns, so any error is reported below.
         let positional: CopyRows? = try? await session.prepareImport(into: self.table, command.options, client).source
         command.options = try command.options.adding(sample.layout(for: header, command.options, source: positional))
         var rows: [[CSVField]] = sample.rows(command.options, limit: ValueFormats.rowLimit).map(\.fields)
@@ -124,7 +124,7 @@ struct CopyDryRun {
         return check
     }
 
-    /// Checks the files again with the remedy of each warning, and keeps those that make no more rows fail.
+    /// Checks the files again with each warning's remedy, and keeps the remedies that cause no additional failures.
     private func tryRemedies(_ check: inout CopyCheck, _ command: CopyCommand, in session: isolated ShellSession)
         async throws
     {

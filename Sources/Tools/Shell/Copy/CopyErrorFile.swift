@@ -3,7 +3,7 @@ import Environment
 /// Writes the failed rows of a COPY FROM while it runs, so that they do not accumulate in memory.
 struct CopyErrorFile {
     private static let bufferByteLimit: Int = 64 * 1_024
-    /// How many error files can be renamed in one second.
+    /// The maximum number of error files that can be renamed within one second.
     private static let setAsideLimit: Int = 1_000
 
     let path: String
@@ -33,7 +33,7 @@ struct CopyErrorFile {
         }
     }
 
-    /// Renames an earlier error file, because its rows may be nowhere else; never a directory, a pipe or a device.
+    /// Renames an earlier error file, which may hold the only copy of its rows. Skips directories, pipes and devices.
     private func setAside(in session: isolated ShellSession) async throws {
         let kind: DiskEntryKind? = try await session.host.disk.kind(of: path)
         // Pipes and devices have no size, but /dev/stderr can be a link to a regular file.

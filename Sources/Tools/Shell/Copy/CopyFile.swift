@@ -1,7 +1,7 @@
 import Environment
 import Primitives
 
-/// A file of a COPY FROM that has been looked through, so that nothing is stored of one that cannot be read to its end.
+/// An input file of COPY FROM. It is validated first, so that nothing is imported from a partly unreadable file.
 struct CopyFile: Sendable {
     /// The file is not valid in its encoding.
     struct EncodingFault: Error, CustomStringConvertible {
@@ -14,7 +14,7 @@ struct CopyFile: Sendable {
     }
 
     let path: String
-    /// The fields of the first row; empty when the file has none.
+    /// The fields of the first row; empty if the file has no rows.
     let header: [String]
     /// For each column of the first file, the index of its field in this one; nil when they are in the same order.
     var order: [Int]?
@@ -28,7 +28,7 @@ struct CopyFile: Sendable {
 
     /// Reads a file once, keeping only a sample.
     ///
-    /// - Throws: a sentence when it cannot be read, or is no text.
+    /// - Throws: if the file is unreadable or is not text.
     static func examined(_ path: String, _ disk: any Disk, _ options: CopyOptions) async throws -> (
         file: CopyFile, sample: CSVSample
     ) {
@@ -44,7 +44,7 @@ struct CopyFile: Sendable {
         var sample: CSVSample = CSVSample()
         var offset = 0
         do {
-            // A pipe reads as an empty file. Only a real one can be synced.
+            // A pipe appears to be an empty file, but only a regular file can be synced.
             if file.byteCount == 0, path != "/dev/null", (try? await file.sync()) == nil {
                 throw CopyCommand.Fault(
                     message: "it is not a regular file; use FROM STDIN to read a pipe. Nothing was imported.")

@@ -1,8 +1,8 @@
 import Primitives
 
-/// Finds out which columns the fields of a file with a header belong to.
+/// Maps the fields of a file's header to the table's columns.
 struct CopyHeader {
-    /// The unnamed fields that a delimiter at the end of every line adds.
+    /// The unnamed fields that result from a trailing delimiter on every line.
     struct Padding: Sendable {
         private let range: Range<Int>
 
@@ -20,19 +20,19 @@ struct CopyHeader {
         }
     }
 
-    /// The table, as it is shown.
+    /// The table's display name.
     let table: String
     let known: [CopyColumn]
     /// The columns that the statement names; empty when it names none.
     let listed: [CopyColumn]
-    /// The names of columns that are not to be copied, which need not be columns of the table.
+    /// The names of columns to skip, which need not exist in the table.
     let skipped: [String]
 
     func skipping(_ options: CopyOptions) -> CopyHeader {
         CopyHeader(table: table, known: known, listed: listed, skipped: options.skippedColumns)
     }
 
-    /// The columns of a file in its order.
+    /// Returns the columns of a file, in file order.
     ///
     /// Fields are matched by name. If the header has other names, they are matched by position with the column list,
     /// unless the header contradicts that list.
@@ -73,7 +73,7 @@ struct CopyHeader {
         return columns
     }
 
-    /// The same, but a refusal names the options with which the file would fit the table, if there are such.
+    /// Like `columns(_:of:)`, but the error suggests options with which the file would fit the table, if any.
     func columns(of file: CopyFile, _ sample: CSVSample, _ options: CopyOptions) throws(CopyCommand.Fault)
         -> [CopyColumn]
     {
@@ -96,14 +96,14 @@ struct CopyHeader {
             + "fields are matched by position.\n"
     }
 
-    /// How many columns of the table a row names.
+    /// Returns the number of the table's columns that a row names.
     func matchCount(_ row: [CSVField]) -> Int {
         let found: [CopyColumn] = row.compactMap { column(named: $0.text) }
         return known.count(where: found.contains)
     }
 
-    /// The value of SKIPCOLS for a header that names every column and more. If a column is missing, another name may
-    /// be its misspelling, and is not skipped.
+    /// Returns the SKIPCOLS value for a header that names every column plus extra ones. If a column is missing, an
+    /// extra name may be a misspelling of it, so nothing is skipped.
     func extraNames(_ row: [CSVField]) -> String? {
         let extra: [String] = zip(row, matches(row.map(\.text))).filter { $0.1 == nil }.map(\.0.text)
         guard listed.isEmpty, !extra.isEmpty, matchCount(row) == known.count,
@@ -132,13 +132,13 @@ struct CopyHeader {
         if let same = known.first(where: { $0.isNamed(name) }) { return same }
         let alike: [CopyColumn] = known.filter { $0.name.lowercased().utf8.elementsEqual(name.lowercased().utf8) }
         if alike.count == 1 { return alike[0] }
-        // Blanks do not count in a name that is not a column.
+        // Whitespace is ignored when matching skipped names.
         func bare(_ name: String) -> [Unicode.Scalar] { name.unicodeScalars.filter { !$0.properties.isWhitespace } }
         let match: String? = skipped.sorted().first { bare($0) == bare(text) }
         return match.map { CopyColumn(name: $0, kind: .plain, position: -1, isCounter: false) }
     }
 
-    /// For each of the first file's columns, its index in another one; nil when they are the same in the same order.
+    /// Returns the index in `columns` of each of the first file's columns; nil if the order is the same.
     static func order(of columns: [CopyColumn], as first: [CopyColumn], in path: String) throws(CopyCommand.Fault)
         -> [Int]?
     {

@@ -1,7 +1,7 @@
 import Environment
 import Primitives
 
-/// Reads the rows of a COPY FROM: from files, one after the other, or from the lines of the input up to `\.`.
+/// Reads the rows of a COPY FROM, either from files in sequence or from standard input up to `\.`.
 struct CopyInput {
     private enum Source {
         case files([CopyFile])
@@ -15,12 +15,11 @@ struct CopyInput {
     private let disk: any Disk
     private var reader: CSVReader
     private var decoder: ExplainingDecoder
-    /// The file that is being read.
     private var file: (any DiskFile)?
     private var fileIndex = -1
     private var offset = 0
     private var isFinished = false
-    /// That of the current file, or of the input.
+    /// The padding of the current file or of standard input.
     var padding: CopyHeader.Padding = CopyHeader.Padding()
     /// Lines for standard error on how fields are matched with columns.
     var headerWarnings: [String] = []
@@ -28,7 +27,7 @@ struct CopyInput {
     /// Whether a backslash was read as an escape character.
     private(set) var hasEscapes: Bool = false
 
-    /// Whether rows come from the input.
+    /// Whether rows come from standard input.
     var isTyped: Bool {
         if case .lines = source { true } else { false }
     }
@@ -37,7 +36,7 @@ struct CopyInput {
         if case .files(let files) = source { files.map(\.path) } else { [] }
     }
 
-    /// How many files have rows to read; one for the input.
+    /// The number of input files; 1 for standard input.
     var fileCount: Int {
         if case .files(let files) = source { files.count } else { 1 }
     }
@@ -59,7 +58,7 @@ struct CopyInput {
         self.decoder = ExplainingDecoder(options.encoding)
     }
 
-    /// Where the row stands that was read last.
+    /// The location of the last row read.
     var place: String { place(ofLine: reader.rowLine) }
 
     private var path: String? {
@@ -138,7 +137,7 @@ struct CopyInput {
         return order.map { row[$0] }
     }
 
-    /// Goes to the next file and over its header; false when there is none.
+    /// Opens the next file and skips its header. Returns false if there is none.
     private mutating func openNext() async throws -> Bool {
         guard case .files(let files) = source, fileIndex + 1 < files.count else { return false }
         await close()

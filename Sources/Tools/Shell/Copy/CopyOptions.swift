@@ -3,32 +3,32 @@ package import Primitives
 /// The options of COPY, with cqlsh's names and defaults.
 package struct CopyOptions: Equatable, Sendable {
     package var dialect = CSVDialect()
-    /// How the files are written; nil for UTF-8, or what a file says of itself.
+    /// The encoding of the files; nil for UTF-8 or for the encoding of a byte order mark.
     package var encoding: TextEncoding?
-    /// Whether the first row of each file has names.
+    /// Whether the first row of each file is a header.
     package var hasHeader = false
-    /// What stands for null.
+    /// The null marker.
     package var null = ""
     package var decimalSeparator = "."
     package var thousandsSeparator = ""
     package var trueText = "True"
     package var falseText = "False"
-    /// How timestamps are written, as `strftime` has it; nil for ISO dates with milliseconds and zone.
+    /// The `strftime` format of timestamps; nil for ISO 8601 with milliseconds and time zone.
     package var timeFormat: TimeFormat?
-    /// Seconds between two reports of progress.
+    /// The interval between progress reports.
     package var reportSeconds = 0.25
     package var attemptLimit = 5
-    /// Whether text that a spreadsheet would evaluate has an apostrophe before it.
+    /// Whether text that a spreadsheet would evaluate is prefixed with an apostrophe.
     package var escapesFormulas: Bool = false
     /// The options of the statement that have no effect.
     package var withoutEffect: Set<String> = []
     /// The options that the statement sets, in its order.
     var stated: [CopySetting] = []
 
-    // FROM.
+    // Options of COPY FROM.
     /// Whether rows are only checked.
     package var isDryRun: Bool = false
-    /// How values of type date are written; nil for ISO dates.
+    /// The format of `date` values; nil for ISO 8601.
     package var dateFormat: TimeFormat?
     package var rowLimit: Int?
     package var skippedRows = 0
@@ -37,24 +37,24 @@ package struct CopyOptions: Equatable, Sendable {
     package var insertErrorLimit: Int? = 1_000
     package var errorPath: String?
     package var timeToLive: Int?
-    /// How many rows a second may be sent; nil for as many as the server takes.
+    /// The maximum rows per second; nil for no limit.
     package var rateLimit: Int?
-    /// How many partitions one request may write to.
+    /// The maximum number of partitions per request.
     package var batchLimit = 10
 
-    // TO.
+    // Options of COPY TO.
     package var pageSize: Int32 = 1_000
     package var beginToken: String?
     package var endToken: String?
-    /// How many rows a file takes before another is begun; nil for one file.
+    /// The maximum number of rows per output file; nil for a single file.
     package var rowsPerFile: Int?
-    /// Digits after the point; nil for as many as the value needs.
+    /// Digits after the decimal point; nil for as many as the value needs.
     package var floatPrecision: Int?
     package var doublePrecision: Int?
 
     package init() {}
 
-    /// Options that tell cqlsh how to divide its work, which we do otherwise.
+    /// Options that tune cqlsh's worker processes. They are accepted and ignored.
     private static let withoutMeaning: Set<String> = [
         "numprocesses", "configfile", "ratefile", "chunksize", "minbatchsize",
         "pagetimeout", "maxrequests", "maxinflightmessages", "maxbackoffattempts", "maxpendingchunks",
@@ -72,14 +72,14 @@ package struct CopyOptions: Equatable, Sendable {
         }
     }
 
-    /// Whether there is such an option for a direction, and it has an effect.
+    /// Whether an option exists for a direction and has an effect.
     static func hasEffect(_ name: String, _ direction: CopyCommand.Direction) -> Bool {
         var options = CopyOptions()
-        // Only options that exist refuse a value.
+        // Only an existing option can reject a value.
         return (try? options.take(name, "", direction)) ?? true
     }
 
-    /// - Returns: false when the direction has no such option.
+    /// - Returns: false if the direction has no such option.
     private mutating func take(
         _ name: String, _ value: String, _ direction: CopyCommand.Direction
     ) throws(CopyCommand.Fault) -> Bool {
@@ -158,13 +158,13 @@ package struct CopyOptions: Equatable, Sendable {
         falseText = styles[1]
     }
 
-    /// A whole number; nil for −1, which means no limit.
+    /// Parses an integer. Returns nil for a negative one, which means no limit.
     private func number(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Int? {
         guard let number = Int(value) else { throw refusal(name, value) }
         return number < 0 ? nil : number
     }
 
-    /// No double has more digits after the point.
+    /// No double has more digits after the decimal point.
     private static let precisionLimit: Int = 1_074
 
     private func precision(_ name: String, _ value: String) throws(CopyCommand.Fault) -> Int? {
@@ -195,7 +195,7 @@ package struct CopyOptions: Equatable, Sendable {
         "delimiter", "quote", "escape", "null", "decimalsep", "thousandssep",
     ]
 
-    /// The text that a text with escapes means; a backslash before anything else stands for itself.
+    /// Resolves escape sequences. A backslash before any other character is kept.
     static func unescaped(_ text: String) -> String {
         let letters: [Character: String] = [
             "t": "\t", "n": "\n", "r": "\r", "0": "\0", "a": "\u{07}", "b": "\u{08}", "f": "\u{0C}", "v": "\u{0B}",

@@ -1,6 +1,6 @@
 import Environment
 
-/// Writes the rows of a COPY TO into one file, or into one after the other.
+/// Writes the rows of a COPY TO to one file or to a series of files.
 struct CopyOutput {
     private let path: String?
     private let disk: any Disk
@@ -16,7 +16,7 @@ struct CopyOutput {
         self.rowsPerFile = rowsPerFile
     }
 
-    /// Counts a row that was laid out; true when it was the last of its file and another one follows.
+    /// Counts an encoded row. Returns true if it completes the current file.
     mutating func countRow(_ writer: inout CSVWriter) async throws -> Bool {
         guard path != nil, let rowsPerFile else { return false }
         rowCount += 1
@@ -45,7 +45,7 @@ struct CopyOutput {
         await file?.close()
     }
 
-    /// The file that would follow the last one, if an earlier export has left it.
+    /// Returns the next file of the series if an earlier export left one behind.
     func leftover() async throws -> String? {
         guard let path, rowsPerFile != nil else { return nil }
         let next: String = "\(path).\(fileCount)"
@@ -55,7 +55,7 @@ struct CopyOutput {
     private mutating func opened() async throws -> (any DiskFile)? {
         if let file { return file }
         guard let path else { return nil }
-        // Files behind the first have a number, as cqlsh gives them.
+        // Files after the first get a numeric suffix, as in cqlsh.
         let opened = try await disk.open(fileCount == 0 ? path : "\(path).\(fileCount)", .update)
         // A device such as /dev/null cannot be truncated.
         if opened.byteCount > 0 { try await opened.truncate(to: 0) }

@@ -1,6 +1,6 @@
 import Environment
 
-/// Counts what a COPY has done and says how fast it is.
+/// Tracks and reports the row count and the rate of a COPY.
 struct CopyProgress {
     private let time: any TimeSource
     private let isShown: Bool
@@ -18,7 +18,7 @@ struct CopyProgress {
         self.reportedNanoseconds = startedNanoseconds
     }
 
-    /// How many rows are done, if it is time to say so.
+    /// Returns a progress line if one is due.
     mutating func report() -> String? {
         guard isShown, reportNanoseconds > 0 else { return nil }
         let now: UInt64 = time.monotonicNanoseconds
@@ -29,7 +29,7 @@ struct CopyProgress {
         return line(rate)
     }
 
-    /// The line that stays; an empty one where no progress is shown.
+    /// Returns the final progress line, which is empty if progress is not shown.
     func lastReport() -> String {
         (isShown ? line(average) : "") + "\n"
     }
@@ -49,7 +49,7 @@ struct CopyProgress {
         nanoseconds == 0 ? 0 : Int(Double(count) * 1e9 / Double(nanoseconds))
     }
 
-    /// How long it has taken so far, such as `1 minute and 2.345 seconds`.
+    /// The elapsed time, such as `1 minute and 2.345 seconds`.
     var duration: String {
         let milliseconds = Int((time.monotonicNanoseconds &- startedNanoseconds) / 1_000_000)
         let minutes: Int = milliseconds / 60_000
@@ -58,7 +58,7 @@ struct CopyProgress {
         return minutes == 0 ? seconds : "\(minutes) minute\(minutes == 1 ? "" : "s") and \(seconds)"
     }
 
-    /// How long to wait so that no more than `limit` rows a second are sent.
+    /// Returns the delay that keeps the rate at or below `limit` rows per second.
     func pause(sentCount: Int, limit: Int) -> Duration? {
         guard limit > 0 else { return nil }
         let due: UInt64 = UInt64(sentCount) &* 1_000_000_000 / UInt64(limit)

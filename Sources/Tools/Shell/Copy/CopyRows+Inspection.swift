@@ -1,7 +1,7 @@
 import CQL
 import DataModel
 
-/// What a dry run and the warnings of an import ask about a row.
+/// Row checks for the dry run and for import warnings.
 extension CopyRows {
     /// Whether the fields are the names of the imported columns, in any order.
     func isColumnNames(_ fields: [CSVField]) -> Bool {
@@ -20,7 +20,7 @@ extension CopyRows {
             && fields.allSatisfy { $0.text.contains(where: \.isLetter) && !$0.text.contains(where: \.isNumber) }
     }
 
-    /// Refuses a key that no server stores, whatever its configuration.
+    /// Rejects a key that no server accepts, whatever its configuration.
     func checkKey(of row: CopyRow) throws(CopyValues.Fault) {
         for (marker, value) in zip(markers, row.values) where marker.column.kind != .plain {
             guard case .bytes(let bytes) = value else { continue }

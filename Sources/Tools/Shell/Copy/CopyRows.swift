@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Driver
 
-/// The bytes of a value that is bound as it is.
+/// An already encoded bind value.
 struct BoundBytes: CQLEncodable {
     let value: BoundValue
 
@@ -15,7 +15,7 @@ struct CopyRow: Sendable {
     let values: [BoundValue]
     /// Whether a non-frozen list has elements. Writing the row twice with one timestamp would duplicate them.
     let hasListElements: Bool
-    /// Nil if the row has its whole key.
+    /// Nil if the row has a complete primary key.
     let partial: PartialInsertion?
 
     /// The values for the markers of the statement that writes the row.
@@ -31,7 +31,7 @@ struct CopyRow: Sendable {
     }
 }
 
-/// Makes the values of an insertion from the fields of a row.
+/// Converts the fields of a CSV row to the bind values of an insert.
 struct CopyRows {
     private let values: CopyValues
     private let options: CopyOptions
@@ -40,7 +40,7 @@ struct CopyRows {
     let isCounter: Bool
     let isSerial: Bool
     let partitionKeyIndexes: [Int]
-    /// For each marker, the field it takes, its type, and its column.
+    /// For each marker, its field index, type and column.
     private(set) var markers: [(index: Int, type: CQLType, column: CopyColumn)] = []
 
     init(
@@ -66,7 +66,7 @@ struct CopyRows {
         isCounter && markers.contains(where: \.column.isStatic) && markers.contains { $0.column.kind == .clustering }
     }
 
-    /// - Parameter timestamp: microseconds since 1970; counters and serial tables go without.
+    /// - Parameter timestamp: microseconds since 1970; unused for counters and serial tables.
     func row(_ fields: [CSVField], timestamp: Int64) throws(CopyValues.Fault) -> CopyRow {
         guard fields.count == fieldCount else {
             throw CopyValues.Fault(
@@ -105,7 +105,7 @@ struct CopyRows {
         return CopyRow(fields: fields, values: bound, hasListElements: hasListElements, partial: partial)
     }
 
-    /// The statement that leaves out all nulls in the key of a row, and none of its values.
+    /// Returns the statement that omits all null key columns of a row and none of its non-null values.
     private func partialInsertion(of bound: [BoundValue]) throws(CopyValues.Fault) -> PartialInsertion {
         let nulls: [Int] = markers.indices.filter { bound[$0] == .null }
         let nullKeys: [Int] = nulls.filter { markers[$0].column.kind != .plain }
@@ -130,9 +130,9 @@ struct CopyRows {
         return reader.nextFields().map { (try? row($0, timestamp: 0)) != nil } ?? true
     }
 
-    /// Whether a row is none: blanks alone, or the separators that spreadsheets write for rows below their tables.
+    /// Whether a row is blank: only whitespace, or only the delimiters that spreadsheets write below a table.
     ///
-    /// Blanks in a text column of the primary key are a key like any other.
+    /// Whitespace in a text column of the primary key is a valid key.
     func isBlank(_ fields: [CSVField]) -> Bool {
         guard options.null.isEmpty, fieldCount > 1,
             fields.allSatisfy({ field in field.text.unicodeScalars.allSatisfy(\.properties.isWhitespace) })
@@ -144,7 +144,7 @@ struct CopyRows {
         }
     }
 
-    /// What to say of a row that is one field, but would be all of them with another separator.
+    /// Returns a hint for a single-field row that would have the right field count with another delimiter.
     private func separatorHint(_ fields: [CSVField]) -> String {
         guard fields.count == 1, fieldCount > 1 else { return "" }
         let found: String? = CSVSample.delimiters.first { name in
@@ -176,9 +176,9 @@ struct CopyRows {
     }
 }
 
-/// Gathers rows that are written with one request.
+/// Collects rows that are written with one request.
 ///
-/// Servers warn of requests that write to more than ten partitions or take more than 5 KiB.
+/// Servers warn about batches that span more than ten partitions or exceed 5 KiB.
 struct CopyBatch {
     private static let rowLimit: Int = 50
     private static let byteLimit: Int = 4 * 1_024
@@ -194,11 +194,11 @@ struct CopyBatch {
         self.partitionLimit = partitionLimit
     }
 
-    /// Adds a row; returns the rows before it when there is no room for it with them.
+    /// Adds a row. If it does not fit, returns the previous rows and starts a new batch.
     mutating func add(_ row: CopyRow) -> [CopyRow]? {
         let size: Int = row.byteCount
         let isSame: Bool = rows.last.map { source.isSamePartition($0, row) } ?? false
-        // A batch of several partitions can be refused after some were written, and lists must not be written twice.
+        // A multi-partition batch can fail after a partial write, and lists must not be written twice.
         let hasLists: Bool = row.hasListElements || rows.contains(where: \.hasListElements)
         let limit: Int = hasLists || source.isSerial ? 1 : partitionLimit
         let isFull: Bool =

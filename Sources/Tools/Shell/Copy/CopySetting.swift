@@ -11,7 +11,7 @@ struct CopySetting: Equatable, Sendable {
         self.value = value
     }
 
-    /// The settings as they follow WITH.
+    /// Formats the settings as they appear after WITH.
     static func clause(_ settings: [CopySetting]) -> String {
         settings.map { (setting: CopySetting) -> String in
             let isBare: Bool =
@@ -25,7 +25,7 @@ extension CopyOptions {
     /// Whether the statement itself sets an option.
     func states(_ name: String) -> Bool { stated.contains { $0.name == name } }
 
-    /// The options of a COPY FROM whose statement has these settings too.
+    /// Returns the options of a COPY FROM with these settings added to its statement.
     func adding(_ settings: [CopySetting]) throws(CopyCommand.Fault) -> CopyOptions {
         var options: CopyOptions = self
         for setting in settings { try options.set(setting.name, setting.value, .from) }

@@ -1,10 +1,10 @@
 /// A column of a table that is copied.
 struct CopyColumn: Comparable, Sendable {
-    /// Ordered as a result orders columns.
+    /// In the order of the columns in a result.
     enum Kind: Int {
         case partitionKey, clustering, plain
 
-        /// - Parameter name: as the tables of the schema have it.
+        /// - Parameter name: the `kind` in the schema tables.
         init(_ name: String) {
             switch name {
             case "partition_key": self = .partitionKey
@@ -18,7 +18,7 @@ struct CopyColumn: Comparable, Sendable {
     let kind: Kind
     let position: Int
     let isCounter: Bool
-    /// Only the schema says this: the protocol has one type for frozen and non-frozen lists.
+    /// Known only from the schema: the protocol has one type for frozen and non-frozen lists.
     var isNonFrozenList: Bool = false
     var isStatic: Bool = false
 
@@ -36,15 +36,15 @@ struct CopyColumn: Comparable, Sendable {
     }
 }
 
-/// A table and the columns of it that are copied, and the statements for that.
+/// The table and columns of a COPY, and the statements that read and write them.
 struct CopyTable: Sendable {
     let keyspace: String
     let name: String
-    /// In the order of the file.
+    /// In file order.
     var columns: [CopyColumn]
-    /// The names of the columns of the partition key, in its order.
+    /// The names of the partition key columns, in key order.
     let partitionKey: [String]
-    /// Whether it has a `transactional_mode`, and so takes no timestamps.
+    /// Whether the table has a `transactional_mode` and therefore accepts no timestamps.
     var isSerial: Bool = false
 
     var shownName: String { "\(keyspace).\(name)" }
@@ -67,8 +67,8 @@ struct CopyTable: Sendable {
             + (bounds.isEmpty ? "" : " WHERE " + bounds.joined(separator: " AND "))
     }
 
-    /// The statement that writes a row. Its markers are in the order of `markerOrder`; the last one, which statements
-    /// for counters and serial tables do not have, is the timestamp.
+    /// Returns the statement that writes a row. Its markers follow `markerOrder`. The last marker is the timestamp,
+    /// except for counters and serial tables.
     func insertion(_ options: CopyOptions, _ columns: [CopyColumn]) -> String {
         let names: [String] = columns.map { ShellSession.quotedName($0.name) }
         if !columns.contains(where: { $0.isCounter }) {

@@ -1,7 +1,7 @@
 package import DataModel
 import Primitives
 
-/// From values to the fields of a file and back, as the options of a COPY want it.
+/// Converts between values and CSV fields according to the options of a COPY.
 package struct CopyValues: Sendable {
     private let options: CopyOptions
     private let painter: ValuePainter
@@ -20,7 +20,7 @@ package struct CopyValues: Sendable {
         self.painter = painter
     }
 
-    // MARK: To a file
+    // MARK: Export
 
     /// The text of a value, or the null marker.
     package func field(of bytes: [UInt8]?, type: CQLType) -> String {
@@ -65,9 +65,9 @@ package struct CopyValues: Sendable {
         return sign + grouped + (rest.hasPrefix(".") ? options.decimalSeparator + rest.dropFirst() : String(rest))
     }
 
-    // MARK: From a file
+    // MARK: Import
 
-    /// Why a field is no value of its column.
+    /// Why a field is not a valid value for its column.
     package struct Fault: Error, Equatable, CustomStringConvertible {
         package let message: String
 
@@ -79,7 +79,7 @@ package struct CopyValues: Sendable {
         try value(in: CSVField(field), type: type)
     }
 
-    /// The bytes of a value; nil for null. Between quotes the null marker is a value, if the type has such a one.
+    /// Returns the bytes of a value; nil for null. A quoted null marker is a value if the type can parse it.
     package func value(in field: CSVField, type: CQLType) throws(Fault) -> [UInt8]? {
         guard field.text.utf8.elementsEqual(options.null.utf8) else { return try parsed(field.text, type) }
         guard field.isQuoted, !options.dialect.needsQuotes(options.null) else { return nil }
@@ -94,7 +94,7 @@ package struct CopyValues: Sendable {
                     options.escapesFormulas && field.utf8.first == UInt8(ascii: "'")
                     && CopyValues.needsEscape(field.utf8.dropFirst().first)
                 return try type.valueBytes(ofText: isEscaped ? String(field.unicodeScalars.dropFirst()) : field)
-            // An empty field can be no value of other types, whatever stands for null.
+            // For other types, an empty field is always null, whatever the null marker is.
             default:
                 let text: String = CopyValues.unquoted(field.unicodeScalars[...])
                 let isEmptyBlob: Bool = type == .blob && field.contains("'")
@@ -179,7 +179,7 @@ package struct CopyValues: Sendable {
                 "it is neither \(options.trueText) nor \(options.falseText); set "
                     + "BOOLSTYLE to match the file")
         case .date where CopyValues.isWholeNumber(text), .time where CopyValues.isWholeNumber(text):
-            // The server would take it for a number of days since the year -5877641, or of nanoseconds.
+            // The server would interpret it as days since the year -5877641, or as nanoseconds.
             throw Fault(
                 text,
                 "a number is not a valid \(type.cqlName); export it from the spreadsheet as "
@@ -242,10 +242,10 @@ package struct CopyValues: Sendable {
         return try scalar(plain, type)
     }
 
-    /// Whether a separator groups the whole part of a number, with three digits last. `0,25` must not become 25.
+    /// Whether a separator groups the integer part of a number, with three digits last. `0,25` must not become 25.
     private func separatesThousands(_ separator: String, in text: String) -> Bool {
         let groups: [Substring] = text.split(separator: separator, omittingEmptySubsequences: false)
-        // Nor is the separator in `0,125` or `1234,567` one of thousands.
+        // The separator in `0,125` or `1234,567` is not a thousands separator either.
         let lead: String = String(groups[0].filter(\.isNumber))
         return groups.last?.prefix(while: \.isNumber).count == 3 && (1...3).contains(lead.count)
             && (lead != "0" || groups.count > 2)
@@ -253,7 +253,7 @@ package struct CopyValues: Sendable {
             && !groups.dropLast().contains { $0.contains(options.decimalSeparator) }
     }
 
-    /// How spreadsheets count the days from 1927 to 9999. As milliseconds they would be the first minutes of 1970.
+    /// Spreadsheet serial dates from 1927 to 9999. As milliseconds, they would be the first minutes of 1970.
     private static let spreadsheetDays: ClosedRange<Int> = 10_000...2_958_465
 
     static func isWholeNumber(_ text: String) -> Bool {
@@ -276,14 +276,14 @@ package struct CopyValues: Sendable {
         return text
     }
 
-    /// The text without blanks around it, and without single quotes.
+    /// Returns the text without surrounding whitespace and single quotes.
     private static func unquoted(_ text: Scalars) -> String {
         let bare: Scalars = trimmed(text)
         guard bare.first == "'", bare.dropFirst().last == "'" else { return String(bare) }
         return replacing("''", in: String(bare.dropFirst().dropLast()), with: "'")
     }
 
-    /// The parts of a text between brackets.
+    /// Splits a bracketed text into its comma-separated parts.
     private static func parts(_ text: String) throws -> [Scalars] {
         let bare: Scalars = trimmed(text.unicodeScalars[...])
         let pairs: [Unicode.Scalar: Unicode.Scalar] = ["[": "]", "{": "}", "(": ")"]
@@ -312,9 +312,9 @@ package struct CopyValues: Sendable {
         }
     }
 
-    /// Cuts at a separator that is outside of quotes and brackets.
+    /// Splits at each separator outside quotes and brackets.
     ///
-    /// - Throws: `Fault` when an unmatched quote or bracket would join two parts.
+    /// - Throws: `Fault` if an unmatched quote or bracket would join two parts.
     private static func split(_ text: Scalars, at separator: Unicode.Scalar) throws -> [Scalars] {
         var parts: [Scalars] = []
         var (start, depth, isQuoted): (Scalars.Index, Int, Bool) = (text.startIndex, 0, false)

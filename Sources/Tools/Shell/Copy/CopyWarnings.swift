@@ -1,10 +1,10 @@
 import DataModel
 
-/// Notices input that is valid, but that COPY FROM probably does not read as its author meant it.
+/// Detects valid input that COPY FROM probably interprets differently than its author intended.
 struct CopyWarnings {
     struct Warning {
         let text: String
-        /// The setting that reads the input the other way.
+        /// The setting that selects the other interpretation.
         let remedy: CopySetting?
 
         /// For standard error.
@@ -27,9 +27,9 @@ struct CopyWarnings {
     private var lateTimestamp: String?
     private var rowCount: Int = 0
     private var spacedRowCount: Int = 0
-    /// The first number that became a time in 1970, with its place.
+    /// The first number that became a time in 1970, with its location.
     private var earlyTimestamp: String?
-    /// The likely formats of all timestamps that are numbers; nil stands for milliseconds.
+    /// The likely formats of all numeric timestamps; nil means milliseconds.
     private var timestampFormats: Set<String?> = []
 
     mutating func note(_ fields: [CSVField], _ source: CopyRows, at place: @autoclosure () -> String) {

@@ -1,4 +1,4 @@
-/// Text from a file as a message shows it: on one line, and without its middle if it is long.
+/// Shortens text from a file for a message: escapes control characters and elides the middle of long text.
 enum FieldExcerpt {
     /// - Parameter limit: how many code points are kept.
     static func of(_ text: String, limit: Int = 60) -> String {

@@ -51,7 +51,7 @@ struct InputRows {
         inputLines.discardRows(waits: true)
     }
 
-    /// Without `\.` the skipped lines may include statements, so that is reported.
+    /// Without `\.`, the skipped lines may include statements, which is reported.
     private func discardRowsAfterLimit(in session: isolated ShellSession, isRow: (String) -> Bool) {
         inputLines.isInsideRows = false
         var count: Int = 0

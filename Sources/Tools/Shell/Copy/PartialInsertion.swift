@@ -1,16 +1,16 @@
 import CQL
 import Driver
 
-/// A statement for rows that COPY TO writes with null clustering values. A key cannot be bound to null, so it leaves those
-/// columns out: the last clustering columns of a dense compact table, or all but the partition key and static columns.
+/// A statement for rows that COPY TO exports with null clustering values. A key cannot be bound to null, so it omits
+/// the last clustering columns of a dense compact table, or all but the partition key and static columns.
 struct PartialInsertion: Sendable {
     let statement: PreparedStatement
     /// The indexes of the markers of the full insertion that this one does not have.
     let omittedMarkers: Set<Int>
 
-    /// Prepares all that a table allows, which for most tables is none.
+    /// Prepares all partial statements that a table allows. Most tables allow none.
     ///
-    /// - Parameter columns: those of the full insertion, sorted.
+    /// - Parameter columns: the columns of the full insertion, sorted.
     static func all(
         of table: CopyTable, _ columns: [CopyColumn], _ options: CopyOptions, _ client: CQLSession
     ) async throws -> [PartialInsertion] {

@@ -1,6 +1,6 @@
 import Environment
 
-/// Finds the files that a path with `*`, `?` and `[abc]` means.
+/// Expands glob patterns with `*`, `?` and `[abc]`.
 struct PathPattern {
     private let disk: any Disk
 
@@ -8,11 +8,11 @@ struct PathPattern {
         self.disk = disk
     }
 
-    /// The files of a list of paths and patterns with commas between, each as cqlsh takes them.
+    /// Expands a comma-separated list of paths and patterns, as cqlsh does.
     ///
-    /// - Throws: a sentence when a path leads to no file.
+    /// - Throws: if a path matches no file.
     func files(_ list: String) async throws -> [String] {
-        // A name with a comma in it is one file, if there is one.
+        // An existing file may have a comma in its name.
         if try await isFile(list) { return [list] }
         var files: [String] = []
         for part in list.unicodeScalars.split(separator: ",") {
@@ -43,7 +43,7 @@ struct PathPattern {
         return false
     }
 
-    /// The files that a pattern means, in the order of their names.
+    /// Returns the files that match a pattern, sorted by name.
     private func matches(_ pattern: String) async throws -> [String] {
         var found: [String] = [pattern.unicodeScalars.first == "/" ? "/" : ""]
         let parts: [String] = pattern.unicodeScalars.split(separator: "/").map { String($0) }
@@ -53,7 +53,7 @@ struct PathPattern {
             for folder in found {
                 let names: [String]
                 if PathPattern.isPattern(part) {
-                    // What cannot be looked into holds no file that could be read.
+                    // An unreadable directory contributes no files.
                     let place: String =
                         folder.isEmpty ? "." : folder == "/" ? "/" : String(folder.unicodeScalars.dropLast())
                     names = (try? await disk.list(place)) ?? []
@@ -78,11 +78,11 @@ struct PathPattern {
         text.utf8.contains { "*?[".utf8.contains($0) }
     }
 
-    /// Whether a name is one that a part of a pattern means; hidden files only when the pattern says so.
+    /// Whether a name matches one component of a pattern. Hidden files match only an explicit leading dot.
     static func matches(_ name: [Unicode.Scalar], _ pattern: [Unicode.Scalar]) -> Bool {
         if name.first == ".", pattern.first != "." { return false }
         var (index, place): (Int, Int) = (0, 0)
-        // Where the last star stands, and how much of the name it has taken.
+        // The position of the last star, and how much of the name it has consumed.
         var star: (place: Int, index: Int)?
         while index < name.count {
             if place < pattern.count, pattern[place] == "*" {
@@ -102,7 +102,7 @@ struct PathPattern {
         return pattern[place...].allSatisfy { $0 == "*" }
     }
 
-    /// The place behind what stands for one character; nil when it stands for others.
+    /// Matches one character. Returns the next pattern position, or nil on a mismatch.
     private static func step(_ character: Unicode.Scalar, _ pattern: [Unicode.Scalar], _ place: Int) -> Int? {
         guard place < pattern.count else { return nil }
         if pattern[place] == "?" { return place + 1 }

@@ -2,29 +2,29 @@ import CQL
 import Environment
 import Synchronization
 
-/// Retries the requests of one COPY that a rate limit refuses. No part of them was applied, so that is safe for counters
-/// and lists too.
+/// Retries the requests of one COPY that a rate limit rejects. No part of them was applied, so retries are safe for
+/// counters and lists too.
 final class RateLimitBackoff: Sendable {
     private static let firstPause: Duration = .milliseconds(25)
-    /// Less than the one second of requests that a node saves up, so that waiting wastes none of the limit.
+    /// Shorter than a node's one-second burst allowance, so that waiting wastes none of the limit.
     private static let longestPause: Duration = .milliseconds(800)
-    /// How long all requests may be refused. A single one may wait longer, because they compete with each other.
+    /// How long all requests may be rejected. A single request may wait longer, because requests compete.
     private static let patienceNanoseconds: UInt64 = 120_000_000_000
 
     private let time: any TimeSource
-    /// The time of the first refusal after the last success.
+    /// The time of the first rejection after the last success.
     private let refusedSinceNanoseconds: Mutex<UInt64?> = Mutex(nil)
 
     init(_ time: any TimeSource) {
         self.time = time
     }
 
-    /// The protocol has one error code for all kinds of overload, so only the message tells them apart.
+    /// The protocol has one error code for all kinds of overload, so only the message distinguishes them.
     static func isRefusal(_ error: any Error) -> Bool {
         if case CQLError.overloaded(let message) = error { message.hasPrefix("Rate limit ") } else { false }
     }
 
-    /// - Parameter isStopped: whether to throw the last refusal instead of sending the request again.
+    /// - Parameter isStopped: whether to throw the last rejection instead of retrying.
     func run<Answer>(
         until isStopped: () -> Bool = { false }, _ request: () async throws -> Answer
     ) async throws -> Answer {

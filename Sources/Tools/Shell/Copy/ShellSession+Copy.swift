@@ -52,7 +52,7 @@ extension ShellSession {
         }
     }
 
-    /// The columns of a table in the order in which a result has them.
+    /// Returns the columns of a table in the order of `SELECT *`.
     private func copyColumns(
         _ keyspace: String, _ table: String, _ client: CQLSession
     ) async throws -> [CopyColumn] {

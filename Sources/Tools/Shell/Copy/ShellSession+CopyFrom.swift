@@ -4,7 +4,7 @@ import Driver
 import Environment
 import Synchronization
 
-/// Rows on their way to the server.
+/// An in-flight request with its rows.
 private struct RowsInFlight {
     let rows: [CopyRow]
     let work: any BackgroundWork
@@ -12,18 +12,18 @@ private struct RowsInFlight {
 }
 
 extension CopyRows {
-    /// The request that has to end before these rows are sent. A serial table has no timestamps to order them.
+    /// Returns the request that must finish before these rows are sent. A serial table has no timestamps to order them.
     fileprivate func predecessor(of rows: [CopyRow], in waiting: [RowsInFlight]) -> (any BackgroundWork)? {
         isSerial ? waiting.last { isSamePartition($0.rows[0], rows[0]) }?.work : nil
     }
 }
 
-/// Carries the rows that could not be written out of background work.
+/// Passes the failed rows out of background work.
 private final class RowsAnswer: Sendable {
     let failures = Mutex<[(fields: [CSVField], error: any Error)]>([])
 }
 
-/// Whether the person wants an import to end.
+/// The user's request to stop an import.
 private final class StopRequest: Sendable {
     private let state = Mutex(false)
 
@@ -34,7 +34,7 @@ private final class StopRequest: Sendable {
     }
 }
 
-/// Writes rows, however often that takes.
+/// Writes rows, with retries.
 private struct RowWriting: Sendable {
     let client: CQLSession
     let statement: PreparedStatement
@@ -43,10 +43,10 @@ private struct RowWriting: Sendable {
     let attemptLimit: Int
     let time: any TimeSource
     let backoff: RateLimitBackoff
-    /// Once it is made, what has been sent is awaited, and nothing is sent again.
+    /// After a stop request, in-flight requests are awaited but not retried.
     let stop: StopRequest
 
-    /// Writes all rows at once, or one by one when that fails, so that only those are lost that are to blame.
+    /// Writes the rows as a batch. If that fails, writes them individually, so that only the offending rows fail.
     func write(_ rows: [CopyRow]) async -> [(fields: [CSVField], error: any Error)] {
         if rows.count > 1 {
             let entries: [Driver.BatchStatement] = rows.map {
@@ -56,7 +56,7 @@ private struct RowWriting: Sendable {
                 _ = try await client.batch(entries, type: isCounter ? .counter : .unlogged, options: options)
             }
             guard let error else { return [] }
-            // Counters that have been added to perhaps must not be added to again.
+            // A counter update that may have been applied must not be repeated.
             if isCounter || stop.isMade || mayDuplicateElements(of: rows, after: error) {
                 return rows.map { (fields: $0.fields, error: error) }
             }
@@ -76,7 +76,7 @@ private struct RowWriting: Sendable {
         return failures
     }
 
-    /// Tries again while the server has too much to do; the error of the last attempt, nil when one succeeded.
+    /// Retries transient failures. Returns the error of the last attempt, or nil on success.
     private func error(writing rows: [CopyRow], _ attempt: () async throws -> Void) async -> (any Error)? {
         var count = 1
         while true {
@@ -96,7 +96,7 @@ private struct RowWriting: Sendable {
     /// Whether the rows have list elements that may have been written despite the error.
     private func mayDuplicateElements(of rows: [CopyRow], after error: any Error) -> Bool {
         switch error {
-        // `CopyBatch` keeps such rows to one partition, which these errors refuse as a whole.
+        // `CopyBatch` keeps such rows to one partition, which these errors reject as a whole.
         case CQLError.invalid, CQLError.unavailable, CQLError.overloaded: false
         default: rows.contains(where: \.hasListElements)
         }
@@ -111,12 +111,11 @@ private struct RowWriting: Sendable {
     }
 }
 
-/// COPY FROM: the rows of a file, many at once on their way, into a table.
+/// COPY FROM: writes the rows of a file to a table, with many requests in flight.
 extension ShellSession {
-    /// How many requests may wait for their answers.
     private static var copyInFlightLimit: Int { 256 }
 
-    /// Looks through the files of a COPY, and gives the table the columns in their order.
+    /// Validates the files of a COPY, and sets the table's columns to their order.
     func copyInput(_ command: CopyCommand, _ header: CopyHeader, _ table: inout CopyTable) async throws -> CopyInput {
         let options: CopyOptions = command.options
         var positionWarning: String?
@@ -156,7 +155,7 @@ extension ShellSession {
         return input
     }
 
-    /// The files of a list of paths and patterns, each of which may begin with `~`.
+    /// Expands a list of paths and patterns, each of which may begin with `~`.
     func copyPaths(_ list: String) async throws -> [String] {
         let paths: String = list.split(separator: ",", omittingEmptySubsequences: false)
             .map { String($0.prefix { $0 == " " }) + expanded(String($0.drop { $0 == " " })) }.joined(separator: ",")
@@ -214,9 +213,9 @@ extension ShellSession {
         }
     }
 
-    /// Reads rows and writes them, many at once, until the input ends, too much has failed or the person wants no more.
+    /// Reads rows and writes them concurrently until the input ends, an error limit is exceeded or the user interrupts.
     ///
-    /// - Returns: why the input cannot be read to its end; what stands before that place is in the table.
+    /// - Returns: the error that stopped reading, if any. The rows before it have been imported.
     private func copyRows(
         _ input: inout CopyInput, _ source: CopyRows, _ writing: RowWriting, _ options: CopyOptions,
         _ counts: inout CopyCounts, _ progress: inout CopyProgress, _ errorFile: inout CopyErrorFile

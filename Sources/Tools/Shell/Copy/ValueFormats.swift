@@ -17,9 +17,9 @@ enum ValueFormats {
         return single + ([dots] + groups).map { [comma, $0] }
     }()
 
-    /// The settings with which more fields can be parsed. None replaces a setting of the statement.
+    /// Returns the settings with which more fields can be parsed. They never override a setting of the statement.
     ///
-    /// - Throws: when two formats fit equally well and give different values.
+    /// - Throws: if two formats fit equally well and give different values.
     static func settings(
         for rows: [[CSVField]], _ source: CopyRows, _ options: CopyOptions
     ) throws(CopyCommand.Fault) -> [CopySetting] {

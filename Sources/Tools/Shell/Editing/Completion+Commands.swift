@@ -1,4 +1,4 @@
-/// What can follow in the commands of the shell.
+/// Completion for shell commands.
 extension Completion {
     /// - Parameter words: the command so far, in lower case, without the word that is being typed.
     /// - Returns: nil when the text is a statement.

@@ -14,7 +14,7 @@ extension Completion {
         return expected.contains("<value>") && hasPrefix ? ["true", "false", "null"] + functions : []
     }
 
-    /// What can stand between quotes in an option, such as `replication = {'class': '…'}`.
+    /// Returns the quoted strings that can follow in an option, such as `replication = {'class': '…'}`.
     static func optionTexts(_ words: [String]) -> [String] {
         if words.last == "using", words.contains("index") { return ["sai"] }
         guard let brace = words.lastIndex(of: "{"), brace > 1, words[brace - 1] == "=", !words[brace...].contains("}")
@@ -43,7 +43,7 @@ extension Completion {
         "compression": ["LZ4Compressor", "ZstdCompressor", "SnappyCompressor", "DeflateCompressor", "NoopCompressor"],
     ]
 
-    /// The options of COPY that are true or false.
+    /// The Boolean options of COPY.
     private static let truthOptions: Set<String> = ["header", "dryrun", "skipinitialspace", "escapeformulas"]
 
     private static let functions: [String] = HelpText.functionGroups.flatMap { CommandWords.split($0.names) }

@@ -1,13 +1,12 @@
-/// What could stand at the cursor, found from the text before it.
+/// The completion context at the cursor, derived from the preceding text.
 ///
-/// A pure value: names of the schema are looked up by whoever has a connection.
+/// A pure value: the caller looks up schema names over its connection.
 package struct Completion: Equatable, Sendable {
     package enum Subject: Equatable, Sendable {
         case keywords([String])
         case keyspaces
-        /// Tables of a keyspace, or of the current one and the names of keyspaces.
+        /// The tables of a keyspace; for nil, those of the current keyspace and all keyspace names.
         case tables(keyspace: String?)
-        /// Columns of a table.
         case columns(keyspace: String?, table: String)
         case indexes(keyspace: String?)
         /// User-defined types.
@@ -20,7 +19,7 @@ package struct Completion: Equatable, Sendable {
     /// The part of a word that has been typed.
     package let prefix: String
     package let subject: Subject
-    /// Whether the cursor stands in a string, which a completion ends.
+    /// Whether the cursor is inside a string, which a completion closes.
     package let isInString: Bool
     /// The keywords that are possible besides the names of `subject`.
     private var otherKeywords: [String] = []
@@ -92,7 +91,7 @@ package struct Completion: Equatable, Sendable {
         character.isLetter || character.isNumber || character == "_" || character == "\""
     }
 
-    /// Strings, names with the dots inside them, and single symbols.
+    /// Splits the text into strings, dotted names and single symbols.
     private static func words(_ text: TextSpans) -> [String] {
         var words: [String] = [""]
         for span in text.spans {
@@ -113,7 +112,7 @@ package struct Completion: Equatable, Sendable {
         return words.filter { !$0.isEmpty }
     }
 
-    /// The candidates that start with what was typed, in its case of letters, in their order and each once.
+    /// Returns the distinct candidates that start with the typed prefix, in order. Keywords follow its letter case.
     package func matching(_ candidates: [String]) -> [String] {
         if subject == .files { return candidates.filter { $0.hasPrefix(prefix) } }
         let lower: String = prefix.lowercased()
@@ -129,7 +128,6 @@ package struct Completion: Equatable, Sendable {
         return found
     }
 
-    /// What all candidates start with.
     package static func commonPrefix(_ candidates: [String]) -> String {
         guard var common = candidates.first else { return "" }
         for candidate in candidates.dropFirst() {

@@ -1,13 +1,13 @@
-/// A key as a person means it.
+/// A decoded key press.
 package enum Key: Equatable, Sendable {
     case character(Character)
     case enter, tab, backspace, delete, escape
     case left, right, up, down, home, end, wordLeft, wordRight, pageUp
     case killToEnd, killToStart, killWordBack, killWordForward, yank, transpose
     case interrupt, endOfInput, search, clearScreen, cancelSearch, suspend, openEditor
-    /// What was pasted from a clipboard: text, whatever bytes it has. Nil when it is more than we take.
+    /// The raw bytes of a bracketed paste; nil if it exceeds the size limit.
     case pasted([UInt8]?)
-    /// A sequence that means nothing to us.
+    /// An unrecognized sequence.
     case unknown
 }
 
@@ -15,21 +15,21 @@ package enum Key: Equatable, Sendable {
 struct KeyDecoder {
     private enum Place {
         case ground
-        /// Behind the Escape character.
+        /// After the Escape character.
         case escape
         /// After Ctrl-X.
         case controlX
-        /// Inside of `ESC [ … letter`.
+        /// Inside `ESC [ … letter`.
         case sequence
-        /// Behind `ESC O`.
+        /// After `ESC O`.
         case shortSequence
-        /// Inside of a character of several bytes.
+        /// Inside a multibyte character.
         case character(missing: Int)
-        /// Between `ESC [ 200 ~` and `ESC [ 201 ~`, with which terminals mark what is pasted.
+        /// Between the bracketed paste markers `ESC [ 200 ~` and `ESC [ 201 ~`.
         case paste
     }
 
-    /// A sequence is at most this long; a longer one is noise.
+    /// The maximum length of an escape sequence; a longer one is noise.
     private static let sequenceLimit: Int = 32
     private static let pasteByteLimit: Int = 16 << 20
     private static let pasteEnd: [UInt8] = Array("\u{1B}[201~".utf8)
@@ -37,16 +37,16 @@ struct KeyDecoder {
     private var place: Place = .ground
     private var bytes: [UInt8] = []
     private var isPasteTooLong = false
-    /// A byte that is in no character of UTF-8.
+    /// A byte that is not valid UTF-8.
     private var stray: UInt8?
 
-    /// Takes the byte that was no character before the last key, if there was one.
+    /// Takes the invalid byte that preceded the last key, if any.
     mutating func takeStray() -> UInt8? {
         defer { stray = nil }
         return stray
     }
 
-    /// Takes a byte; nil while a key is not complete.
+    /// Consumes a byte. Returns nil until a key is complete.
     mutating func feed(_ byte: UInt8) -> Key? {
         switch place {
         case .ground: return start(byte)
@@ -73,7 +73,7 @@ struct KeyDecoder {
             return nil
         case .character(let missing):
             guard byte & 0xC0 == 0x80 else {
-                // The character is broken off; the byte begins something else.
+                // The character is truncated, and this byte starts something else.
                 stray = bytes.first
                 place = .ground
                 return start(byte)
@@ -102,7 +102,7 @@ struct KeyDecoder {
             return .pasted(isPasteTooLong ? nil : Array(bytes.dropLast(KeyDecoder.pasteEnd.count)))
         }
         if bytes.count > KeyDecoder.pasteByteLimit {
-            // What follows is read over up to its end, which may have begun.
+            // Discard the rest of the paste, but keep the tail, which may be the start of the end marker.
             isPasteTooLong = true
             bytes.removeFirst(bytes.count - KeyDecoder.pasteEnd.count)
         }

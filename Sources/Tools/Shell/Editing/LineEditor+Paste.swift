@@ -1,11 +1,11 @@
 import Primitives
 
-/// Text from a clipboard: its line ends mean Enter, and nothing else in it is a key.
+/// Pasted text: its line breaks act as Enter, and nothing else in it is interpreted as a key.
 extension LineEditor {
-    /// Whether text of a paste is still to be taken.
+    /// Whether pasted text is pending.
     package var hasPasted: Bool { pastedLines.contains { !$0.isEmpty } }
 
-    /// - Parameter bytes: nil when there were too many.
+    /// - Parameter bytes: nil if the paste was too long.
     mutating func paste(_ bytes: [UInt8]?) -> Action? {
         guard let bytes else {
             return .refused("The pasted text is too long and was discarded. Use SOURCE '<file>' for long input.")
@@ -26,7 +26,7 @@ extension LineEditor {
         return takePasted()
     }
 
-    /// Takes the next line of a paste; nil when there is none, and when it is the last, which has no end yet.
+    /// Inserts the next pasted line. Returns nil if there is none, or if it is the last, unterminated line.
     package mutating func takePasted() -> Action? {
         guard let line = pastedLines.popLast() else { return nil }
         insert(Array(line))
@@ -36,24 +36,24 @@ extension LineEditor {
         return nil
     }
 
-    /// Forgets the lines that are still to be taken.
+    /// Discards the pending pasted lines.
     package mutating func dropPasted() {
         pastedLines = []
         pastedTail = []
     }
 
-    /// Takes out what is still to be taken, for a command that reads its input.
+    /// Takes the pending pasted text, for a command that reads standard input.
     package mutating func takePastedText() -> [UInt8] {
         defer { pastedLines = [] }
         return Array(pastedLines.reversed().joined(separator: "\n").utf8)
     }
 
-    /// Takes back what the command has not read.
+    /// Restores the text that the command did not read.
     package mutating func giveBack(pasted text: [UInt8]) {
         pastedLines = LineEditor.lines(text).reversed()
     }
 
-    /// Terminals send line ends as Enter does, or leave them as they are.
+    /// Splits at CR, LF or CRLF. Terminals either convert pasted line breaks to CR or leave them unchanged.
     private static func lines(_ bytes: [UInt8]) -> [String] {
         var lines: [String] = []
         var line: [UInt8] = []

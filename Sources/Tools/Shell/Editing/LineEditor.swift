@@ -1,17 +1,17 @@
-/// Edits one line: bytes of a terminal in, actions out.
+/// Edits one line: consumes terminal bytes and returns actions.
 ///
-/// A pure value that knows no terminal: `LineScreen` draws what it shows, and `LinePrompt` moves bytes. The keys are
-/// those of Emacs and readline.
+/// A pure value without access to the terminal: `LineScreen` draws the line, and `LinePrompt` does the I/O. The key
+/// bindings are those of Emacs and readline.
 package struct LineEditor: Sendable {
     package enum Action: Equatable, Sendable {
         case accepted(String)
-        /// The line, or what was to be pasted into it, is not taken, for a reason that is to be told.
+        /// The line or a paste was rejected, with a message for the user.
         case refused(String)
         /// Ctrl-C: the line is dropped.
         case interrupted
         /// Ctrl-D on an empty line.
         case ended
-        /// Tab: somebody who knows the schema may insert something.
+        /// Tab: the caller may insert a completion.
         case wantsCompletion
         case clearScreen
         /// Ctrl-Z.
@@ -27,26 +27,26 @@ package struct LineEditor: Sendable {
 
     package var history: LineHistory
     package private(set) var text: [Character] = []
-    /// Before which character the cursor stands.
+    /// The index of the character after the cursor.
     package private(set) var cursor = 0
     private var decoder = KeyDecoder()
-    /// Which entry of the history is shown; nil for the new line.
+    /// The index of the displayed history entry; nil for the new line.
     private var historyIndex: Int?
-    /// The new line, while an entry of the history is shown.
+    /// The new line, saved while a history entry is displayed.
     private var stash: [Character] = []
     private var killed: [Character] = []
     private var isKilling = false
     private var search: Search?
-    /// A byte that is no character, for which `mark` stands in the line.
+    /// An invalid UTF-8 byte, which `mark` represents in the line.
     private var stray: UInt8?
-    /// Whether characters were left out because the line was full.
+    /// Whether characters were dropped because the line was full.
     private var isOverfull = false
-    /// Lines of a paste that are still to be taken, the next one last.
+    /// The pending pasted lines, in reverse order.
     var pastedLines: [String] = []
-    /// What stood behind the cursor when several lines were pasted before it.
+    /// The text that followed the cursor when a multi-line paste began.
     var pastedTail: [Character] = []
 
-    /// A line that is longer takes no more characters.
+    /// The maximum length of a line.
     private static let characterLimit: Int = 1 << 20
     private static let mark: Character = "\u{FFFD}"
 
@@ -66,17 +66,16 @@ package struct LineEditor: Sendable {
         isOverfull = false
     }
 
-    /// What stands in the place of the prompt while the history is searched.
+    /// The prompt during a history search.
     package var searchPrompt: String? {
         guard let search else { return nil }
         let isFailed: Bool = search.index == nil && !search.query.isEmpty
         return "(\(isFailed ? "failed " : "")reverse-i-search)`\(search.query)': "
     }
 
-    /// The text before the cursor.
     package var textBeforeCursor: String { String(text[..<cursor]) }
 
-    /// Takes a byte from the terminal.
+    /// Consumes a byte from the terminal.
     package mutating func feed(_ byte: UInt8) -> Action? {
         let key: Key? = decoder.feed(byte)
         if let found = decoder.takeStray() {
@@ -137,7 +136,7 @@ package struct LineEditor: Sendable {
             return
         }
         for character in characters {
-            // A mark that combines with the character before it becomes one with it.
+            // A combining mark joins the preceding character.
             if cursor > 0, let joined = LineEditor.joined(text[cursor - 1], character) {
                 text[cursor - 1] = joined
             } else {
@@ -147,13 +146,13 @@ package struct LineEditor: Sendable {
         }
     }
 
-    /// Takes out what stands behind the cursor.
+    /// Removes and returns the text after the cursor.
     mutating func cutTail() -> [Character] {
         defer { text.removeSubrange(cursor...) }
         return Array(text[cursor...])
     }
 
-    /// Puts characters behind the line and leaves the cursor where it is.
+    /// Appends characters without moving the cursor.
     mutating func append(_ tail: [Character]) {
         text += tail
     }
@@ -227,14 +226,14 @@ package struct LineEditor: Sendable {
         return index
     }
 
-    /// Cuts a part of the line; parts that are cut one after the other are yanked together.
+    /// Cuts part of the line. Consecutive cuts are yanked together.
     private mutating func kill(_ key: Key, continuing: Bool) {
         let range: Range<Int>
         switch key {
         case .killToEnd: range = cursor..<text.count
         case .killToStart: range = 0..<cursor
         case .killWordBack:
-            // Unlike Alt-Backspace elsewhere, both cut back to the blank before the word, as Ctrl-W does in shells.
+            // Both Ctrl-W and Alt-Backspace cut back to the preceding whitespace, as only Ctrl-W does in shells.
             var start: Int = cursor
             while start > 0, text[start - 1].isWhitespace { start -= 1 }
             while start > 0, !text[start - 1].isWhitespace { start -= 1 }
@@ -266,7 +265,7 @@ package struct LineEditor: Sendable {
         cursor = text.count
     }
 
-    /// Handles a key while the history is searched; true when the key is still to be handled as usual.
+    /// Handles a key during a history search. Returns true if the key still needs normal handling.
     private mutating func pressInSearch(_ key: Key) -> Bool {
         guard var current = search else { return true }
         switch key {

@@ -1,19 +1,19 @@
 import CQL
 
-/// What was entered before, oldest first.
+/// The input history, oldest first.
 package struct LineHistory: Equatable, Sendable {
-    /// How many entries are kept.
+    /// The maximum number of entries.
     package static let limit: Int = 1_000
     /// Longer entries are not worth keeping.
     private static let entryByteLimit: Int = 16 * 1_024
 
     package private(set) var entries: [String] = []
-    /// Entries that have passwords: whoever typed them can have them again, but nobody else is to find them.
+    /// Entries that contain passwords. They can be recalled in this session, but are never listed or saved.
     private var secrets: Set<String> = []
 
     package init() {}
 
-    /// Reads a file of one entry a line.
+    /// Parses a history file with one entry per line.
     package init(contents: [UInt8]) {
         let lines = String(decoding: contents, as: UTF8.self).split(separator: "\n")
         self.entries = lines.suffix(LineHistory.limit).map { String($0).replacing("\r", with: "\n") }.filter {
@@ -24,7 +24,7 @@ package struct LineHistory: Equatable, Sendable {
     /// The entries without passwords.
     package var shown: [String] { secrets.isEmpty ? entries : entries.filter { !secrets.contains($0) } }
 
-    /// The file, one entry a line. A carriage return stands for a line feed, so entries with a real one are left out.
+    /// The history file, one entry per line. CR encodes a line feed, so entries with a real CR are omitted.
     package var contents: [UInt8] {
         let shown: [String] = self.shown.filter { !$0.utf8.contains(0x0D) }.map {
             String(decoding: $0.utf8.map { $0 == 0x0A ? 0x0D : $0 }, as: UTF8.self)
@@ -32,7 +32,7 @@ package struct LineHistory: Equatable, Sendable {
         return Array((shown.joined(separator: "\n") + (shown.isEmpty ? "" : "\n")).utf8)
     }
 
-    /// Whether what was entered has a password in one of its statements, or is LOGIN with one.
+    /// Whether the input has a statement or a LOGIN command that contains a password.
     package static func hasPassword(_ text: String) -> Bool {
         // LOGIN may have been typed into a statement that lacked its semicolon.
         for line in text.split(separator: "\n").dropFirst() where line.contains("'") {
@@ -48,9 +48,9 @@ package struct LineHistory: Equatable, Sendable {
         }
     }
 
-    /// Adds an entry, its lines joined except within quotes, unless it is empty or the same as the last.
+    /// Adds an entry unless it is empty or repeats the last one. Its lines are joined, except within quotes.
     ///
-    /// - Parameter isSecret: whether it is a part of something with a password.
+    /// - Parameter isSecret: whether it is part of an input that contains a password.
     package mutating func add(_ text: String, isSecret: Bool = false) {
         let entry: String = text.contains("\n") ? LineHistory.joined(text) : text
         guard !entry.allSatisfy({ $0.isWhitespace }), entry != entries.last,

@@ -1,19 +1,18 @@
-/// Knows what of a line is on the screen, and draws the line anew over it.
+/// Tracks how a line appears on the screen, and redraws it.
 ///
-/// A pure value: it returns what to write to the terminal. A line that is longer than the screen is wide takes several
-/// rows of it.
+/// A pure value: it returns the output for the terminal. A line that is wider than the screen wraps over several rows.
 package struct LineScreen: Sendable {
-    /// How many rows the cursor stands below the first row of the line.
+    /// The cursor's row, relative to the first row of the line.
     private var cursorRow = 0
     private var lastRow = 0
 
     package init() {}
 
-    /// Draws a line and puts the cursor where it belongs.
+    /// Draws a line and positions the cursor.
     ///
     /// - Parameters:
-    ///   - cursor: before which character of `text` the cursor stands.
-    ///   - columns: how wide the screen is.
+    ///   - cursor: the index in `text` of the character after the cursor.
+    ///   - columns: the width of the screen.
     package mutating func draw(prompt: String, text: [Character], cursor: Int, columns: Int) -> String {
         let width: Int = max(2, columns)
         var output: String = cursorRow > 0 ? "\u{1B}[\(cursorRow)A" : ""
@@ -28,14 +27,14 @@ package struct LineScreen: Sendable {
                 output.append(character)
                 continue
             }
-            // The terminal would carry a control character out.
+            // The terminal would interpret a control character.
             for shown in LineScreen.visible(scalar, column: place.column) {
                 LineScreen.advance(&place, 1, width)
                 output.append(shown)
             }
         }
         if cursor >= text.count { cursorPlace = place }
-        // At the right edge a terminal waits with the next row until another character comes.
+        // At the right margin, a terminal defers the wrap until the next character.
         if place.column == width {
             output += "\r\n"
             place = (row: place.row + 1, column: 0)
@@ -49,7 +48,7 @@ package struct LineScreen: Sendable {
         return output
     }
 
-    /// Leaves the line as it is and goes to the row below it.
+    /// Moves the cursor to the row below the line.
     package mutating func finish() -> String {
         let down: Int = lastRow - cursorRow
         cursorRow = 0
@@ -57,13 +56,13 @@ package struct LineScreen: Sendable {
         return (down > 0 ? "\u{1B}[\(down)B" : "") + "\r\n"
     }
 
-    /// Forgets what was drawn, after the screen was cleared.
+    /// Resets the state after the screen was cleared.
     package mutating func forget() {
         cursorRow = 0
         lastRow = 0
     }
 
-    /// How a control character is shown: a tab as the blanks up to its stop, the others as `^C`.
+    /// Renders a tab as spaces up to the next tab stop, and other control characters like `^C`.
     private static func visible(_ scalar: Unicode.Scalar, column: Int) -> String {
         if scalar == "\t" { return String(repeating: " ", count: 8 - column % 8) }
         return "^" + String(Character(Unicode.Scalar(UInt8(truncatingIfNeeded: scalar.value) ^ 0x40)))

@@ -2,7 +2,7 @@ import CQL
 
 /// Matches the beginning of a statement against `Syntax`, and collects what can come next.
 ///
-/// All readings are followed at once, as a set of positions in the words, so there is no backtracking.
+/// All parses are followed in parallel, as a set of word positions, so there is no backtracking.
 struct SyntaxMatch {
     /// The keywords that can come next, in the order of the syntax.
     private(set) var keywords: [String] = []
@@ -93,7 +93,7 @@ struct SyntaxMatch {
         return expect(words.last == "as" ? "<data_type>" : name)
     }
 
-    /// Notes that the words end in a placeholder, which ends this reading.
+    /// Records that the words end inside a placeholder, which ends this parse.
     private mutating func expect(_ name: String) -> Int? {
         placeholders.insert(name)
         return nil

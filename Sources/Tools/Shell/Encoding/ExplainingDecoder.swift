@@ -1,6 +1,6 @@
 package import Primitives
 
-/// Why a person's text cannot be read, and what it probably is.
+/// Why user input cannot be decoded, and its probable encoding.
 package struct UnreadableText: Error, Equatable, Sendable {
     private let fault: UndecodableText
     private let likely: LikelyEncoding?
@@ -15,9 +15,9 @@ package struct UnreadableText: Error, Equatable, Sendable {
         if case .known(let encoding) = likely { encoding } else { nil }
     }
 
-    /// Where the text is wrong, and what to do about it.
+    /// Returns a message with the location of the error and advice.
     ///
-    /// - Parameter choice: how somebody names the encoding of a text, such as `--encoding Windows-1252`.
+    /// - Parameter choice: formats the option that selects an encoding, such as `--encoding Windows-1252`.
     package func words(choice: (TextEncoding) -> String) -> String {
         let digits: String = String(fault.byte, radix: 16, uppercase: true)
         let byte: String = "the byte 0x" + (fault.byte < 16 ? "0" : "") + digits
@@ -35,23 +35,23 @@ package struct UnreadableText: Error, Equatable, Sendable {
     }
 }
 
-/// Turns the bytes of a person's text into UTF-8, and says what a text probably is that cannot be read.
+/// Converts user input to UTF-8. On failure, it guesses the actual encoding.
 struct ExplainingDecoder {
     private var decoder: TextDecoder
-    /// How many characters of several bytes have been read.
+    /// The number of multibyte characters read so far.
     private var wideCharacterCount = 0
 
-    /// More of them prove nothing more.
+    /// Counting further adds no evidence.
     private static let wideCharacterLimit: Int = 100_000
-    /// How much of a whole text is looked at to find out what it is.
+    /// The chunk size for a complete text, which is also the sample size for guessing its encoding.
     private static let pieceByteCount: Int = 256 * 1_024
 
-    /// - Parameter encoding: nil for UTF-8, or what the text says itself.
+    /// - Parameter encoding: nil for UTF-8 or for the encoding of a byte order mark.
     init(_ encoding: TextEncoding? = nil) {
         self.decoder = TextDecoder(encoding)
     }
 
-    /// Reads a whole text.
+    /// Decodes a complete text.
     static func decode(_ bytes: [UInt8], _ encoding: TextEncoding?) throws(UnreadableText) -> [UInt8] {
         var decoder = ExplainingDecoder(encoding)
         var text: [UInt8] = []
@@ -63,9 +63,9 @@ struct ExplainingDecoder {
         return text
     }
 
-    /// Reads the next piece.
+    /// Decodes the next chunk.
     ///
-    /// - Parameter isLast: whether nothing follows, so that half a character is an error.
+    /// - Parameter isLast: whether this is the last chunk, so that an incomplete character is an error.
     mutating func decode(_ bytes: [UInt8], isLast: Bool) throws(UnreadableText) -> [UInt8] {
         do throws(UndecodableText) {
             let text: [UInt8] = try decoder.decode(bytes, isLast: isLast)
@@ -80,7 +80,7 @@ struct ExplainingDecoder {
 
     private func likely(_ fault: UndecodableText, _ bytes: [UInt8]) -> LikelyEncoding? {
         guard let western = fault.likely else { return nil }
-        // UTF-16 without a mark is known by its zeros.
+        // UTF-16 without a byte order mark is recognized by its zero bytes.
         if fault.encoding != .utf8 || fault.byte < 0x80 { return .known(western) }
         return LikelyEncoding(bytes, earlierCount: wideCharacterCount, western: western)
     }

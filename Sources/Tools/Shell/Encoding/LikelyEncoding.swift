@@ -1,17 +1,17 @@
 import Primitives
 
-/// What a text is probably written in that is not UTF-8 throughout.
+/// The probable encoding of a text that is not valid UTF-8.
 enum LikelyEncoding: Equatable, Sendable {
-    /// UTF-8, but for a place that is damaged.
+    /// UTF-8 with a corrupt sequence.
     case damagedUTF8
     case known(TextEncoding)
-    /// One that we do not read, such as Shift-JIS or GB18030.
+    /// An unsupported encoding, such as Shift-JIS or GB18030.
     case foreign
 
     /// - Parameters:
-    ///   - bytes: the part of the text with the byte that is not UTF-8.
-    ///   - earlierCount: how many characters of several bytes stand before this part, all of them UTF-8.
-    ///   - western: what the text is when it has letters with accents among others.
+    ///   - bytes: the chunk that contains the invalid byte.
+    ///   - earlierCount: the number of valid multibyte UTF-8 characters before this chunk.
+    ///   - western: the encoding to assume if accented letters occur among ASCII letters.
     init(_ bytes: [UInt8], earlierCount: Int, western: TextEncoding) {
         let (wholeCount, brokenCount): (Int, Int) = LikelyEncoding.characters(bytes)
         let runs = LetterRuns(bytes)
@@ -24,7 +24,7 @@ enum LikelyEncoding: Equatable, Sendable {
         }
     }
 
-    /// How many characters of several bytes are UTF-8, and how many bytes are in none.
+    /// Counts the valid multibyte UTF-8 characters and the invalid bytes.
     private static func characters(_ bytes: [UInt8]) -> (whole: Int, broken: Int) {
         var (whole, broken, index): (Int, Int, Int) = (0, 0, 0)
         while index < bytes.count {
@@ -35,7 +35,7 @@ enum LikelyEncoding: Equatable, Sendable {
                 whole += length == 1 ? 0 : 1
                 index += length
             } else {
-                // The end of the part may cut a character.
+                // The end of the chunk may split a character.
                 let isCut: Bool = character.count < length && character.dropFirst().allSatisfy { $0 & 0xC0 == 0x80 }
                 if !isCut || byte < 0xC2 { broken += 1 }
                 index += 1
@@ -45,14 +45,14 @@ enum LikelyEncoding: Equatable, Sendable {
     }
 }
 
-/// How the bytes beyond ASCII stand together.
+/// Classifies runs of non-ASCII bytes.
 ///
-/// In the languages of Western Europe a letter with an accent stands among plain ones. Where all letters are beyond ASCII
-/// they stand side by side, or, as in Shift-JIS, at every second place.
+/// In Western European languages, an accented letter occurs among ASCII letters. In other scripts, non-ASCII bytes are
+/// adjacent or, as in Shift-JIS, at every second position.
 private struct LetterRuns {
     private(set) var westernCount = 0
     private(set) var foreignCount = 0
-    /// How often each byte comes in a run that is not Western.
+    /// The frequency of each byte in the non-Western runs.
     private var counts = [Int](repeating: 0, count: 256)
 
     init(_ bytes: [UInt8]) {
@@ -67,7 +67,7 @@ private struct LetterRuns {
 
     private mutating func add(_ run: ArraySlice<UInt8>, isInWord: Bool) {
         let letters: [UInt8] = run.filter { $0 >= 0x80 }
-        // Western letters with accents are from 0xC0 on; signs and quotes are below.
+        // Accented Western letters start at 0xC0; symbols and quotes are below.
         let isPair: Bool = letters.count == 2 && run.count == 2 && letters[0] != letters[1] && !isInWord
         guard letters.count > 2 || isPair && letters.contains(where: { $0 < 0xC0 }) else {
             westernCount += letters.count
@@ -77,7 +77,7 @@ private struct LetterRuns {
         for letter in letters { counts[Int(letter)] += 1 }
     }
 
-    /// Whether two plain letters stand before the run, or behind it.
+    /// Whether two ASCII letters precede or follow the run.
     private static func isInWord(_ bytes: [UInt8], _ run: Range<Int>) -> Bool {
         func areLetters(_ range: Range<Int>) -> Bool {
             range.lowerBound >= 0 && range.upperBound <= bytes.count
@@ -86,8 +86,9 @@ private struct LetterRuns {
         return areLetters(run.lowerBound - 2..<run.lowerBound) || areLetters(run.upperBound..<run.upperBound + 2)
     }
 
-    /// Whether the runs are Cyrillic in Windows-1251: all letters are from 0xC0 on, and а (0xE0) is frequent, which no
-    /// letter at that place is in Greek, Arabic and KOI8. Hebrew has it too, but nothing before 0xE0 or behind 0xFA.
+    /// Whether the runs are Cyrillic in Windows-1251: all letters are at 0xC0 or above, and 0xE0 (а) is frequent,
+    /// unlike in Greek, Arabic and KOI8. It is frequent in Hebrew too, but Hebrew has no letters below 0xE0 or above
+    /// 0xFA.
     var areCyrillic: Bool {
         let signCount: Int = counts[0x80..<0xC0].reduce(0, +)
         let otherCount: Int = counts[0xC0..<0xE0].reduce(0, +) + counts[0xFB...].reduce(0, +)

@@ -1,4 +1,4 @@
-/// The parts of statements that have a name in their syntax.
+/// The named clauses that the syntax of statements refers to.
 extension HelpText {
     /// A clause may refer only to those after it.
     static let clauses: [(name: String, syntax: String)] = [

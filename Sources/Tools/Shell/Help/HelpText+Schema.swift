@@ -102,7 +102,7 @@ extension HelpText {
         HelpTopic("DROP INDEX", syntax: "DROP INDEX [IF EXISTS] <index>", "Removes a secondary index."),
     ]
 
-    /// Statements that Martlet parses and that the shell can send to Cassandra.
+    /// Statements for user-defined functions, aggregates and triggers. Martlet does not support triggers.
     static let unsupportedStatements: [HelpTopic] = [
         HelpTopic(
             "CREATE FUNCTION",

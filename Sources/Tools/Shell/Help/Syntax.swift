@@ -13,7 +13,7 @@ indirect enum Syntax: Equatable, Sendable {
     /// All statements.
     static let statement: Syntax = .choice((HelpText.statements + [HelpText.copy]).map { Syntax($0.syntax) })
 
-    /// The placeholders that stand for more syntax. None refers to itself.
+    /// The placeholders that expand to further syntax. None is recursive.
     static let definitions: [String: Syntax] = Dictionary(
         HelpText.clauses.map { ($0.name, Syntax($0.syntax)) }
             + HelpText.statements.map { ("<\($0.name.lowercased())>", Syntax($0.syntax)) }

@@ -1,10 +1,10 @@
 import DataModel
 
-/// Times as the shell prints them, always in UTC.
+/// Formats times for the shell, always in UTC.
 enum ClockText {
     private static let microsecondsPerDay: Int64 = 86_400_000_000
 
-    /// `2015-06-10 12:00:00.000000`; nil for years that have not four digits.
+    /// `2015-06-10 12:00:00.000000`; nil outside the years 1 to 9999.
     static func dateAndTime(microseconds: Int64) -> String? {
         var days: Int64 = microseconds / microsecondsPerDay
         var ofDay: Int64 = microseconds % microsecondsPerDay
@@ -20,7 +20,7 @@ enum ClockText {
         return "\(day) \(clock).\(padded(ofDay % 1_000_000, 6))"
     }
 
-    /// `2015-06-10 12:00:00.000000+0000`, or the number itself when it is beyond the years 1 to 9999.
+    /// `2015-06-10 12:00:00.000000+0000`, or the raw number outside the years 1 to 9999.
     static func timestamp(milliseconds: Int64) -> String {
         let (microseconds, isTooLarge) = milliseconds.multipliedReportingOverflow(by: 1_000)
         guard !isTooLarge, let text = dateAndTime(microseconds: microseconds) else { return String(milliseconds) }

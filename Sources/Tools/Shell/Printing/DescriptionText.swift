@@ -14,7 +14,7 @@ enum DescriptionText {
         }
     }
 
-    /// Draws names under the keyspaces that they are in.
+    /// Formats names grouped by keyspace.
     private static func names(_ rows: [Row], namesKeyspaces: Bool) throws -> String {
         var keyspaces: [(name: String, names: [String])] = []
         for row in rows {
@@ -53,7 +53,7 @@ enum DescriptionText {
         return text
     }
 
-    /// The order of tokens, which are numbers.
+    /// Compares tokens numerically.
     private static func isBefore(_ left: String, _ right: String) -> Bool {
         guard let leftNumber = Int64(left), let rightNumber = Int64(right) else { return left < right }
         return leftNumber < rightNumber

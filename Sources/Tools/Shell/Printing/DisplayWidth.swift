@@ -1,5 +1,5 @@
-/// How many columns of a terminal texts take: two for East Asian wide characters and emoji, none for marks that combine
-/// with the character before them.
+/// Computes the terminal width of text: two columns for East Asian wide characters and emoji, and none for combining
+/// marks.
 package enum DisplayWidth {
     package static func of(_ text: String) -> Int {
         // Most texts are ASCII, whose width is their length.
@@ -7,7 +7,7 @@ package enum DisplayWidth {
         return text.reduce(0) { $0 + of($1) }
     }
 
-    /// Scalars that a joiner ties to the one before them add nothing, and a selector makes a narrow emoji wide.
+    /// A scalar after a zero-width joiner adds no width. A variation selector makes a narrow emoji wide.
     package static func of(_ character: Character) -> Int {
         var width = 0
         var isJoined = false

@@ -2,7 +2,7 @@ package import CQL
 import DataModel
 import Driver
 
-/// Errors in the words that scripts around cqlsh look for.
+/// Formats errors as cqlsh does, because scripts match on the text.
 package enum ErrorText {
     /// For a read whose cancellation the server has confirmed.
     static let cancelledOnServer: String = "Cancelled: the statement was stopped on the server"
@@ -31,7 +31,7 @@ package enum ErrorText {
         return "\(name): Error from server: code=\(code) [\(summary)] message=\"\(error.message)\"" + payload(error)
     }
 
-    /// The names of the Python driver's exceptions, and what it calls the codes.
+    /// Returns the Python driver's exception name and its summary of the error code.
     private static func kind(_ error: CQLError) -> (name: String, summary: String) {
         switch error {
         case .serverError: ("ServerError", "Server error")

@@ -1,7 +1,7 @@
-/// A binary floating-point number as the decimal digits that it is exactly equal to.
+/// The exact decimal expansion of a binary floating-point number.
 ///
-/// The number is 0.abc… × 10^exponent, where a, b, c are the digits and a is not zero. Needed to round to a count of
-/// digits: rounding the shortest digits instead would round twice.
+/// The number is 0.abc… × 10^exponent, where a, b, c are the digits and a is not zero. It is needed to round to a given
+/// number of digits: rounding the shortest representation would round twice.
 struct ExactDecimal {
     private(set) var digits: [UInt8]
     private(set) var exponent: Int
@@ -15,13 +15,13 @@ struct ExactDecimal {
         significand >>= UInt64(zeros)
         power += zeros
         var limbs = Limbs(significand)
-        // A factor of ½ is a factor of 5 and a move of the point.
+        // Multiplying by ½ is multiplying by 5 and shifting the decimal point.
         if power >= 0 { limbs.multiply(by: 2, times: power) } else { limbs.multiply(by: 5, times: -power) }
         self.digits = limbs.digits
         self.exponent = digits.count - max(0, -power)
     }
 
-    /// Rounds to `count` digits, a tie to an even digit.
+    /// Rounds to `count` digits, with ties to even.
     mutating func round(to count: Int) {
         guard digits.count > count else { return }
         let dropped: UInt8 = digits[count]
@@ -43,7 +43,7 @@ struct ExactDecimal {
         exponent += 1
     }
 
-    /// A whole number in base 10⁹, least significant first.
+    /// An integer in base 10⁹, least significant limb first.
     private struct Limbs {
         private var values: [UInt32] = []
 
@@ -56,7 +56,7 @@ struct ExactDecimal {
         }
 
         mutating func multiply(by factor: UInt32, times: Int) {
-            // As many factors at once as a limb can take.
+            // Multiply by the largest power that fits a limb.
             let chunk: Int = factor == 2 ? 29 : 12
             var left: Int = times
             while left > 0 {
@@ -96,7 +96,7 @@ struct ExactDecimal {
 
 /// Floating-point numbers as cqlsh prints them.
 package enum FloatText {
-    /// - Parameter precision: digits after the point; more than that are cut, and large and small numbers are written
+    /// - Parameter precision: the maximum digits after the decimal point. Very large and very small numbers are written
     ///   with an exponent.
     package static func text(_ number: Double, precision: Int) -> String {
         if number.isNaN { return "NaN" }
@@ -106,7 +106,7 @@ package enum FloatText {
         var decimal = ExactDecimal(number.magnitude)
         var digitCount: Int = precision
         if number.magnitude > Double.ulpOfOne {
-            // cqlsh cuts the logarithm off towards zero, so the digits before the point add to the precision.
+            // cqlsh truncates the logarithm toward zero, so digits before the point add to the precision.
             let order: Int = decimal.exponent - 1
             let isPowerOfTen: Bool = order < 0 && shortestDigits(number.magnitude) == "1"
             let cut: Int = order >= 0 || isPowerOfTen ? order : order + 1

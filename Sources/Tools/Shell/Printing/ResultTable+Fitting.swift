@@ -1,6 +1,6 @@
 /// Layouts for a table that is wider than the terminal. None of them omits any part of a value.
 extension ResultTable {
-    /// A column is not made narrower than this.
+    /// The minimum width of a wrapped column.
     private static let wrappedColumnWidth: Int = 20
     /// Values up to the width of a UUID, which includes numbers and timestamps, are only wrapped at spaces.
     private static let unbrokenWidth: Int = 36

@@ -2,7 +2,7 @@ import CQL
 import Driver
 
 extension ResultTable {
-    /// Formats a page of a result. `kinds` has the role of each column in its table, which colours its name.
+    /// Formats a page of a result. `kinds` gives the kind of each column, which determines the color of its name.
     init(_ rows: ResultRows, kinds: [String: String], painter: ValuePainter) {
         let names: [StyledText] = rows.columns.map { column in
             switch kinds[column.name] {

@@ -12,11 +12,11 @@ package struct ResultTable: Sendable {
         self.rows = rows
     }
 
-    /// The table with values aligned to the right.
+    /// Draws the table with right-aligned values.
     ///
     /// - Parameters:
-    ///   - hasHeader: whether the names are drawn; later pages go without.
-    ///   - hasLastBlank: whether an empty line ends it, as on a terminal.
+    ///   - hasHeader: whether the column names are drawn; later pages omit them.
+    ///   - hasLastBlank: whether it ends with an empty line, as on a terminal.
     package func drawn(hasHeader: Bool, hasLastBlank: Bool) -> String {
         let widths: [Int] = self.widths
         var text = ""
@@ -31,10 +31,10 @@ package struct ResultTable: Sendable {
         return hasLastBlank || rows.isEmpty ? text + "\n" : text
     }
 
-    /// How many columns of the screen a line takes.
+    /// The display width of a line.
     var width: Int { widths.reduce(0) { $0 + $1 + 3 } - 1 }
 
-    /// The widest of each column.
+    /// The width of the widest cell in each column.
     var widths: [Int] {
         var widths: [Int] = names.map(\.width)
         for row in rows {
@@ -78,7 +78,7 @@ package struct ResultTable: Sendable {
     }
 }
 
-/// Names in as many columns as a line has room for, read from top to bottom.
+/// Lays out names in as many columns as fit a line, ordered from top to bottom.
 package enum NameColumns {
     package static func drawn(_ names: [String], lineWidth: Int = 80) -> String {
         if names.isEmpty { return "<empty>\n" }

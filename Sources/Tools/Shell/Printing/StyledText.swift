@@ -1,4 +1,4 @@
-/// The colours of the shell's output, as terminals are told them.
+/// The colors of the shell's output, as ANSI escape sequences.
 package enum TextColor: String, Sendable {
     case red = "\u{1B}[0;1;31m"
     case green = "\u{1B}[0;1;32m"
@@ -16,10 +16,10 @@ package enum TextColor: String, Sendable {
     }
 }
 
-/// A text, the same text with colours, and how many columns it takes on a screen.
+/// A text in plain and colored form, with its display width.
 package struct StyledText: Equatable, Sendable {
     package var plain: String
-    /// The same as `plain` when colours are off.
+    /// The same as `plain` if colors are off.
     package var styled: String
     package var width: Int
 
@@ -35,12 +35,10 @@ package struct StyledText: Equatable, Sendable {
         self.width = width
     }
 
-    /// The text with blanks behind it.
     func leftAligned(to columns: Int) -> String {
         styled + String(repeating: " ", count: max(0, columns - width))
     }
 
-    /// The text with blanks before it.
     func rightAligned(to columns: Int) -> String {
         String(repeating: " ", count: max(0, columns - width)) + styled
     }

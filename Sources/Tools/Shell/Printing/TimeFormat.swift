@@ -1,6 +1,6 @@
 import DataModel
 
-/// How a point in time is written: the patterns of `strftime` that make sense for timestamps.
+/// A timestamp format, with the `strftime` directives that apply to timestamps.
 package struct TimeFormat: Equatable, Sendable {
     package let pattern: String
     /// How many digits `%f` has.
@@ -13,7 +13,7 @@ package struct TimeFormat: Equatable, Sendable {
         self.fractionDigits = fractionDigits
     }
 
-    /// - Returns: nil for years that have not four digits, unless the pattern has `%s`.
+    /// - Returns: nil outside the years 1 to 9999, unless the pattern has `%s`.
     package func text(milliseconds: Int64) -> String? {
         // Whole minutes, so that the text with its offset denotes the same instant.
         let zoneMinutes: Int64 = Int64(timeZone?.secondsAheadOfUTC(milliseconds / 1_000) ?? 0) / 60
@@ -71,10 +71,10 @@ package struct TimeFormat: Equatable, Sendable {
         return String(repeating: "0", count: max(0, width - digits.count)) + digits
     }
 
-    /// Reads what `text(milliseconds:)` has written; nil when the text has another form or a field is out of range.
+    /// Parses the output of `text(milliseconds:)`. Returns nil if the format differs or a field is out of range.
     package func milliseconds(_ text: String) -> Int64? { reading(text)?.milliseconds }
 
-    /// The same, and whether `%Y` matched only one or two digits, which gives a year of the first century.
+    /// Also returns whether `%Y` matched only one or two digits, which gives a year of the first century.
     func reading(_ text: String) -> (milliseconds: Int64, hasShortYear: Bool)? {
         var fields = Fields()
         var rest = Substring(text)
@@ -94,7 +94,7 @@ package struct TimeFormat: Equatable, Sendable {
         return rest.isEmpty ? fields.milliseconds.map { ($0, fields.hasShortYear) } : nil
     }
 
-    /// The parts of a point in time that have been read.
+    /// The timestamp fields parsed so far.
     private struct Fields {
         private var date = CivilDate(year: 1970, month: 1, day: 1)
         private var hour: Int64 = 0
@@ -117,7 +117,7 @@ package struct TimeFormat: Equatable, Sendable {
             return minutes * 60_000 + second * 1_000 + millisecond
         }
 
-        /// Takes the field of a pattern letter from the front of `rest`; false when it is not there.
+        /// Consumes the field for a directive from the front of `rest`. Returns false if it does not match.
         mutating func read(_ letter: Character, from rest: inout Substring) -> Bool {
             switch letter {
             case "f":

@@ -2,10 +2,10 @@ import CQL
 package import DataModel
 import Primitives
 
-/// From the bytes of a value to what the shell shows of it.
+/// Formats the bytes of a value for display.
 ///
-/// It follows cqlsh: numbers and dates green, text yellow, brackets blue, blobs dark, null red; `float` with 5 digits,
-/// `double` with 12; text inside of collections between quotes; control characters escaped.
+/// It follows cqlsh. Numbers and dates are green, text yellow, brackets blue, blobs dark and null red. `float` has 5
+/// digits and `double` 12. Text in collections is quoted, and control characters are escaped.
 package struct ValuePainter: Sendable {
     package var isColored: Bool
     package var floatPrecision = 5
@@ -15,17 +15,16 @@ package struct ValuePainter: Sendable {
     package var roundsDoubles: Bool = true
     package var trueText = "True"
     package var falseText = "False"
-    /// How timestamps are written; nil for ISO dates with six digits behind the seconds.
+    /// The format of timestamps; nil for ISO 8601 with six fractional digits.
     package var timeFormat: TimeFormat?
-    /// Whether what is shown is to be read again: no character is shown as an escape, and dates inside of collections
-    /// stand between quotes.
+    /// Whether the output must be parsable again: no character is escaped, and dates in collections are quoted.
     package var isExact = false
 
     package init(isColored: Bool) {
         self.isColored = isColored
     }
 
-    /// - Parameter isNested: whether the value stands inside of another one.
+    /// - Parameter isNested: whether the value is part of another value.
     package func text(of bytes: RawSpan?, type: CQLType, isNested: Bool = false) -> StyledText {
         guard let bytes else { return null }
         if bytes.byteCount == 0, !ValuePainter.hasEmptyValue(type) { return isExact ? null : string("") }
@@ -42,18 +41,18 @@ package struct ValuePainter: Sendable {
         }
     }
 
-    /// The name of a column over its values.
+    /// Formats a column header.
     package func name(_ name: String, color: TextColor = .magenta) -> StyledText {
         StyledText(escaped(name, isQuoted: false), color: isColored ? color : nil)
     }
 
     package var null: StyledText { painted("null", .red) }
 
-    /// A text that is no value, such as the activity of a trace.
+    /// Formats text that is not a column value, such as the activity of a trace.
     package func string(_ text: String, isQuoted: Bool = false) -> StyledText {
         let shown: String = escaped(text, isQuoted: isQuoted)
         guard isColored else { return StyledText(shown, color: nil) }
-        // With colours an escape is told from the text by its colour, so that backslashes need no doubling.
+        // With colors, an escape is distinguished by its color, so backslashes need no doubling.
         let marks: String = TextColor.darkMagenta.rawValue
         var styled: String = TextColor.yellow.rawValue
         var width = 0
@@ -113,7 +112,7 @@ package struct ValuePainter: Sendable {
             return BigInteger(twosComplement: bytes.extracting(4..<bytes.byteCount)).text + "E+\(scale.magnitude)"
         case .inet: return AddressText.text([UInt8](copying: bytes))
         case .duration:
-            // The text of a duration of nothing is empty, which looks like an empty text, and is read again as null.
+            // A zero duration has empty text, which would look like an empty string and be read back as null.
             let text: String? = type.plainText(of: bytes)
             return text?.isEmpty == true ? "0ns" : text
         default: return type.plainText(of: bytes)
@@ -125,7 +124,7 @@ package struct ValuePainter: Sendable {
         [UInt8](copying: bytes).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    // MARK: Parts
+    // MARK: Nested values
 
     private func parts(of bytes: RawSpan, _ type: CQLType) throws -> StyledText {
         switch type {
@@ -210,7 +209,7 @@ package struct ValuePainter: Sendable {
     }
 }
 
-/// Internet addresses in their shortest form (RFC 5952).
+/// Formats IP addresses in their shortest form (RFC 5952).
 enum AddressText {
     static func text(_ bytes: [UInt8]) -> String {
         guard bytes.count == 16 else { return bytes.map { String($0) }.joined(separator: ".") }

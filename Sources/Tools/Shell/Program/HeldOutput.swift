@@ -2,7 +2,7 @@ import Environment
 
 /// Output that is collected for the user's own pager.
 struct HeldOutput {
-    /// A longer result is shown in parts, so that a large table is not fetched whole.
+    /// A longer result is shown in parts, so that a large table is not fetched completely.
     private static let lineLimit: Int = 10_000
     private static let byteLimit: Int = 16 << 20
 
@@ -14,7 +14,7 @@ struct HeldOutput {
 
     var isFull: Bool { lineCount >= HeldOutput.lineLimit || text.utf8.count >= HeldOutput.byteLimit }
 
-    /// The text without colours, which many pagers would show as escape sequences.
+    /// The text without colors, which many pagers would show as escape sequences.
     private var plainBytes: [UInt8] {
         var isInSequence: Bool = false
         return text.utf8.filter { byte in

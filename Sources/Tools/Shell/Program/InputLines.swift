@@ -1,7 +1,7 @@
 package import Primitives
 import Synchronization
 
-/// The lines that come through the input of a terminal that is in no raw mode.
+/// Reads lines from standard input while the terminal is not in raw mode.
 package final class InputLines: Sendable {
     private struct State {
         var decoder: ExplainingDecoder
@@ -22,21 +22,21 @@ package final class InputLines: Sendable {
         self.state = Mutex(State(decoder: ExplainingDecoder(encoding)))
     }
 
-    /// Why the input has ended before its end: what came next is no text.
+    /// The decoding error that ended the input early, if any.
     package var fault: UnreadableText? { state.withLock { $0.fault } }
 
     /// How the last line ended. Inside a quoted CSV field, that is part of the value.
     var lineEnd: String { state.withLock { $0.lines.lineEnd } }
 
-    /// A line that has come already.
+    /// Takes a line that has already arrived.
     func buffered() -> String? {
         state.withLock { $0.lines.next() }
     }
 
-    /// Waits for input; false at its end, and when the task is cancelled. At the end the last line may lack its line end.
+    /// Waits for input. Returns false at its end or on cancellation. The last line may lack a terminator.
     func wait() -> Bool {
         if fault != nil { return false }
-        // Whoever reads cannot be woken; so they look up from time to time.
+        // A blocking read cannot be interrupted, so poll for cancellation.
         while !terminal.hasInput(withinMilliseconds: 100) {
             if Task.isCancelled { return false }
         }
@@ -51,7 +51,7 @@ package final class InputLines: Sendable {
         line.utf8.count >= InputLines.terminalLineByteLimit && state.withLock { $0.isLastReadTruncated }
     }
 
-    /// Starts afresh in UTF-8, with the keys that the line editor has read but not used.
+    /// Restarts in UTF-8, with the keys that the line editor has read but not used.
     func restart(typed: [UInt8]) {
         state.withLock { $0 = State(decoder: ExplainingDecoder()) }
         if !typed.isEmpty { _ = receive(typed) }
@@ -72,20 +72,20 @@ package final class InputLines: Sendable {
         }
     }
 
-    /// Puts text before the input that comes.
+    /// Appends text to the buffer, ahead of any input that has not arrived yet.
     func put(_ text: [UInt8]) {
         state.withLock { $0.lines.append(text) }
     }
 
-    /// Takes out what has come and was not read.
+    /// Takes the buffered input that has not been read.
     func takeRest() -> [UInt8] {
         state.withLock { $0.lines.takeRest() }
     }
 
-    /// Whether input is there, or comes before a person would notice that something waits for it.
+    /// Whether input is available now or within an imperceptible delay.
     var hasMoreSoon: Bool { terminal.hasInput(withinMilliseconds: 10) }
 
-    /// The next line, as soon as it is there; nil at the end.
+    /// Waits for the next line. Returns nil at the end.
     func next() -> String? {
         while true {
             if let line = buffered() { return line }
@@ -93,7 +93,7 @@ package final class InputLines: Sendable {
         }
     }
 
-    /// The next line, which is left to be read.
+    /// Returns the next line without consuming it.
     func peek() -> String? {
         func look() -> String? {
             var copy: LineSplitter = state.withLock { $0.lines }
@@ -123,7 +123,7 @@ package final class InputLines: Sendable {
     }
 }
 
-/// Cuts UTF-8 into lines.
+/// Splits UTF-8 into lines.
 struct LineSplitter {
     private var bytes: [UInt8] = []
     private var start = 0
@@ -139,12 +139,12 @@ struct LineSplitter {
         bytes.append(contentsOf: more)
     }
 
-    /// Says that nothing follows, so that a last line without an end is a line too.
+    /// Marks the end of the input, which completes an unterminated last line.
     mutating func finish() {
         isFinished = true
     }
 
-    /// Takes everything that is no line yet, or was not taken.
+    /// Takes all unconsumed bytes.
     mutating func takeRest() -> [UInt8] {
         defer {
             bytes = []
@@ -153,7 +153,7 @@ struct LineSplitter {
         return Array(bytes[start...])
     }
 
-    /// Takes the next line, without its end; nil when more bytes are needed.
+    /// Takes the next line without its terminator. Returns nil if more bytes are needed.
     mutating func next() -> String? {
         guard start < bytes.count else { return nil }
         let found: Int? = bytes[start...].firstIndex(of: UInt8(ascii: "\n"))

@@ -1,7 +1,7 @@
 import Environment
 import Primitives
 
-/// Reads statements from a person, one line after the other, until they leave.
+/// The interactive prompt: reads and executes statements until the user exits.
 struct InteractiveLoop {
     private enum LineEvent {
         case line(String)
@@ -19,7 +19,7 @@ struct InteractiveLoop {
     private var editor = LineEditor()
     private var screen = LineScreen()
     private var reader = ScriptReader()
-    /// Bytes of the terminal that belong to later lines.
+    /// Terminal bytes that have been read but belong to later lines.
     private var typed: [UInt8] = []
     private var typedOffset = 0
     /// The lines of the statement that is being typed.
@@ -30,7 +30,7 @@ struct InteractiveLoop {
     /// The entries of the history file, to which other shells also add.
     private var savedHistory: LineHistory = LineHistory()
 
-    /// Nobody types this much at once.
+    /// A single read of this size is a paste, not typing.
     private static let pastePartByteCount: Int = 512
     private static let continuation: String = "   ... "
 
@@ -68,11 +68,11 @@ struct InteractiveLoop {
         }
     }
 
-    /// Takes a line and executes what is complete; true when the person wants to leave.
+    /// Consumes a line and executes the completed entries. Returns true if the user exits.
     private mutating func enter(_ line: String) async -> Bool {
         let command: ClientCommand? =
             reader.isInsideText ? nil : ClientCommand.parse(String(line.dropLast(line.hasSuffix(";") ? 1 : 0)))
-        // No statement contains a backslash, so a shortcut also works in the middle of one. A word may be a name there.
+        // No statement contains a backslash, so a shortcut also works inside one. A command word could be a name there.
         let isShortcut: Bool = command != nil && line.first { !$0.isWhitespace } == "\\"
         if command == .edit, terminal.isInputTerminal, isShortcut || !reader.isInsideStatement {
             _ = await edit("")
@@ -108,7 +108,7 @@ struct InteractiveLoop {
             let (outcome, isInterrupted) = await execute(entry)
             if outcome == .exit { return true }
             let isStopped: Bool = await session.stoppingComplaintCount > before
-            // With --tty the input can be a pipe, and then all the rest of it is the script.
+            // With --tty the input can be a pipe, in which case all remaining input is the script.
             if isStopped, !terminal.isInputTerminal {
                 forgetRest(isMore: true, cause: "Stopped")
                 return true
@@ -194,7 +194,7 @@ struct InteractiveLoop {
         else { return }
         let path: String = home + "/.martlet/history"
         historyPath = path
-        // Without a file there is no history yet.
+        // A missing file means that there is no history yet.
         if let contents = try? files.read(path) { editor.history = LineHistory(contents: contents) }
         await session.setHistory(editor.history.shown)
     }
@@ -213,7 +213,7 @@ struct InteractiveLoop {
         do {
             try files.write(savedHistory.contents, to: historyPath, isPrivate: true)
         } catch {
-            // The folder is made when it is first missed; a history that cannot be kept is no reason to stop.
+            // Create the directory on first use. A failure to save the history is not fatal.
             try? await host.disk.createDirectory(home + "/.martlet")
             try? files.write(savedHistory.contents, to: historyPath, isPrivate: true)
         }
@@ -226,7 +226,7 @@ struct InteractiveLoop {
         // Not in raw mode, where Ctrl-C would be read only after the whole paste.
         if let action = editor.takePasted(), let event = await react(to: action, prompt) { return event }
         guard terminal.isInputTerminal, terminal.enterRawMode() else { return await readPlainLine(prompt) }
-        // While we read, the terminal marks what is pasted, so that its tabs are no keys.
+        // Enable bracketed paste while reading, so that pasted tabs do not trigger completion.
         terminal.write("\u{1B}[?2004h")
         defer {
             terminal.write("\u{1B}[?2004l")
@@ -253,7 +253,7 @@ struct InteractiveLoop {
     private mutating func react(to action: LineEditor.Action, _ prompt: String) async -> LineEvent? {
         switch action {
         case .accepted(let line):
-            // What was typed since the last drawing is not on the screen yet.
+            // Text typed since the last redraw is not on the screen yet.
             let shown: [Character] = Array(line)
             terminal.write(
                 screen.draw(prompt: prompt, text: shown, cursor: shown.count, columns: terminal.columnCount ?? 80))
@@ -290,7 +290,7 @@ struct InteractiveLoop {
         }
     }
 
-    /// Prompts and lines without any editing, where the input is no terminal.
+    /// Prompts and reads a line without editing, for input that is not a terminal.
     private func readPlainLine(_ prompt: String) async -> LineEvent {
         terminal.write(prompt)
         defer { _ = running.takeInterrupt() }
@@ -313,7 +313,7 @@ struct InteractiveLoop {
             await session.candidates(for: completion.subject, startingWith: completion.prefix))
         guard let first = candidates.first else { return }
         if candidates.count == 1 {
-            // A name of a keyspace or a folder goes on; the name of a file ends with its quote.
+            // A keyspace or directory name continues; a file name ends with its closing quote.
             let isOpen: Bool = first.hasSuffix(".") || first.hasSuffix("/")
             let end: String = isOpen ? "" : completion.isInString ? "' " : " "
             editor.replaceBeforeCursor(completion.prefix.count, with: first + end)

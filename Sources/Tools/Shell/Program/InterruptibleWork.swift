@@ -1,23 +1,23 @@
 import Environment
 import Synchronization
 
-/// What the shell does for a person until they press Ctrl-C.
+/// Runs shell work that the user can cancel with Ctrl-C.
 ///
-/// It runs on the last loop, which has no connections when there are others, because commands may wait for input.
+/// It runs on the last event loop, which has no connections if there are several, because commands may block on input.
 final class InterruptibleWork: Sendable {
     private struct State {
         var work: (any BackgroundWork)?
         var isInterrupted = false
     }
 
-    /// Carries a value out of background work.
+    /// Passes a value out of background work.
     private final class ValueHolder<Value: Sendable>: Sendable {
         let value = Mutex<Value?>(nil)
     }
 
     private let state = Mutex(State())
 
-    /// Does `body`, which is cancelled when it is interrupted.
+    /// Runs `body`, and cancels it on an interrupt.
     func run<Value: Sendable>(
         on host: Host, _ body: @escaping @Sendable () async -> Value
     ) async -> (value: Value?, isInterrupted: Bool) {
@@ -39,12 +39,12 @@ final class InterruptibleWork: Sendable {
         return (holder.value.withLock { $0 }, isInterrupted)
     }
 
-    /// Whether Ctrl-C came while nothing ran. Unless it is taken, it cancels the next work.
+    /// Returns and clears an interrupt that arrived while idle. Otherwise it would cancel the next work.
     func takeInterrupt() -> Bool {
         state.withLock { exchange(&$0.isInterrupted, with: false) }
     }
 
-    /// Cancels what runs; false when that was done before.
+    /// Cancels the running work. Returns false if it was already interrupted.
     func interrupt() -> Bool {
         let (work, isFirst): ((any BackgroundWork)?, Bool) = state.withLock { state in
             defer { state.isInterrupted = true }

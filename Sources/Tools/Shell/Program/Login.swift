@@ -1,18 +1,18 @@
 package import Driver
 import Primitives
 
-/// Who logs in, as far as it has been said: it is put together from places that may say it, the most important first.
+/// A possibly incomplete user name and password, merged from several sources in order of precedence.
 package struct Login: Equatable, Sendable {
     package private(set) var user: String?
     package private(set) var password: String?
-    /// Where the password was found, for the case that it is wrong; nil for the command line.
+    /// The source of the password, for error messages; nil for the command line.
     package private(set) var origin: String?
 
     package init(user: String? = nil, password: String? = nil) {
         add(user: user, password: password)
     }
 
-    /// Takes what has not been said yet. The password of somebody else is left where it is.
+    /// Fills in the missing parts. A source that names a different user is ignored.
     package mutating func add(user name: String?, password secret: String?, from origin: String? = nil) {
         let (name, secret) = (name.flatMap { $0.isEmpty ? nil : $0 }, secret.flatMap { $0.isEmpty ? nil : $0 })
         if let name, let user, name != user { return }
@@ -23,40 +23,40 @@ package struct Login: Equatable, Sendable {
         }
     }
 
-    /// Both, when both are known.
+    /// Nil unless both the user and the password are known.
     package var credentials: Credentials? {
         guard let user, let password else { return nil }
         return Credentials(user: user, password: password)
     }
 }
 
-/// Shown without the password, as `Credentials` are.
+/// Omits the password, as `Credentials` does.
 extension Login: CustomStringConvertible, CustomReflectable {
     package var description: String { "the login of \(user ?? "nobody")" }
     package var customMirror: Mirror { Mirror(self, children: ["user": user as Any]) }
 }
 
-/// Finds out who logs in: from the command line, the environment, the file of credentials and cqlshrc, in this order.
+/// Finds the login in the command line, the environment, the credentials file and cqlshrc, in this order.
 ///
-/// The files are cqlsh's, and so are their sections. Unlike there, a password is never sent for a user that it does not
-/// belong to.
+/// The files and their sections are those of cqlsh. Unlike in cqlsh, a password is never sent for a user to whom it
+/// does not belong.
 package struct LoginSources {
-    /// The variables of the environment: cqlsh has none for this.
+    /// The environment variables, which have no equivalent in cqlsh.
     package static let userVariable = "MARTLET_USERNAME"
     package static let passwordVariable = "MARTLET_PASSWORD"
-    /// How to log in, for those who have not; a part of a sentence.
+    /// A sentence fragment that explains how to log in.
     package static let advice =
         "use -u NAME and -p PASSWORD, set \(userVariable) and \(passwordVariable), or create "
         + "~/.cassandra/credentials"
 
-    /// What the command line says.
+    /// The login from the command line.
     package var given: Login
     /// The file of `--credentials`.
     package var credentialsFile: String?
     private let home: String?
     private let variable: (String) -> String?
     private let files: any ShellFiles
-    /// What the person should know, each a sentence.
+    /// Warnings for the user, one sentence each.
     package private(set) var warnings: [String] = []
 
     /// - Parameter variable: the value of an environment variable.
@@ -72,9 +72,9 @@ package struct LoginSources {
     }
 
     /// - Parameters:
-    ///   - settings: cqlshrc, where there is one.
-    ///   - path: where that is.
-    /// - Throws: when the file that the command line names cannot be used.
+    ///   - settings: cqlshrc, if there is one.
+    ///   - path: the path of cqlshrc.
+    /// - Throws: if the file named on the command line cannot be used.
     package mutating func login(
         settings: ShellConfiguration? = nil, at path: String = ""
     ) throws(ShellOptions.ConfigurationFault) -> Login {
@@ -96,7 +96,7 @@ package struct LoginSources {
         return login
     }
 
-    /// The file that the person has not named today is used when it is there and nobody else may read it.
+    /// Uses the default credentials file, or the one in cqlshrc, if it exists and other users cannot read it.
     private mutating func addUsualFile(_ settings: ShellConfiguration?, to login: inout Login) {
         guard let path = settings?["authentication", "credentials"] ?? home.map({ $0 + "/.cassandra/credentials" })
         else { return }

@@ -15,7 +15,7 @@ struct Pager {
     private static let lineLimit: Int = 10_000
 
     private let terminal: any ShellTerminal
-    /// Is told of Ctrl-C, which raises no signal in raw mode.
+    /// Is notified of Ctrl-C, which raises no signal in raw mode.
     private let running: InterruptibleWork
     private var lines: [Line] = []
     /// The index after the last line on the screen.

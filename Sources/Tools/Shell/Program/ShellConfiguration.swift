@@ -1,8 +1,8 @@
 import Primitives
 
-/// The sections and settings of a `cqlshrc` file: what is the same in every session of a person.
+/// The sections and settings of a `cqlshrc` file, which holds a user's defaults.
 package struct ShellConfiguration: Equatable, Sendable {
-    /// For each section the values of its settings, all names in lower case.
+    /// The settings by section and name, with all names in lower case.
     private var sections: [String: [String: String]] = [:]
     /// The numbers of the lines that are neither a section, a setting nor a comment.
     private var strayLines: [Int] = []
@@ -112,7 +112,7 @@ package struct ShellConfiguration: Equatable, Sendable {
         }
     }
 
-    /// What a word says that means yes or no; nil for others.
+    /// Parses a Boolean setting; nil for any other word.
     static func truth(_ word: String) -> Bool? {
         switch word.lowercased() {
         case "on", "true", "yes", "1": true
@@ -141,9 +141,9 @@ extension ShellOptions {
         package let message: String
     }
 
-    /// Takes the settings of a file; what the command line says is to be applied after it.
+    /// Applies the settings of a file. Command-line options must be applied afterward.
     ///
-    /// - Parameter findZone: looks up a time zone by its name.
+    /// - Parameter findZone: looks up a time zone by name.
     package mutating func apply(_ file: ShellConfiguration, findZone: (String) -> DisplayZone.Offset? = { _ in nil })
         throws(ConfigurationFault)
     {
@@ -152,7 +152,7 @@ extension ShellOptions {
         if let limit = try seconds(file, "connection", "timeout", least: 0.001) { connectTimeout = limit }
         if let limit = try seconds(file, "connection", "request_timeout", least: 0.001) { requestTimeout = limit }
         if let word = file["connection", "ssl"] {
-            // A word that is misspelled must not send a password in the clear.
+            // A misspelled value must not cause a password to be sent in plaintext.
             guard let isOn = ShellConfiguration.truth(word) else {
                 throw ConfigurationFault(
                     message: "'\(word)' is not a valid value for ssl in section [connection] of cqlshrc")

@@ -2,7 +2,7 @@ package import Driver
 package import Environment
 
 extension ShellOptions {
-    /// Connects to the host and to the nodes that it knows, for commands that outlast the failure of a node.
+    /// Connects to the host and its peers, for commands that must survive the failure of a node.
     package func connectToCluster(
         as credentials: Credentials?, home: String?, _ files: any ShellFiles, _ host: Host
     ) async throws -> CQLSession {

@@ -2,16 +2,16 @@ package import CQL
 package import DataModel
 package import Primitives
 
-/// How rows are shown: for people, or for programs.
+/// The output format of results.
 package enum ResultForm: Sendable {
     case table
-    /// Comma-separated values with a header; text and nothing are told apart by quotes.
+    /// CSV with a header. Quotes distinguish empty text from null.
     case csv
-    /// An object for each row, one a line.
+    /// One JSON object per row and line.
     case json
 }
 
-/// What was asked for on the command line.
+/// The shell's command-line options.
 package struct ShellOptions: Sendable {
     package var hostName = "127.0.0.1"
     package var port: UInt16 = 9_042
@@ -19,52 +19,51 @@ package struct ShellOptions: Sendable {
     package var statements: String?
     /// A file of statements (`-f`).
     package var file: String?
-    /// How files of statements and the input are written; nil for UTF-8, or what they say of themselves.
+    /// The encoding of scripts and standard input; nil for UTF-8 or for the encoding of a byte order mark.
     package var encoding: TextEncoding?
     package var keyspace: String?
-    /// Who logs in, where the server wants to know.
+    /// The credentials, in case the server requires authentication.
     package var login = Login()
     package var consistency: Consistency = .one
     package var serialConsistency: Consistency = .serial
-    /// Nil for the newest that the server speaks.
+    /// Nil for the newest version that the server supports.
     package var version: ProtocolVersion?
-    /// Whether to speak TLS (`--ssl`), and how then.
+    /// Whether to use TLS (`--ssl`). `security` has its settings.
     package var usesTLS = false
     package var security = ShellSecurity()
     package var connectTimeout: Duration = .seconds(5)
     package var requestTimeout: Duration = .seconds(10)
-    /// How rows are shown.
     package var form: ResultForm = .table
-    /// Whether CSV output has an apostrophe before text that a spreadsheet would evaluate.
+    /// Whether CSV output prefixes an apostrophe to text that a spreadsheet would evaluate.
     package var escapesFormulas: Bool = false
     /// The cqlshrc file, which has the defaults of COPY.
     package var configuration: ShellConfiguration = ShellConfiguration("")
-    /// Sentences about options and settings that have no effect, shown once at the start.
+    /// Warnings about options and settings that have no effect, shown once at startup.
     package var warnings: [String] = []
     /// Whether a script ends at its first error.
     package var stopsOnError: Bool = false
     /// Whether the elapsed time of each statement is shown.
     package var tellsElapsed: Bool = false
-    /// Whether what is typed is kept for later sessions.
+    /// Whether the input history is saved for later sessions.
     package var keepsHistory = true
-    /// Whether to behave as on a terminal whatever the input is.
+    /// Whether to behave interactively even if the input is not a terminal.
     package var isTerminalForced = false
-    /// Nil to use colours when the output is a terminal that has them.
+    /// Nil to use colors if the output is a terminal that supports them.
     package var isColored: Bool?
-    /// How timestamps are shown; nil for ISO dates.
+    /// The format of timestamps; nil for ISO 8601.
     package var timeFormat: TimeFormat?
     /// The machine's time zone, which the prompt uses unless `timeFormat` has one.
     package var localZone: DisplayZone.Offset?
     package var floatPrecision = 5
     package var doublePrecision = 12
-    /// How long a trace may take to become complete.
+    /// How long to wait for a trace to complete.
     package var traceWaitLimit: Duration = .seconds(10)
     /// The version that the banner shows.
     package var shellVersion = Release.name
 
     package init() {}
 
-    /// Reads `host`, `host:port`, `[address]:port` or an IPv6 address; false when it is none of them.
+    /// Parses `host`, `host:port`, `[address]:port` or an IPv6 address. Returns false for anything else.
     package mutating func readHost(_ text: String) -> Bool {
         if text.hasPrefix("[") {
             guard let end = text.firstIndex(of: "]") else { return false }
@@ -77,21 +76,21 @@ package struct ShellOptions: Sendable {
         return !hostName.isEmpty && (parts.count != 2 || readPort(parts[1]))
     }
 
-    /// Reads the name of a consistency level; false when there is none of that name.
+    /// Parses a consistency level. Returns false for an unknown name.
     package mutating func readConsistency(_ name: String) -> Bool {
         guard let level = Consistency(named: name) else { return false }
         consistency = level
         return true
     }
 
-    /// Reads the name of a level of conditional statements; false for any other.
+    /// Parses a serial consistency level. Returns false for any other name.
     package mutating func readSerialConsistency(_ name: String) -> Bool {
         guard let level = Consistency(named: name), level.isSerial else { return false }
         serialConsistency = level
         return true
     }
 
-    /// Takes the number of a protocol version; false when we do not speak it.
+    /// Sets the protocol version. Returns false if it is not supported.
     package mutating func readVersion(_ number: UInt8) -> Bool {
         guard let known = ProtocolVersion(rawValue: number), !known.isBeta else { return false }
         version = known

@@ -6,12 +6,12 @@ package import Environment
 package enum ShellProgram {
     /// Every statement succeeded.
     package static let succeeded: Int32 = 0
-    /// The shell could not connect, or was not used as it should be.
+    /// The shell could not connect, or was invoked incorrectly.
     package static let couldNotStart: Int32 = 1
     /// A statement of `-e`, `-f` or a pipe failed.
     package static let statementFailed: Int32 = 2
 
-    /// Connects and executes what is given, or what a person types, until the end.
+    /// Connects and executes the script or the interactive input to its end.
     ///
     /// - Returns: the exit status of the process.
     package static func run(
@@ -37,7 +37,7 @@ package enum ShellProgram {
             status = await session.stoppingComplaintCount > 0 && !terminal.isInputTerminal ? statementFailed : succeeded
         } else {
             let script: InterruptibleWork = session.running
-            // What has been sent is awaited. The second Ctrl-C is for those who do not want that.
+            // The first Ctrl-C waits for statements in flight; the second exits immediately.
             terminal.onInterrupt { script.interrupt() }
             status =
                 await script.run(on: host) { await runScript(options, session, terminal, files) }.value
@@ -47,7 +47,7 @@ package enum ShellProgram {
         return status
     }
 
-    /// Why there is no connection, and what helps.
+    /// Returns the message for a connection error, with advice.
     package static func words(on error: any Error, _ options: ShellOptions) -> String {
         switch error {
         case let fault as ShellOptions.ConfigurationFault: return fault.message
@@ -86,7 +86,7 @@ package enum ShellProgram {
         return isSound ? succeeded : statementFailed
     }
 
-    /// Executes statements as they come through a pipe.
+    /// Executes statements as they arrive through a pipe.
     private static func runPipe(_ session: ShellSession) async -> Bool {
         var reader = ScriptReader()
         let lines: InputLines = session.inputLines
@@ -101,7 +101,7 @@ package enum ShellProgram {
                     }
                 }
             }
-            // What has come is done and told before more is awaited, if that takes its time.
+            // Finish and report the pending statements before blocking on more input.
             if !lines.hasMoreSoon { await session.finishStatements() }
         }
         await session.finishStatements()

@@ -1,27 +1,27 @@
 import Environment
 
-/// How the shell speaks TLS: the section `[ssl]` of cqlshrc, and what the command line says.
+/// The shell's TLS settings, from the `[ssl]` section of cqlshrc and from the command line.
 package struct ShellSecurity: Equatable, Sendable {
-    /// A file with the certificates that the server's must stand on (`certfile`); nil for those that the machine trusts.
+    /// The CA certificates that verify the server's certificate (`certfile`); nil for the system's trust store.
     private var trustFile: String?
-    /// The same for single hosts (section `[certfiles]`), by their names in lower case.
+    /// Per-host CA files (section `[certfiles]`), keyed by lowercase host name.
     private var trustFiles: [String: String] = [:]
-    /// Whether the server's certificate must be good (`validate`).
+    /// Whether the server's certificate is verified (`validate`).
     package private(set) var validates = true
-    /// Whether it must be made for the host too (`check_hostname`).
+    /// Whether the certificate must also match the host name (`check_hostname`).
     package private(set) var checksHost = true
-    /// Who we are (`usercert`, `userkey`), when the server wants to know.
+    /// The client certificate and its key (`usercert`, `userkey`), in case the server requires one.
     package private(set) var certificateFile: String?
     package private(set) var keyFile: String?
 
     package init() {}
 
-    /// Everything but `false` means yes, as in cqlsh: a word that is misspelled must not switch the check off.
+    /// Anything but `false` enables verification, as in cqlsh: a misspelled value must not disable it.
     package mutating func readValidate(_ word: String) {
         validates = word.lowercased() != "false"
     }
 
-    /// Trusts the certificates of this file for every host, whatever cqlshrc says.
+    /// Trusts the certificates in this file for every host, overriding cqlshrc.
     package mutating func trust(_ path: String) {
         (trustFile, trustFiles) = (path, [:])
     }
@@ -46,12 +46,12 @@ package struct ShellSecurity: Equatable, Sendable {
         trustFiles[hostName.lowercased()] ?? trustFile
     }
 
-    /// Reads the files and makes them ready.
+    /// Reads the certificate files and creates the TLS context.
     ///
     /// - Parameters:
     ///   - verifiesAddresses: whether each node's certificate must match its own address instead of `hostName`.
-    ///   - home: what `~` stands for at the beginning of a path.
-    /// - Throws: a `ShellOptions.ConfigurationFault` that says which file is wrong.
+    ///   - home: the expansion of a leading `~` in a path.
+    /// - Throws: a `ShellOptions.ConfigurationFault` that names the faulty file.
     func prepare(
         for hostName: String, verifiesAddresses: Bool = false, home: String?, _ files: any ShellFiles, _ host: Host
     ) async throws -> any TransportSecurity {
@@ -65,7 +65,7 @@ package struct ShellSecurity: Equatable, Sendable {
         if validates, let path = trustFile(for: hostName) {
             wanted.trusted = try ShellSecurity.read(path, home, files)
         }
-        // cqlsh takes both from one file when it is given no other.
+        // As in cqlsh, a single file may contain both the certificate and the key.
         if let certificate = certificateFile ?? keyFile, let key = keyFile ?? certificateFile {
             wanted.identity = TransportIdentity(
                 certificateChain: try ShellSecurity.read(certificate, home, files),

@@ -1,30 +1,29 @@
 package import Environment
 
-/// Where a person sits, or the pipes that stand for one. The executable implements it with the operating system.
+/// The user's terminal, or the pipes that replace it. The executable implements it with system calls.
 package protocol ShellTerminal: Sendable {
-    /// Whether keys come one by one, as a person types them.
     var isInputTerminal: Bool { get }
     var isOutputTerminal: Bool { get }
-    /// How many columns the screen has; nil when there is none.
+    /// The width of the screen; nil if there is none.
     var columnCount: Int? { get }
     var rowCount: Int? { get }
 
     /// The value of an environment variable; nil when it is not set.
     func environmentVariable(_ name: String) -> String?
 
-    /// From now on keys come at once and unseen; false when the input is no terminal.
+    /// Disables line buffering and echo. Returns false if the input is not a terminal.
     func enterRawMode() -> Bool
     func leaveRawMode()
 
-    /// Waits for input and returns what there is; empty at its end. May block its thread.
+    /// Waits for input and returns the available bytes; empty at the end. May block its thread.
     func read() -> [UInt8]
-    /// Whether `read` will return within some milliseconds, which this waits for.
+    /// Waits up to the given time, and returns whether `read` would return without blocking.
     func hasInput(withinMilliseconds milliseconds: Int) -> Bool
 
-    /// Asks the person at the terminal, also where statements come through the input.
+    /// Prompts the user on the terminal, even if statements come from standard input.
     ///
-    /// - Parameter isSecret: whether what they type is not shown.
-    /// - Returns: the line that they type; nil when nobody is there, or they do not want to say.
+    /// - Parameter isSecret: whether echo is disabled.
+    /// - Returns: the entered line; nil if there is no terminal or the user cancels.
     func ask(_ question: String, isSecret: Bool) -> String?
 
     /// Runs an editor command on a private temporary file, and returns its exit status and what it saved.
@@ -39,22 +38,22 @@ package protocol ShellTerminal: Sendable {
     /// Why a `write` since the last call failed. A closed pipe, as after `| head`, is not a failure.
     func takeOutputFailure() -> DiskError?
 
-    /// Calls `react` when the person asks to interrupt what is running; where it returns false the process ends at once.
+    /// Calls `react` on an interrupt (Ctrl-C). If it returns false, the process exits immediately.
     func onInterrupt(_ react: @escaping @Sendable () -> Bool)
 }
 
-/// The few files that a shell reads and writes. The executable implements it with the operating system.
+/// The shell's access to files. The executable implements it with system calls.
 package protocol ShellFiles: Sendable {
     /// Reads a whole file.
     func read(_ path: String) throws -> [UInt8]
-    /// Writes a whole file, replacing what was there.
+    /// Writes a whole file, replacing its contents.
     ///
-    /// - Parameter isPrivate: whether only the person may read it, when it is made now.
+    /// - Parameter isPrivate: whether a newly created file is readable only by its owner.
     func write(_ bytes: [UInt8], to path: String, isPrivate: Bool) throws
-    /// Writes behind what a file has, which is made when it does not exist.
+    /// Appends to a file, creating it if necessary.
     func append(_ bytes: [UInt8], to path: String) throws
-    /// Gives a file another name, which no other file may have; false when there is no such file.
+    /// Renames a file. The target must not exist. Returns false if the source does not exist.
     func rename(_ path: String, to target: String) throws -> Bool
-    /// Whether a file is there and others than the person may read it, or have made it.
+    /// Whether a file exists and is readable or owned by another user.
     func isOpenToOthers(_ path: String) -> Bool
 }

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Driver
 
-/// Names of the schema, fetched when a completion, a suggestion or a colour first needs them.
+/// Schema names, fetched lazily for completion, suggestions and header colors.
 actor SchemaNames {
     private let client: CQLSession?
     private var keyspaces: [String]?
@@ -67,7 +67,7 @@ actor SchemaNames {
         let key: String = "\(keyspace).\(table)"
         if let known = columns[key] { return known }
         guard let client else { return [:] }
-        // Colours and completions are extras: when the server cannot say, there are none.
+        // Colors and completions are optional, so errors are ignored.
         let declared: [TableColumn]? = try? await TableColumn.declared(isVirtual: keyspace.hasPrefix("system_v")) {
             try await client.query($0, values: [keyspace, table])
         }

@@ -1,7 +1,7 @@
 import DataModel
 import Driver
 
-/// The tables with a `transactional_mode`. They ignore our timestamps, so their writes take effect in the order of execution.
+/// The tables with a `transactional_mode`. They ignore client timestamps, so writes apply in execution order.
 struct SerialTables: Sendable {
     /// For each table name, the keyspaces; nil if the schema could not be read.
     private let keyspaces: [String: Set<String>]?

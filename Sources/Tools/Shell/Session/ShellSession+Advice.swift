@@ -2,13 +2,13 @@ import CQL
 import Driver
 import Environment
 
-/// Errors of statements, and for people what they can do about them.
+/// Reports statement errors, with advice for the user.
 extension ShellSession {
     static var followUpTimeout: Duration { .seconds(3) }
     /// In a script, replicas are examined only for this many errors: each examination can take seconds.
     private static var examinedErrorLimit: Int { 5 }
 
-    /// Tells an error as scripts know it, and behind it where and what was probably meant.
+    /// Prints an error in cqlsh's format, followed by its location and a suggestion.
     func complain(_ error: any Error, of statement: String) async {
         if error is CancellationError, await cancelOnServer(statement) {
             return complain(BackupStatement.begins(statement) ? ErrorText.cancellingJob : ErrorText.cancelledOnServer)
@@ -46,9 +46,10 @@ extension ShellSession {
         return lines.flatMap { TextLayout($0).wrapped(to: screenWidth ?? 80) }.map(\.plain).joined(separator: "\n")
     }
 
-    /// Sends further requests about a failed statement, also after Ctrl-C has cancelled this task.
+    /// Sends follow-up requests about a failed statement, even after Ctrl-C has cancelled this task.
     ///
-    /// - Returns: nil when they are slow or fail, as on servers without the tables. The statement's own error then stands.
+    /// - Returns: nil if they time out or fail, as on servers without the tables. Only the original error is shown
+    ///   then.
     func followUp<Value: Sendable>(_ body: @escaping @Sendable (CQLSession) async throws -> Value) async -> Value? {
         guard let client else { return nil }
         let host: Host = self.host
@@ -64,7 +65,7 @@ extension ShellSession {
         switch missing {
         case .keyspace(let name): return StatementAdvice.onName(name, among: await schema.keyspaceNames())
         case .table(let name):
-            // The keyspace stands in front of the table, or is the current one.
+            // The keyspace either qualifies the table name or is the current one.
             let word: Substring? = statement.split { !Completion.isWordCharacter($0) && $0 != "." }
                 .first { $0.lowercased().hasSuffix("." + name.lowercased()) }
             let keyspace: String? = word.map { String($0.prefix { $0 != "." }) } ?? client?.keyspace

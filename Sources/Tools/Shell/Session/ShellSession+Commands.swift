@@ -149,7 +149,7 @@ extension ShellSession {
         errorPlace = place
     }
 
-    /// A file that reads itself must end somewhere.
+    /// Bounds the nesting of SOURCE, for a file that sources itself.
     private static var sourceLimit: Int { 16 }
 
     func expanded(_ path: String) -> String {
@@ -166,7 +166,7 @@ extension ShellSession {
 
     private func logIn(_ name: String, _ password: String?) async {
         guard let secret = password ?? terminal.ask("Password: ", isSecret: true) else {
-            // The question was cancelled, so what follows must not run as the previous user.
+            // The prompt was cancelled, so the following statements must not run as the previous user.
             if terminal.isInputTerminal { _ = running.interrupt() }
             return complain("LOGIN needs a password: LOGIN \(name) '<password>'")
         }
@@ -182,7 +182,7 @@ extension ShellSession {
 
     // MARK: The server
 
-    /// The two lines with which the shell greets.
+    /// Prints the shell's two-line banner.
     package func sayConnection() async {
         await sayHost()
         await sayVersion()
@@ -208,7 +208,7 @@ extension ShellSession {
         say("Connected to \(cluster) at \(options.hostName):\(options.port)")
     }
 
-    /// The addresses of the nodes that hold a token of a keyspace.
+    /// Prints the addresses of the replicas of a token in a keyspace.
     private func sayReplicas(_ token: Int64, _ keyspace: String?) async {
         guard let connection = client?.openConnections.first else { return complain("not connected") }
         guard let keyspace = keyspace ?? client?.keyspace else {

@@ -1,14 +1,14 @@
 import Environment
 
 extension ShellSession {
-    /// What could stand at the cursor.
+    /// Returns the completion candidates at the cursor.
     package func candidates(for subject: Completion.Subject, startingWith prefix: String = "") async -> [String] {
         if subject == .files { return await filePaths(prefix) }
         // Other clients change the schema, so nothing is cached. Ctrl-C cannot end this wait, so it is short.
         return await followUp { await SchemaNames($0).candidates(for: subject) } ?? []
     }
 
-    /// The files and folders in the folder of a path; folders end with a slash.
+    /// Lists the entries of a path's directory. Directories end with a slash.
     private func filePaths(_ prefix: String) async -> [String] {
         let folder = String(prefix.reversed().drop { $0 != "/" }.reversed())
         let place: String = folder.isEmpty ? "." : expanded(folder)

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Driver
 
-/// DESCRIBE: the server answers with rows, which are drawn as text.
+/// DESCRIBE: the server returns rows, which are printed as text.
 extension ShellSession {
     func describe(_ statement: String, _ subject: String) async {
         guard let client else { return complain("not connected") }

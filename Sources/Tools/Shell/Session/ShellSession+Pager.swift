@@ -26,7 +26,7 @@ extension ShellSession {
     func releaseHeldOutput() {
         guard let held = heldOutput else { return }
         heldOutput = nil
-        // After Ctrl-C nobody wants to page, but a short result may say whether a write was applied.
+        // After Ctrl-C, skip paging. A short result is still shown, because it may say whether a write was applied.
         if Task.isCancelled, held.lineCount > pager?.height ?? 0 { return }
         _ = pager?.write(held.text, scrollsSideways: held.isWide)
     }

@@ -3,31 +3,30 @@ import Driver
 import Environment
 import Synchronization
 
-/// The statement of a script that a server works on while the next ones are read.
+/// A script statement that the server executes while the following ones are read.
 struct StatementInFlight {
     let text: String
-    /// Where it comes from, for errors.
+    /// The source and line, for error messages.
     let place: String?
     let options: QueryOptions
     let work: any BackgroundWork
     let answer: StatementAnswer
 }
 
-/// Carries an answer out of background work.
+/// Passes a result out of background work.
 final class StatementAnswer: Sendable {
     let result = Mutex<Result<QueryResult, any Error>?>(nil)
 }
 
-/// Scripts: statements that do not depend on each other are sent before the answers to those before them have come.
+/// Pipelining for scripts: independent statements are sent without waiting for earlier responses.
 ///
-/// Whatever is shown, of results and of errors, is shown in the order of the script.
+/// Results and errors are always shown in script order.
 extension ShellSession {
-    /// How many statements may wait for their answers.
     private static var inFlightLimit: Int { 128 }
-    /// How many bytes of statements may wait for their answers.
+    /// The maximum total size of the statements in flight.
     private static var inFlightByteLimit: Int { 4 << 20 }
 
-    /// Executes an entry of a script, perhaps not before `finishStatements`; false when the script is to end.
+    /// Submits a script entry, which may not complete before `finishStatements`. Returns false if the script must end.
     package func submit(_ entry: ScriptReader.Entry, source: String?) async -> Bool {
         guard let client, !settings.isTracing, !settings.tellsElapsed, !settings.stopsOnError,
             await mayOverlap(entry.text, client)
@@ -67,7 +66,7 @@ extension ShellSession {
 
     private func mayOverlap(_ text: String, _ client: CQLSession) async -> Bool {
         guard let tables = StatementOrder.tables(ofFree: text) else { return false }
-        // If the schema cannot be read, statements run one by one, which is always right.
+        // If the schema cannot be read, statements run one at a time, which is always safe.
         if serialTables == nil { serialTables = (try? await SerialTables.read(client)) ?? .unknown }
         return tables.allSatisfy { serialTables?.mayContain($0.name, in: $0.keyspace) == false }
     }
@@ -77,7 +76,7 @@ extension ShellSession {
         while let first = inFlight.first { await finish(first) }
     }
 
-    /// Waits for the oldest statement and shows what came of it.
+    /// Waits for the oldest statement and shows its outcome.
     private func finish(_ first: StatementInFlight) async {
         await first.work.wait()
         inFlight.removeFirst()
@@ -91,7 +90,7 @@ extension ShellSession {
         }
     }
 
-    /// Sends a statement again that the server has not carried out, because too much came at once.
+    /// Retries, without pipelining, a statement that the server rejected as overloaded.
     private func runAlone(_ statement: StatementInFlight) async {
         for other in inFlight { await other.work.wait() }
         do {

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Driver
 
-/// Results for programs: comma-separated values or JSON, and nothing else on standard output.
+/// Machine-readable results: CSV or JSON, with nothing else on standard output.
 extension ShellSession {
     func showPlain(
         _ first: QueryResult, _ statement: String, _ sent: QueryOptions, _ shown: inout Shown
@@ -29,13 +29,13 @@ extension ShellSession {
     }
 }
 
-/// Rows as text that programs read.
+/// Formats rows as CSV or JSON.
 enum PlainRows {
     /// COPY FROM cannot tell two literal backslashes from an escaped one, so the export has to warn.
     static let backslashWarning: CopyWarnings.Warning = CopyWarnings.Warning(
         text: "the output contains backslashes. To keep them in COPY FROM", remedy: CopyWarnings.literalBackslashes)
 
-    /// Quotes are doubled, as RFC 4180 has it and every spreadsheet reads it.
+    /// Quotes are doubled, as RFC 4180 specifies and spreadsheets expect.
     private static let dialect: CSVDialect = {
         var dialect = CSVDialect()
         dialect.escape = dialect.quote
@@ -57,7 +57,7 @@ enum PlainRows {
             var fields: [CSVField] = []
             for (index, column) in row.columns.enumerated() {
                 let bytes: [UInt8]? = row.bytes(at: index)
-                // COPY writes 1 for 1.0, as cqlsh does; here numbers have the form of CQL.
+                // COPY writes 1 for 1.0, as cqlsh does. Here, numbers use CQL's format.
                 let isFloating: Bool = column.type == .float || column.type == .double
                 let whole: String? = isFloating ? bytes.flatMap { column.type.plainText(of: $0.span.bytes) } : nil
                 fields.append(whole.map { CSVField($0) } ?? values.csvField(of: bytes, type: column.type))
@@ -76,7 +76,7 @@ enum PlainRows {
                 var value = "null"
                 if let bytes = row.bytes(at: index) {
                     value = column.type.json(of: bytes.span.bytes)
-                    // The text of a duration of nothing is empty.
+                    // A zero duration has empty text.
                     if column.type == .duration, !bytes.isEmpty, value == "\"\"" { value = "\"0ns\"" }
                 }
                 members.append("\(JSONValue.quoted(column.name)): \(value)")

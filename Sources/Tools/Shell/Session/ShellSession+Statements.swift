@@ -3,7 +3,7 @@ import Driver
 import Environment
 import Primitives
 
-/// Statements: sent to the server, and their results drawn.
+/// Sends statements to the server and displays their results.
 extension ShellSession {
     func run(statement: String) async {
         guard let client else { return complain("not connected") }
@@ -40,7 +40,7 @@ extension ShellSession {
         }
     }
 
-    /// What the pages of a result bring besides rows.
+    /// The warnings, trace IDs and display state that accumulate over the pages of a result.
     struct Shown {
         var warnings: [String]
         var tracingIDs: [UUID]
@@ -60,7 +60,7 @@ extension ShellSession {
         }
     }
 
-    /// What goes with a statement, among it a timestamp that is greater than that of every statement before it.
+    /// The options for the next statement, including a strictly increasing timestamp.
     var queryOptions: QueryOptions {
         var chosen = QueryOptions(consistency: settings.consistency)
         chosen.serialConsistency = settings.serialConsistency
@@ -107,7 +107,7 @@ extension ShellSession {
         show((isInteractive ? "" : "\n") + "(\(count) rows)\n")
     }
 
-    /// Waits for the person to want the next page; false when they have seen enough.
+    /// Waits for the user to request the next page. Returns false if the user quits.
     private func asksForMore(_ shown: inout Shown) async -> Bool {
         if heldOutput?.isFull == false { return true }
         if heldOutput == nil, let height = pager?.height {
@@ -171,7 +171,7 @@ extension ShellSession {
         return table.drawn(hasHeader: hasHeader || shown.hasFittedPage, hasLastBlank: isInteractive)
     }
 
-    /// The part that columns have in the key of their table, for the colours of their names.
+    /// Returns the kind of each column, which determines the color of its name.
     private func columnKinds(_ columns: [ColumnSpecification]) async -> [String: String] {
         guard let first = columns.first, !first.table.isEmpty,
             columns.allSatisfy({ $0.table == first.table && $0.keyspace == first.keyspace })

@@ -3,11 +3,11 @@ import Driver
 import Environment
 import Primitives
 
-/// Tracing sessions: read from the server's tables once they are complete, and drawn as a table.
+/// Tracing sessions: waits until they are complete and displays them as a table.
 extension ShellSession {
-    /// Draws a session; false if the user wants no further ones.
+    /// Displays a tracing session. Returns false if the user wants no further ones.
     ///
-    /// - Parameter isPartial: whether a session that is not complete is drawn at once.
+    /// - Parameter isPartial: whether an incomplete session is displayed without waiting.
     func showTrace(_ identifier: UUID, isPartial: Bool) async -> Bool {
         guard let client else { return false }
         let reader: TraceReader = TraceReader(

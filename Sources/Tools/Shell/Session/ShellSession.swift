@@ -3,16 +3,16 @@ import Driver
 package import Environment
 import Primitives
 
-/// What the shell knows and does between its statements: the connection, the settings, where output goes.
+/// The state of a shell session: its connection, its settings and the destination of its output.
 ///
-/// Owned by the program or by its interactive loop, which hand it one entry after the other.
+/// Owned by the program or its interactive loop, which submits one entry at a time.
 package actor ShellSession {
-    /// What came of a statement or a command.
+    /// The outcome of a statement or command.
     package enum Outcome: Equatable, Sendable {
         case succeeded, failed, exit
     }
 
-    /// What the commands of the shell change.
+    /// The settings that shell commands change.
     struct Settings {
         var consistency: Consistency
         var serialConsistency: Consistency
@@ -20,7 +20,7 @@ package actor ShellSession {
         var isPaging = true
         var pageSize = Settings.defaultPageSize
         var isExpanded = false
-        /// Whether rows that are wider than the screen are fitted to it; EXPAND decides it for all.
+        /// Whether rows wider than the screen are fitted to it (EXPAND AUTO).
         var isExpandedWhenWide = true
         var tellsElapsed = false
         var stopsOnError: Bool = false
@@ -28,7 +28,7 @@ package actor ShellSession {
         static let defaultPageSize: Int32 = 100
     }
 
-    /// What the server says of itself.
+    /// The server's cluster name and versions.
     struct ServerNames {
         var cluster: String
         var release: String
@@ -47,28 +47,28 @@ package actor ShellSession {
     var user: String?
     var client: CQLSession? { didSet { schema = SchemaNames(client) } }
     var schema: SchemaNames = SchemaNames(nil) { didSet { serialTables = nil } }
-    /// Read when a script first writes.
+    /// Fetched at a script's first write.
     var serialTables: SerialTables?
     var capturePath: String?
     var historyEntries: [String] = []
-    /// Before the errors of an entry: where it comes from and its line; nil when a person typed it.
+    /// The source and line that prefix an entry's errors; nil for interactive input.
     var errorPlace: String?
-    /// How many complaints there have been.
+    /// The number of errors reported.
     package private(set) var complaintCount = 0
-    /// How many of them came while ON ERROR STOP was in effect.
+    /// The number of errors reported while ON ERROR STOP was in effect.
     private(set) var stoppingComplaintCount: Int = 0
-    /// Statements of a script that have been sent, oldest first.
+    /// The script statements in flight, oldest first.
     var inFlight: [StatementInFlight] = []
     var inFlightByteCount = 0
     var timestamps = WriteTimestamps()
-    /// What is read line by line, by scripts and by COPY FROM STDIN.
+    /// Standard input, shared by piped scripts and COPY FROM STDIN.
     let inputLines: InputLines
     private var inputRows: InputRows { InputRows(inputLines: inputLines) }
-    /// How many files are being read by SOURCE, one inside the other.
+    /// The nesting depth of SOURCE.
     var sourceDepth = 0
-    /// Takes the output while a typed statement runs.
+    /// Receives the output while an interactive statement runs.
     var pager: Pager?
-    /// Takes it instead when `$PAGER` is set.
+    /// Receives the output instead of `pager` if `$PAGER` is set.
     var heldOutput: HeldOutput?
 
     package init(
@@ -89,9 +89,9 @@ package actor ShellSession {
             tellsElapsed: options.tellsElapsed, stopsOnError: options.stopsOnError)
     }
 
-    /// Connects, and enters the keyspace of the options.
+    /// Connects, and switches to the keyspace of the options.
     ///
-    /// What was not said of who logs in is asked when the server wants to know it, and not before.
+    /// Prompts for missing credentials only if the server requires authentication.
     package func connect() async throws {
         do {
             client = try await makeClient(options.login.credentials, keyspace: options.keyspace)
@@ -104,7 +104,7 @@ package actor ShellSession {
         }
     }
 
-    /// Who has named a user expects to be asked for the password, wherever the statements come from.
+    /// If a user name was given, prompts for the password even when statements come from a pipe.
     private func askWhoLogsIn() -> Credentials? {
         var name: String? = options.login.user
         if name == nil, terminal.isInputTerminal { name = terminal.ask("Username: ", isSecret: false) }
@@ -136,25 +136,24 @@ package actor ShellSession {
         return made
     }
 
-    /// Ends the connection.
+    /// Closes the connection.
     package func finish() {
         client?.close()
     }
 
-    /// What stands before a line that a person types.
     package var prompt: String {
         let name: String = user.map { "\($0)@martlet" } ?? "martlet"
         return client?.keyspace.map { "\(name):\($0)> " } ?? "\(name)> "
     }
 
-    /// Keeps what HISTORY shows.
+    /// Sets the entries that HISTORY shows.
     package func setHistory(_ entries: [String]) {
         historyEntries = entries
     }
 
     // MARK: Entries
 
-    /// Executes a whole text.
+    /// Executes a complete script.
     ///
     /// - Parameter isArgument: whether it is the text of `-e`, which is UTF-8 and may lack its last semicolon.
     package func runScript(_ contents: [UInt8], source: String, isArgument: Bool) async -> Outcome {
@@ -192,9 +191,9 @@ package actor ShellSession {
         return complaintCount == before ? .succeeded : .failed
     }
 
-    /// Whether the person has asked to stop; then it tells the line from which on nothing is executed.
+    /// Whether the user has interrupted the script. If so, reports the first line that was not executed.
     ///
-    /// What has been sent is awaited, so that all before that line is done or told.
+    /// Waits for the statements in flight, so that everything before that line has completed or reported its error.
     package func stops(atLine line: Int, of source: String) async -> Bool {
         guard Task.isCancelled else { return false }
         await finishStatements()
@@ -203,9 +202,9 @@ package actor ShellSession {
         return true
     }
 
-    /// Executes a statement or a command and shows what comes of it.
+    /// Executes a statement or command and shows its outcome.
     ///
-    /// - Parameter source: what the entry was read from; nil when a person typed it.
+    /// - Parameter source: the name of the entry's input; nil for interactive input.
     package func run(_ entry: ScriptReader.Entry, source: String?) async -> Outcome {
         errorPlace = source.map { "\($0):\(entry.line):" }
         let before: Int = complaintCount
@@ -250,12 +249,12 @@ package actor ShellSession {
         }
     }
 
-    /// What to say of a script that is no text.
+    /// Returns the error message for a script that cannot be decoded.
     package static func words(_ fault: UnreadableText, _ source: String) -> String {
         "Can't read '\(source)': \(fault.words { "--encoding \($0.rawValue)" })"
     }
 
-    /// Says why no more of the input is executed.
+    /// Reports that the rest of standard input cannot be decoded.
     package func complainOfInput(_ fault: UnreadableText, fromLine line: Int) {
         errorPlace = nil
         complain(ShellSession.words(fault, "<stdin>") + ". Nothing from line \(line) on was executed.")
@@ -269,7 +268,7 @@ package actor ShellSession {
 
     // MARK: Output
 
-    /// Shows a result, or writes it to the file that captures results.
+    /// Shows a result, or appends it to the CAPTURE file.
     func show(_ text: String) {
         guard let capturePath else { return display(text) }
         do {
@@ -293,22 +292,22 @@ package actor ShellSession {
         return count
     }
 
-    /// Shows what belongs to a result and is none, such as how long it has taken.
+    /// Shows information that accompanies a result, such as the elapsed time.
     func showBeside(_ text: String) {
         if options.form == .table { show(text) } else { terminal.writeError(text) }
     }
 
-    /// Tells something that is no result.
+    /// Prints an informational line.
     func say(_ text: String) {
         note(text + "\n")
     }
 
-    /// The same without a line end. Where programs read the results, they are not to find it among them.
+    /// Prints information without a newline. With CSV or JSON output, it goes to standard error.
     func note(_ text: String) {
         if options.form == .table { display(text) } else { terminal.writeError(text) }
     }
 
-    /// Tells that something failed.
+    /// Reports an error.
     func complain(_ text: String) {
         releaseHeldOutput()
         complaintCount += 1

@@ -11,7 +11,7 @@ struct TraceReader {
         var coordinator: [UInt8]?
         var request: String
         var startedMilliseconds: Int64
-        /// Nil while the request goes on.
+        /// The duration; nil while the request is running.
         var microseconds: Int64?
     }
 
@@ -20,7 +20,7 @@ struct TraceReader {
     let waitLimit: Duration
     let painter: ValuePainter
 
-    /// Reads a session, again and again until it has its duration or the time is over.
+    /// Polls a session until it has a duration or the wait times out.
     func awaitTrace(_ identifier: UUID, isPartial: Bool) async throws -> Trace? {
         let start: UInt64 = time.monotonicNanoseconds
         var pause: Duration = .milliseconds(3)
@@ -95,7 +95,7 @@ struct TraceReader {
         return painter.text(of: bytes.span.bytes, type: .inet)
     }
 
-    /// The time of a time-based identifier, in microseconds since 1970.
+    /// Returns the time of a time-based UUID, in microseconds since 1970.
     private static func microseconds(of identifier: UUID) -> Int64 {
         (Int64(bitPattern: identifier.timestamp) &- UUID.unixEpoch) / 10
     }

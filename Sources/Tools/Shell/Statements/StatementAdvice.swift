@@ -1,13 +1,13 @@
 import CQL
 import Primitives
 
-/// What a person is told besides the server's words: where a statement is wrong, and what was probably meant.
+/// Advice that accompanies a server error: where a statement is wrong, and what was probably meant.
 package enum StatementAdvice {
-    /// Shows the place of an error of syntax, with a mark under it. Passwords are not shown again: the output of scripts is
-    /// often kept.
+    /// Shows the location of a syntax error, with a caret under it. Passwords are not echoed, because script output is
+    /// often logged.
     ///
-    /// - Parameter message: the server's, such as `line 1:9 mismatched input 'FORM' expecting K_FROM (…)`.
-    /// - Returns: nil when the message names no place.
+    /// - Parameter message: the server's message, such as `line 1:9 mismatched input 'FORM' expecting K_FROM (…)`.
+    /// - Returns: nil if the message has no location.
     package static func onSyntax(_ message: String, of statement: String) -> String? {
         guard message.hasPrefix("line ") else { return nil }
         let place: [Substring] = message.dropFirst(5).prefix { $0 != " " }.split(separator: ":")
@@ -22,14 +22,14 @@ package enum StatementAdvice {
         let before = String(
             decoding: Array(shown.utf16.prefix(isEnd ? shown.utf16.count : max(0, column))), as: UTF16.self)
         let word = String(shown.dropFirst(before.count).prefix { Completion.isWordCharacter($0) })
-        // What stands behind the place may be a password.
+        // The text after the error may contain a password.
         let visible: String = hasPassword ? before + word : String(shown)
         let advice: String? =
             onCharacter(hasPassword ? nil : shown.dropFirst(before.count).first) ?? words(message, word, isEnd: isEnd)
         return excerpt(visible, marking: DisplayWidth.of(before)) + (advice.map { "\n" + $0 } ?? "")
     }
 
-    /// The part of a line around a column, within 80 columns, and a mark under it.
+    /// Returns up to 80 columns of a line around the error, with a caret under it.
     private static func excerpt(_ line: String, marking column: Int) -> String {
         let width: Int = 73
         let layout: TextLayout = TextLayout(String(line.map { $0 < " " ? " " : $0 }))
@@ -39,7 +39,7 @@ package enum StatementAdvice {
             + String(repeating: " ", count: lead.count + column - start) + "^"
     }
 
-    /// Names a character that word processors and web pages put in place of a space or a quote.
+    /// Names a character that text editors and web pages substitute for a space or a quote.
     private static func onCharacter(_ character: Character?) -> String? {
         guard let scalar = character?.unicodeScalars.first, !scalar.isASCII, let name = scalar.properties.name else {
             return nil
@@ -49,7 +49,7 @@ package enum StatementAdvice {
         return scalar.properties.generalCategory == .format ? "This is an invisible \(name). Remove it." : nil
     }
 
-    /// What the text at the end of a script lacks.
+    /// Explains why the text at the end of a script is incomplete.
     static func onIncomplete(_ text: String) -> String {
         switch StatementSplitter.split((LevelPrefix(text)?.statement ?? text) + "\n").remainder {
         case .string, .dollarString, .quotedName: "A quote is not closed."
@@ -60,7 +60,7 @@ package enum StatementAdvice {
         }
     }
 
-    /// What could stand at the place.
+    /// Suggests what was expected at the error's location.
     private static func words(_ message: String, _ word: String, isEnd: Bool) -> String? {
         let keyword: String? = expected(message)
         if isEnd { return "The statement is not complete" + (keyword.map { ": \($0) is missing." } ?? ".") }
@@ -72,7 +72,7 @@ package enum StatementAdvice {
         return "Did you mean \(meant)?"
     }
 
-    /// The word behind `expecting`, as people write it: `K_FROM` is FROM.
+    /// Returns the word after `expecting` in readable form: `K_FROM` becomes FROM.
     private static func expected(_ message: String) -> String? {
         let parts: [Substring] = message.split(separator: " expecting ", maxSplits: 1)
         guard parts.count == 2, let name = parts[1].split(separator: " ").first else { return nil }
@@ -81,11 +81,11 @@ package enum StatementAdvice {
     }
 
     private static func isAlike(_ word: String, _ other: String) -> Bool {
-        // Two letters that have changed places are two changes.
+        // A transposition counts as two edits.
         !word.isEmpty && EditDistance.between(word.uppercased(), other.uppercased()) <= (other.count < 4 ? 1 : 2)
     }
 
-    /// The name that was probably meant by one that does not exist.
+    /// Suggests the existing name that is closest to an unknown one.
     package static func onName(_ name: String, among names: [String]) -> String? {
         guard let nearest = EditDistance.nearest(to: name.lowercased(), among: names), isAlike(name, nearest) else {
             return nil
@@ -93,7 +93,7 @@ package enum StatementAdvice {
         return "Did you mean \(nearest)?"
     }
 
-    /// A name that an error says does not exist, and the kind of thing that it should name.
+    /// A name that an error reports as nonexistent, by kind of object.
     package enum Missing: Equatable, Sendable {
         case keyspace(String)
         case table(String)

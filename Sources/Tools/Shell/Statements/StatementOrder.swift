@@ -1,17 +1,17 @@
 import CQL
 
-/// Tells which statements may be executed at the same time as those before and behind them.
+/// Determines which statements may be executed concurrently with their neighbors in a script.
 ///
-/// A server works on the requests of one connection at once, so that two statements may be executed in either order. That
-/// changes nothing for plain writes, because each carries a timestamp of ours and the greater one wins. It does for
-/// statements that read what is there: queries, conditions, and operations on lists.
+/// A server executes the requests of one connection concurrently, so two statements may run in either order. That is
+/// harmless for plain writes, because each carries a client timestamp and the higher one wins. It matters for
+/// statements that read existing data: queries, conditions and list operations.
 package enum StatementOrder {
-    /// Whether a statement means the same whatever is executed with it, as long as its timestamp has its place.
+    /// Whether a statement's effect is independent of execution order, given a timestamp in script order.
     package static func isFree(_ text: String) -> Bool { tables(ofFree: text) != nil }
 
-    /// The tables that a statement writes; nil unless it is free.
+    /// Returns the tables that a statement writes; nil unless it is order-independent.
     static func tables(ofFree text: String) -> [QualifiedName]? {
-        // Most texts that are none of these need not be parsed to know.
+        // The first letter rules out most other statements without parsing.
         guard let start = text.utf8.first, "IiUuDdBb".utf8.contains(start) else { return nil }
         guard let parsed = try? CQLParser.parse(text), parsed.bindMarkers.isEmpty else { return nil }
         let writes: [Modification]
@@ -35,8 +35,8 @@ package enum StatementOrder {
         }
     }
 
-    /// Whether a free statement may be sent again after Overloaded. A batch or an IN may have written some of its
-    /// partitions, and writing a list twice with one timestamp duplicates its elements.
+    /// Whether an order-independent statement may be retried after Overloaded. A batch or an IN may have written some
+    /// of its partitions, and writing a list twice with one timestamp duplicates its elements.
     static func mayBeResent(_ text: String) -> Bool {
         let words: [Substring] = text.uppercased().split { !$0.isLetter }
         return !text.contains("[") || words.first == "INSERT" || words.first != "BEGIN" && !words.contains("IN")
@@ -55,7 +55,7 @@ package enum StatementOrder {
         switch assignment {
         case .set, .setField: true
         case .add(_, let value), .subtract(_, let value): isCommutative(value)
-        // The place in a list depends on what is in it; that the column is a map cannot be seen here.
+        // A list position depends on the list's contents, and a map cannot be distinguished from a list here.
         case .prepend, .setElement: false
         }
     }
@@ -64,7 +64,7 @@ package enum StatementOrder {
         if case .element = deletion { false } else { true }
     }
 
-    /// Whether a term can be added to a counter, a set or a map only, where the order does not matter.
+    /// Whether a term can be added only to a counter, a set or a map, for which the order does not matter.
     private static func isCommutative(_ value: Term) -> Bool {
         switch value {
         case .literal(.integer), .set, .map: true
