@@ -2,11 +2,11 @@ import Environment
 import NodeCore
 import SystemHost
 
-/// What the word `auto` stands for in settings of addresses.
+/// Resolves the value `auto` in address settings.
 enum AutomaticAddress {
     private static let word = "auto"
 
-    /// Puts this machine's address where the configuration says `auto`.
+    /// Replaces `auto` in the configuration with this machine's address.
     static func settle(_ configuration: inout NodeConfiguration, on host: Host) async throws {
         let names: [String] = NodeConfiguration.addressNames.filter { configuration.text($0) == word }
         guard let first = names.first else { return }
@@ -14,7 +14,7 @@ enum AutomaticAddress {
         do throws(OwnAddress.Fault) {
             address = try OwnAddress.find()
         } catch .several(let choices) {
-            // Where there are several networks, as in a container on two of them, the machine's name leads to the main one.
+            // With several networks, as in a container attached to two, the host name resolves to the primary one.
             let named: [SocketAddress] = (try? await host.network.resolve(ProcessResources.hostName, port: 0)) ?? []
             guard let choice = named.map(\.hostText).first(where: choices.contains) else {
                 throw ConfigurationError(

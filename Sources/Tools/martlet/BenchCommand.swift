@@ -165,7 +165,7 @@ struct BenchCommand: AsyncParsableCommand {
         if !results.allSatisfy(\.isClean) { throw ExitCode(1) }
     }
 
-    /// Who has named a user is asked for the password; nil for servers that do not want to know.
+    /// Prompts for the password if only a user is given. Returns nil if there is no user.
     private func knownCredentials() throws -> Credentials? {
         try LoginArguments.credentials(of: login.find())
     }

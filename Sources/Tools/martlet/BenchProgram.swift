@@ -6,23 +6,23 @@ import Shell
 import SystemHost
 import TLSHost
 
-/// Carries out a benchmark for a command line.
+/// Runs a benchmark for a command line.
 struct BenchProgram {
     var plan: BenchPlan
-    /// Where somebody wants to connect; nil for a cluster of the folder, or else the usual address.
+    /// The contact points; nil for the local cluster in the working directory, or else the default address.
     var target: String?
     /// The contact points of a second cluster to compare with.
     var against: String?
     var threads = 1
-    /// The server's, when they are not found by address.
+    /// The server's PIDs, if they are not to be found by address.
     var serverProcesses: [Int32] = []
     var page: ReportFile?
     var stop: BenchStop = BenchStop()
-    /// The path of a log of HdrHistogram.
+    /// The path of an HdrHistogram log.
     var histogramLog: String?
     /// Earlier runs of the same command, which stay in the log.
     var earlierReports: [BenchReport] = []
-    /// Takes lines about the progress.
+    /// Receives progress lines.
     var tell: @Sendable (String) -> Void = { line in _ = Terminal.write(line + "\n", to: .error) }
 
     /// - Parameter summary: returns the text for standard output.
@@ -36,7 +36,7 @@ struct BenchProgram {
         if let target = target ?? near.first?.address { try plans[0].setTarget(target, ports: ports) }
         if let against { try plans[1].setTarget(against, ports: ports) }
         ProcessSignals.onTermination { [stop] _ in
-            // The first time there is a report; who asks again wants none.
+            // The first signal ends the run with a report; the second exits immediately.
             if stop.want() { ProcessResources.exit(130) }
         }
         let run = BenchRun(plans, on: system.host, clocks: { clocks($0) }, stop: stop, tell: tell)

@@ -6,7 +6,7 @@ import SystemHost
 
 /// Prints changes as JSON lines.
 struct OutputSink: ChangeSink {
-    /// The reader of the pipe has ended.
+    /// The reader has closed the pipe.
     struct Closed: Error {}
 
     func deliver(_ changes: [FeedRow]) throws {

@@ -95,7 +95,7 @@ struct ChangesCommand: AsyncParsableCommand {
             }
             try await export(ChangeExporter(source, to: sink, consumer: consumer))
         } catch is OutputSink.Closed {
-            // As with `| head`: the reader has all that it wants.
+            // As with `| head`: the reader has all that it needs.
         } catch {
             Self.report(Self.text(error))
             ProcessResources.exit(2)
@@ -117,7 +117,7 @@ struct ChangesCommand: AsyncParsableCommand {
         } catch { throw ValidationError("\(error)") }
     }
 
-    /// Connects through the first host that answers.
+    /// Connects through the first host that responds.
     private func connect(_ options: ShellOptions, _ system: OperatingSystem) async throws -> CQLSession {
         let credentials: Credentials? = try LoginArguments.credentials(of: options.login)
         let names: [String?] =

@@ -18,7 +18,7 @@ struct ClusterCommand: AsyncParsableCommand {
 }
 
 extension ClusterCommand {
-    /// Lets the folder stand before the subcommand too: `martlet cluster --dir D up`.
+    /// Allows `--dir` before the subcommand too: `martlet cluster --dir D up`.
     static func withFolderLast(_ arguments: [String]) -> [String] {
         guard arguments.first == configuration.commandName, arguments.count > 1 else { return arguments }
         let isOneWord: Bool = arguments[1].hasPrefix("--dir=")
@@ -28,14 +28,14 @@ extension ClusterCommand {
     }
 }
 
-/// What all commands of `martlet cluster` take.
+/// The options common to all subcommands of `martlet cluster`.
 struct ClusterFolder: ParsableArguments {
     @Option(help: "The cluster directory.")
     var dir: String = ClusterFolder.standard
 
     static let standard: String = ".martlet"
 
-    /// The nodes of the cluster in the working folder, where `martlet cluster` makes one; those that run come first.
+    /// Returns the nodes of the default cluster in the working directory, running nodes first.
     static func endpoints(_ system: OperatingSystem) async -> [LocalEndpoint] {
         guard let start = LocalProcess.workingDirectory, let program = LocalProcess.ownProgram else { return [] }
         let cluster = LocalCluster(
@@ -44,9 +44,9 @@ struct ClusterFolder: ParsableArguments {
         return await cluster.endpoints()
     }
 
-    /// Does something with the cluster; when that fails, says why and ends the process.
+    /// Runs `work` on the cluster. On failure, prints the reason and exits.
     func run(_ work: (LocalCluster) async throws -> Void) async throws {
-        // It would be the working folder itself.
+        // An empty path would select the working directory itself.
         if dir.isEmpty {
             throw ValidationError(
                 "--dir has an empty value, perhaps from an unset variable: give it a value, or omit it.")
@@ -72,7 +72,7 @@ struct ClusterFolder: ParsableArguments {
         await system.shutdown()
     }
 
-    /// Without blank and idle parts, so that a folder has one name however it is written.
+    /// Removes empty and `.` components, so that a directory has one name however it is written.
     private static func tidied(_ path: String) -> String {
         "/" + path.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
     }
@@ -158,7 +158,7 @@ struct ClusterStatusCommand: AsyncParsableCommand {
     }
 }
 
-/// The nodes that a command is about.
+/// The nodes that a subcommand applies to.
 struct ClusterNodes: ParsableArguments {
     @Argument(help: "The node numbers.")
     var numbers: [Int]

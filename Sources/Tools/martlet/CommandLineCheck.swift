@@ -1,17 +1,17 @@
 import ArgumentParser
 import Primitives
 
-/// What is wrong with a command line as a whole, before a command reads it.
+/// Validates the whole command line before a command parses it.
 enum CommandLineCheck {
-    /// Says which argument is not UTF-8; nil when all are.
+    /// Returns an error message for the first argument that is not valid UTF-8, if any.
     ///
-    /// It looks at the bytes that the system has handed over: in `CommandLine.arguments` each wrong one is replaced, and
-    /// what is replaced would be stored.
+    /// It checks the raw bytes, because `CommandLine.arguments` replaces invalid ones, and the replacement characters
+    /// would be stored.
     static func unreadableArgument() -> String? {
         let words: [String] = CommandLine.arguments
         for index in words.indices.dropFirst() {
             guard let bytes = CommandLine.unsafeArgv[index], String(validatingCString: bytes) == nil else { continue }
-            // Only options are named: what stands there may be a password.
+            // Only option names are quoted, because any other argument may be a password.
             let option: Substring = index > 1 ? words[index - 1].prefix { $0 != "=" } : ""
             let place: String =
                 index == 1
@@ -24,7 +24,7 @@ enum CommandLineCheck {
         return nil
     }
 
-    /// Says that there is no such command, and which one may be meant; nil when there is one.
+    /// Returns an error message with a suggestion if the command is unknown; otherwise nil.
     static func unknownCommand(_ arguments: [String]) -> String? {
         var command: any ParsableCommand.Type = MartletCommand.self
         var path = "martlet"
@@ -43,9 +43,9 @@ enum CommandLineCheck {
         return nil
     }
 
-    /// The command that a wrong word may be meant for; nil when it is like none.
+    /// Returns the command most similar to an unknown word, if any is close.
     private static func likely(_ word: String, _ names: [String]) -> String? {
-        // Letters in a wrong order are the likeliest slip, and two changes to `EditDistance`.
+        // Transposed letters are the likeliest typo, but count as two edits in `EditDistance`.
         if let turned = names.first(where: { $0.sorted() == word.sorted() }) { return turned }
         guard let nearest = EditDistance.nearest(to: word, among: names),
             EditDistance.between(word, nearest) <= min(2, word.utf8.count - 1)

@@ -5,7 +5,7 @@ import YAML
 
 /// Reads a configuration file into a node's settings.
 enum ConfigurationFile {
-    /// - Returns: sentences on entries that have no effect or are probably mistyped.
+    /// - Returns: warnings about entries that have no effect or are probably mistyped.
     static func read(_ path: String, into configuration: inout NodeConfiguration) throws -> [String] {
         let bytes: [UInt8]
         do {
@@ -33,7 +33,7 @@ enum ConfigurationFile {
         }
         var faults: [(line: Int, text: String)] = []
         take(entries, prefix: "", into: &configuration, &faults)
-        // Who brings a file of Cassandra's wants to know all of it at once.
+        // Report all errors at once, which helps users who migrate a cassandra.yaml.
         if !faults.isEmpty {
             throw ConfigurationError(faults.map { "\(path), line \($0.line): \($0.text)" }.joined(separator: "\n"))
         }
@@ -48,13 +48,13 @@ enum ConfigurationFile {
     /// The one setting whose default an empty value replaces.
     private static let clearable: String = "audit_logging_options.excluded_keyspaces"
 
-    /// The keys that are read below the settings that name a class.
+    /// The nested keys that are read in the settings that name a class.
     private static let classKeys: [String: Set<String>] = [
         "seed_provider": ["class_name", "seeds"], "default_compaction": ["class_name", "parameters"],
         "audit_logging_options.logger": ["class_name"],
     ]
 
-    /// Names the entries that `take` accepts and does not apply, or that are probably mistyped.
+    /// Returns warnings for entries that `take` accepts but does not apply, or that are probably mistyped.
     private static func ignored(_ entries: [YAMLValue.Entry], prefix: String) -> [String] {
         entries.flatMap { (entry: YAMLValue.Entry) -> [String] in
             let name: String = prefix + (entry.key.text ?? "")
@@ -84,7 +84,7 @@ enum ConfigurationFile {
         return ends.compactMap(YAMLTypo.name(ofInvisible:)).first
     }
 
-    /// A sentence on the likely cause of a refused entry, after a space; empty if there is none.
+    /// Returns the likely cause of a rejected entry, with a leading space; empty if none is known.
     private static func advice(on key: String, prefix: String, _ value: YAMLValue) -> String {
         if let name = key.unicodeScalars.compactMap(YAMLTypo.name(ofInvisible:)).first {
             return " The key includes \(name)."
@@ -99,7 +99,7 @@ enum ConfigurationFile {
         return parents.isEmpty ? "" : " Indent it below \(parents.joined(separator: " or "))."
     }
 
-    /// Whether a value is `""` or `[]`. A key without a value asks for the default instead.
+    /// Whether a value is `""` or `[]`. A key without a value selects the default instead.
     private static func isEmpty(_ value: YAMLValue) -> Bool {
         switch value {
         case .scalar(let text, let isPlain): text.isEmpty && !isPlain
@@ -120,7 +120,7 @@ enum ConfigurationFile {
         }
     }
 
-    /// Keys below a key have both names, with a dot between.
+    /// Applies entries to the configuration. A nested key is named `parent.child`.
     private static func take(
         _ entries: [YAMLValue.Entry], prefix: String, into configuration: inout NodeConfiguration,
         _ faults: inout [(line: Int, text: String)]
@@ -133,7 +133,7 @@ enum ConfigurationFile {
             let name: String = prefix + key
             do throws(ConfigurationError) {
                 if name == "seed_provider" {
-                    // Cassandra's names a class, and below its parameters the addresses.
+                    // Cassandra's format names a class, with the addresses in its parameters.
                     try configuration.set("seeds", list: values(of: "seeds", below: entry.value))
                     continue
                 }
@@ -150,7 +150,7 @@ enum ConfigurationFile {
                 switch entry.value {
                 case .mapping(let inner):
                     guard prefix.isEmpty else {
-                        // When there is no such setting, that is what has to be said.
+                        // If the setting does not exist, report that instead.
                         if Settings.named(name) == nil { try configuration.set(name, "") }
                         throw ConfigurationError("The setting \(name) must not have nested keys.")
                     }
@@ -168,7 +168,7 @@ enum ConfigurationFile {
         }
     }
 
-    /// A strategy with its parameters, as Cassandra's file has them, on one line.
+    /// Converts a compaction strategy with parameters from Cassandra's YAML format to one line.
     private static func compaction(_ classes: [String], _ entries: [YAMLValue.Entry]) -> String {
         var parts: [String] = classes
         for entry in entries where entry.key.text == "parameters" {
@@ -185,7 +185,7 @@ enum ConfigurationFile {
         return parts.joined(separator: "; ")
     }
 
-    /// The texts of a key, however deep it stands.
+    /// Returns the values of a key at any depth.
     private static func values(of key: String, below value: YAMLValue) -> [String] {
         switch value {
         case .scalar: []

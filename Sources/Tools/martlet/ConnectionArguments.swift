@@ -58,7 +58,7 @@ struct ConnectionArguments: ParsableArguments {
         return options
     }
 
-    /// Sets the host and port from the arguments, the environment, or else the local cluster of this folder.
+    /// Sets the host and port from the arguments, the environment, or else the working directory's local cluster.
     static func locate(_ options: inout ShellOptions, host: String?, port: UInt16?, _ system: OperatingSystem)
         async throws
     {
@@ -78,7 +78,7 @@ struct ConnectionArguments: ParsableArguments {
         }
     }
 
-    /// Whether a port was named, and not only the usual one taken.
+    /// Whether a port was given explicitly.
     private static func isPortGiven(host: String?, port: UInt16?) -> Bool {
         var named = ShellOptions()
         named.port = 0
@@ -101,7 +101,7 @@ struct ConnectionArguments: ParsableArguments {
         }
     }
 
-    /// Reads cqlshrc. Only a file that was named has to exist and be readable.
+    /// Reads cqlshrc. Only an explicitly named file must exist and be readable.
     private func configuration(_ path: String, warnings: inout [String]) throws -> ShellConfiguration? {
         do {
             return try ShellConfiguration(contents: try SmallFiles.read(path))

@@ -3,7 +3,7 @@ import Driver
 import Shell
 import SystemHost
 
-/// What clients take that log in.
+/// The login options of client commands.
 struct LoginArguments: ParsableArguments {
     @Option(name: [.short, .long], help: "The user to log in as (also: MARTLET_USERNAME).")
     var username: String?
@@ -20,11 +20,11 @@ struct LoginArguments: ParsableArguments {
         help: "A credentials file with a [plain_text_auth] section (default: ~/.cassandra/credentials, if it exists).")
     var credentials: String?
 
-    /// Who logs in, from here, the environment and the files; says what the person should know of them.
+    /// Finds the login in the options, the environment and the files, and prints any warnings.
     ///
     /// - Parameters:
-    ///   - settings: cqlshrc, for those who read it.
-    ///   - path: where that is.
+    ///   - settings: cqlshrc, for commands that read it.
+    ///   - path: the path of cqlshrc.
     func find(_ settings: ShellConfiguration? = nil, at path: String = "") throws -> Login {
         var sources = LoginSources(
             Login(user: username, password: password), credentialsFile: credentials, files: SystemShellFiles(),
@@ -48,14 +48,14 @@ struct LoginArguments: ParsableArguments {
         return Credentials(user: user, password: secret)
     }
 
-    /// Lets `-p` stand without a value, before another option or at the end: then the password is asked for, as it is when
-    /// there is no `-p`. A password that begins with a dash is joined to its option.
+    /// Allows `-p` without a value, before another option or at the end. The password is then prompted for, as it is
+    /// without `-p`. A password that begins with a dash is joined to its option.
     static func withoutEmptyPassword(_ arguments: [String]) -> [String] {
         guard let command = arguments.first, commands.contains(command) else { return arguments }
         var result: [String] = []
         var rest: ArraySlice<String> = arguments[...]
         while let word = rest.popFirst() {
-            // What stands behind -e and the like is its value, whatever it says.
+            // The argument after -e and similar options is always their value.
             if word != "-p" && word != "--password" || valued.contains(result.last ?? "") {
                 result.append(word)
             } else if let next = rest.first, !isOption(next) {

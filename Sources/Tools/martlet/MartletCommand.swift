@@ -2,7 +2,7 @@ import ArgumentParser
 import Shell
 import SystemHost
 
-/// Where the program begins.
+/// The entry point.
 @main
 enum Program {
     static func main() async {
@@ -16,7 +16,7 @@ enum Program {
     }
 }
 
-/// The one executable: a node, and what people use with it.
+/// The single executable, which contains the node and all tools.
 struct MartletCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "martlet",

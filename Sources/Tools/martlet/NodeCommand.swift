@@ -8,7 +8,7 @@ import Server
 import SystemHost
 import TLSHost
 
-/// `martlet node`: runs one node until it is told to stop.
+/// `martlet node`: runs one node until it is stopped.
 struct NodeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "node", abstract: "Run one node.")
 
@@ -78,7 +78,7 @@ struct NodeCommand: AsyncParsableCommand {
             } catch {
                 let sentence: String = StartFailure.sentence(error)
                 logs.logger("node").critical("The node could not start", metadata: ["reason": "\(sentence)"])
-                // Whoever has started the node looks here, and not into the file.
+                // The operator who started the node watches the terminal, not the log file.
                 if !configuration.text("log_file").isEmpty {
                     Terminal.write("The node could not start: \(sentence)\n", to: .error)
                 }
@@ -95,7 +95,7 @@ struct NodeCommand: AsyncParsableCommand {
         if reason == .failure { throw ExitCode(1) }
     }
 
-    /// Flags win over environment variables, those over the file, and the file over the defaults.
+    /// Flags override environment variables, which override the file, which overrides the defaults.
     private func makeConfiguration() throws -> (configuration: NodeConfiguration, notices: [String]) {
         var configuration = NodeConfiguration()
         var notices: [String] = []

@@ -4,12 +4,12 @@ import NodeCore
 import Synchronization
 import SystemHost
 
-/// What the system's signals mean to a node, from its start to its end.
+/// Handles process signals during a node's lifecycle.
 final class NodeLife: Sendable {
     private let log: Logger
     private let host: Host
     private let stopping = StopSignal()
-    /// Nil while none has started.
+    /// Nil while no node is running.
     private let node = Mutex<Node?>(nil)
 
     init(_ log: Logger, _ host: Host) {
@@ -25,32 +25,32 @@ final class NodeLife: Sendable {
         node.withLock { $0 = nil }
     }
 
-    /// The node is to be stopped and started again in this process.
+    /// Requests a restart of the node within this process.
     func startAgain() {
         stopping.raise(.startAgain)
     }
 
-    /// Something has failed for good: the process is to end, and to say so.
+    /// Reports a fatal error: the process must exit with a failure status.
     func fail() {
         stopping.raise(.failure)
     }
 
-    /// Waits until the node is to end.
+    /// Waits until the node must stop.
     func end() async -> StopSignal.Reason {
         await stopping.wait()
     }
 
-    /// Called on the thread of the signals.
+    /// Called on the signal thread.
     func react(to signal: ProcessSignals.Termination) {
         let node: Node? = self.node.withLock { $0 }
         switch signal {
         case .hangUp:
-            // The log's file is opened for each line, so that one that was moved away is made anew by itself.
+            // The log file is opened for each line, so a rotated file is recreated automatically.
             guard let node else { return }
             host.background.run("read files again", on: host.loops[0]) { await node.readFilesAgain() }
         case .interrupt, .terminate:
             guard node == nil else { return stopping.raise() }
-            // A start may wait for other nodes for long. What it has stored so far outlives any end of the process.
+            // Startup may wait a long time for other nodes. What it has stored so far survives any exit.
             log.info("Stopped before the node had started")
             ProcessResources.exit(0)
         }

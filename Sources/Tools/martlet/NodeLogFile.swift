@@ -1,10 +1,10 @@
 import NodeCore
 import SystemHost
 
-/// Where the lines of a node's log go: behind a file, or to standard error.
+/// Writes a node's log to a file or to standard error.
 enum NodeLogFile {
-    /// - Parameter path: of the setting `log_file`; empty for standard error.
-    /// - Throws: a sentence when the file cannot be written, now and not when the first line is lost.
+    /// - Parameter path: the setting `log_file`; empty for standard error.
+    /// - Throws: if the file is not writable, so that this fails at startup rather than at the first line.
     static func writer(_ path: String) throws(ConfigurationError) -> @Sendable (String) -> Void {
         if path.isEmpty { return { line in _ = Terminal.write(line, to: .error) } }
         do {
@@ -14,7 +14,7 @@ enum NodeLogFile {
             do {
                 try SmallFiles.append(Array(line.utf8), to: path)
             } catch {
-                // The file is opened for every line, so that it may be moved away; when that fails, nothing is lost.
+                // The file is opened for every line to allow rotation. If that fails, fall back to standard error.
                 _ = Terminal.write(line, to: .error)
             }
         }

@@ -5,9 +5,9 @@ import Shell
 import SystemHost
 import TLSHost
 
-/// `martlet nodetool`: the operator's tool.
+/// `martlet nodetool`: the administration tool.
 struct NodetoolCommand: AsyncParsableCommand {
-    // The tool has its own words for help, and -h is the host, as in Cassandra's.
+    // The tool has its own help command, and -h is the host, as in Cassandra's nodetool.
     static let configuration = CommandConfiguration(
         commandName: "nodetool", abstract: "Inspect and manage a node and its cluster through the admin port.",
         helpNames: [])

@@ -3,11 +3,11 @@ import Bench
 import Environment
 import SystemHost
 
-/// The page that `martlet bench --report` makes, or adds a run to.
+/// The HTML report that `martlet bench --report` creates or adds a run to.
 struct ReportFile {
     private let path: String
 
-    /// Looks before anything is measured whether the page can be made.
+    /// Checks that the report can be written before anything is measured.
     init(_ path: String) throws {
         // Reading the earlier runs from these would wait forever.
         if ["-", "/dev/stdout", "/dev/stderr"].contains(path) {
@@ -49,14 +49,14 @@ struct ReportFile {
         do {
             try SmallFiles.write(Array(ReportPage.page(of: earlier + reports.map(\.json)).utf8), to: path)
         } catch {
-            // The failed write has truncated the file. A full disk still has room for the earlier runs.
+            // The failed write has truncated the file. Even a full disk has space for the earlier runs.
             try SmallFiles.write(earlier.isEmpty ? [] : Array(ReportPage.page(of: earlier).utf8), to: path)
             throw error
         }
         _ = Terminal.write("The report is in \(path).\n", to: .error)
     }
 
-    /// This machine in words.
+    /// A description of this machine.
     static var machine: String {
         let known: [UInt8] = (try? SmallFiles.read("/proc/cpuinfo")) ?? []
         let lines: [Substring] = String(decoding: known, as: UTF8.self).split(separator: "\n")

@@ -3,7 +3,7 @@ import Environment
 import SystemHost
 import TableFiles
 
-/// `martlet sstable`: files of tables, ours and Cassandra's, without a node; and the way of them into a cluster.
+/// `martlet sstable`: inspects SSTables of Martlet and Cassandra offline, and imports them into a cluster.
 struct SSTableCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "sstable",
@@ -49,7 +49,7 @@ struct SSTableCommand: AsyncParsableCommand {
         ProcessResources.exit(await program.run(action, paths, schemaPath: schema))
     }
 
-    /// The paths as the node finds them, which has another working folder; options as they are.
+    /// Makes paths absolute, because the node has a different working directory. Options are left unchanged.
     private func absolute(_ disk: any Disk) async -> [String] {
         var all: [String] = []
         for path in paths {

@@ -92,14 +92,14 @@ struct ShellCommand: AsyncParsableCommand {
             return
         }
         var options: ShellOptions = try shellOptions()
-        // One for connections, one for what waits for the person.
+        // One event loop for connections, and one for work that blocks on user input.
         let system = OperatingSystem(loopCount: 2, diskThreadCount: 1, securing: TLSSecuring())
         try await ConnectionArguments.locate(&options, host: host, port: port, system)
         let terminal = SystemTerminal()
         let status: Int32 = await ShellProgram.run(
             options: options, terminal: terminal, files: SystemShellFiles(), host: system.host)
         terminal.leaveRawMode()
-        // The connections end with the process, so that nobody waits for loops to stop.
+        // Exit without waiting for the event loops to stop. The connections close with the process.
         ProcessResources.exit(status)
     }
 

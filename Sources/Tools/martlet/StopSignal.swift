@@ -2,9 +2,9 @@
 final class StopSignal: Sendable {
     enum Reason: Sendable {
         case stop
-        /// The node is to be started again, in this process.
+        /// Restart the node within this process.
         case startAgain
-        /// Something has failed for good, and the process is to say so.
+        /// A fatal error: the process must exit with a failure status.
         case failure
     }
 

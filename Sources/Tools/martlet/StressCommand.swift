@@ -5,7 +5,7 @@ import Environment
 import Shell
 import SystemHost
 
-/// `martlet stress`: the load generator behind the command line of cassandra-stress.
+/// `martlet stress`: the load generator with the command line of cassandra-stress.
 struct StressCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stress", abstract: "Generate load using the cassandra-stress command line.",
@@ -24,7 +24,7 @@ struct StressCommand: AsyncParsableCommand {
             warning, and unknown options are rejected. `martlet bench` has more features and a shorter syntax.
             """)
 
-    /// Of those that are tried one after the other, how much more the best must do than those before.
+    /// The factor by which throughput must improve for the search over thread counts to continue.
     private static let leastGain = 1.02
 
     @Argument(parsing: .captureForPassthrough, help: "The cassandra-stress arguments.")
@@ -50,7 +50,7 @@ struct StressCommand: AsyncParsableCommand {
         if reports.contains(where: { stress.plan.ignoresErrors ? $0.isIncomplete : !$0.isClean }) { throw ExitCode(1) }
     }
 
-    /// Runs once, or with more and more requests at once until that brings nothing.
+    /// Runs once, or with increasing concurrency until the throughput stops improving.
     private func measure(_ stress: StressPlan, _ page: ReportFile?) async throws -> [BenchReport] {
         var reports: [BenchReport] = []
         var threads: Int = stress.threads ?? stress.threadRange.lowerBound

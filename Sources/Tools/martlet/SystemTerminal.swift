@@ -82,7 +82,7 @@ final class SystemTerminal: ShellTerminal {
                 terminal.leaveRawMode()
                 ProcessResources.exit(130)
             case .terminate, .hangUp:
-                // At the prompt the terminal marks what is pasted; the next program may not know the marks.
+                // Disable bracketed paste, which the prompt enables and the next program may not understand.
                 if Terminal.isTerminal(.output) { Terminal.write("\u{1B}[?2004l") }
                 terminal.leaveRawMode()
                 ProcessResources.exit(143)
@@ -91,7 +91,7 @@ final class SystemTerminal: ShellTerminal {
     }
 }
 
-/// The files of the process.
+/// Implements `ShellFiles` on the local file system.
 struct SystemShellFiles: ShellFiles {
     func read(_ path: String) throws -> [UInt8] {
         try SmallFiles.read(path)
