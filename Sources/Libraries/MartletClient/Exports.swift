@@ -1,5 +1,4 @@
-// One import is enough: whoever imports MartletClient has the driver's types, and by their names those of the layers below
-// that the driver shows.
+// One import is enough: MartletClient re-exports the driver and the lower-layer types that appear in its API.
 @_exported public import Driver
 
 @_exported public import enum CQL.BatchType

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 public import Driver
 
-/// One change of a table, or a report of progress.
+/// One change to a table, or a progress marker.
 ///
 /// A value that cannot be converted throws only when its row is accessed, so it does not block the feed.
 public struct TableChange: Sendable {
@@ -10,7 +10,7 @@ public struct TableChange: Sendable {
 
     private let source: FeedRow
     private let rows: (key: Converted, row: Converted, before: Converted, after: Converted)
-    /// Whether the columns that it was converted with explain all its values.
+    /// Whether all values matched the column definitions used for the conversion.
     let fitsColumns: Bool
 
     init(_ source: FeedRow, columns: [String: ColumnSpecification]) {
@@ -31,11 +31,11 @@ public struct TableChange: Sendable {
         fitsColumns = fits
     }
 
-    /// What happened.
+    /// The kind of change.
     public var operation: ChangeOperation { source.operation }
     /// Where to resume once this change is handled.
     public var position: ChangePosition { source.position }
-    /// The same in every copy of a change; nil for progress.
+    /// Identical in every duplicate of a change; nil for progress.
     public var id: String? { source.id }
     /// When the change arrived, since 1970. For progress, the time up to which all changes have been delivered.
     public var timeMilliseconds: Int64? { source.timeMilliseconds }
@@ -44,7 +44,7 @@ public struct TableChange: Sendable {
 
     /// The primary key; only the partition key for static columns and for range and partition deletions.
     public var key: Row? { get throws { try rows.key.get() } }
-    /// The key and the columns that got a whole new value; nil except for inserts, updates and snapshots.
+    /// The key and the columns that were completely overwritten; nil except for inserts, updates and snapshots.
     public var row: Row? { get throws { try rows.row.get() } }
     /// The whole row before the change; nil if it did not exist or the table keeps no images.
     public var before: Row? { get throws { try rows.before.get() } }
@@ -99,7 +99,7 @@ public struct TableChange: Sendable {
         }
     }
 
-    /// A map key with parts is JSON text itself. The conversion reports one that is malformed.
+    /// A composite map key is itself JSON text. The conversion reports a malformed one.
     private static func padded(key: String, as type: CQLType) -> String {
         guard !type.parts.isEmpty, let json = try? JSONValue(parsing: key) else { return key }
         return text(of: padded(json, as: type))

@@ -11,7 +11,7 @@ public struct TableChanges: AsyncSequence, Sendable {
         Iterator(cursor: start)
     }
 
-    /// Walks one page and fetches the next. After an error it is still at the same position.
+    /// Iterates over one page and then fetches the next. An error leaves its position unchanged.
     public struct Iterator: AsyncIteratorProtocol {
         var cursor: Result<FeedCursor, any Error>
         var columns: [String: ColumnSpecification] = [:]

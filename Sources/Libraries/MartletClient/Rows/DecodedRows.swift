@@ -10,7 +10,7 @@ public struct DecodedRows<Value: Decodable>: AsyncSequence, Sendable {
         Iterator(rows: rows.makeAsyncIterator())
     }
 
-    /// Decodes a row when it is asked for.
+    /// Decodes each row on demand.
     public struct Iterator: AsyncIteratorProtocol {
         var rows: AsyncRows.Iterator
 

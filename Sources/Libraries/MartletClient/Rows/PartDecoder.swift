@@ -1,7 +1,7 @@
 import DataModel
 import Driver
 
-/// Shows one value to a `Decodable` type that takes it apart.
+/// Presents one value to a `Decodable` type.
 struct PartDecoder: Decoder, SingleValueDecodingContainer {
     let part: ValuePart
     let codingPath: [any CodingKey]
@@ -24,7 +24,7 @@ struct PartDecoder: Decoder, SingleValueDecodingContainer {
         try part.decode(type, at: codingPath)
     }
 
-    // The standard library has a method of its own for these, which refuses them.
+    // The standard library's default for `Int128` throws.
     func decode(_ type: Int128.Type) throws -> Int128 { try part.decode(type, at: codingPath) }
 }
 
@@ -77,13 +77,13 @@ struct NamedParts<Key: CodingKey>: KeyedDecodingContainerProtocol {
         return parts[index]
     }
 
-    /// As the database calls it, so that errors do.
+    /// Returns the database's name for the key, for use in errors.
     private func name(of key: Key) -> PartKey {
         PartKey(index(of: key).map { names[$0] } ?? key.stringValue)
     }
 }
 
-/// The elements of a collection, a vector or a tuple, or the columns of a row in their order.
+/// The elements of a collection, a vector or a tuple, or the columns of a row in order.
 struct OrderedParts: UnkeyedDecodingContainer {
     let parts: [ValuePart]
     let codingPath: [any CodingKey]

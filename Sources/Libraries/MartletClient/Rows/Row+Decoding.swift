@@ -1,20 +1,20 @@
 public import Driver
 
 extension Row {
-    /// The row as a value of a `Decodable` type.
+    /// Decodes the row as a `Decodable` type.
     ///
     ///     struct Character: Codable { let name: String; let codePoint: Int }
     ///
-    /// A property takes the column of its name; capital letters and underscores do not count, so `codePoint` takes
-    /// `code_point`. A property for a column that may be null, or is not always selected, is an optional. Collections,
-    /// user-defined types and what they hold become arrays, sets, dictionaries and structures. A row of one column can be
-    /// decoded as the value alone: `row.decode(Int.self)`.
+    /// Properties are matched with columns by name, ignoring case and underscores, so `codePoint` matches `code_point`.
+    /// Use an optional for a column that may be null or is not always selected. Collections and user-defined types
+    /// decode as arrays, sets, dictionaries and structures. A row with one column can be decoded as that value alone:
+    /// `row.decode(Int.self)`.
     ///
-    /// - Throws: `ClientError.invalidValue` or `.noSuchColumn`, which name the column, its type and the one that was wanted.
+    /// - Throws: `ClientError.invalidValue` or `.noSuchColumn`, which name the column, its type and the requested type.
     public func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
         let decoder = RowDecoder(row: self)
         do {
-            // What is one value in CQL is the value of the only column, not a set of columns.
+            // A type that represents one CQL value decodes from the only column, not from a set of columns.
             if type is any CQLDecodable.Type { return try decoder.singleValueContainer().decode(type) }
             return try Value(from: decoder)
         } catch let error as DecodingError {
@@ -23,7 +23,7 @@ extension Row {
     }
 }
 
-/// Shows a row to a `Decodable` type.
+/// Presents a row to a `Decodable` type.
 struct RowDecoder: Decoder {
     let row: Row
     let codingPath: [any CodingKey] = []
@@ -48,7 +48,7 @@ struct RowDecoder: Decoder {
 }
 
 extension DecodingError {
-    /// What types throw that decode themselves, an enumeration for example, as our own error.
+    /// Converts an error from a type's own decoding, such as an enumeration's, to a `ClientError`.
     fileprivate var inWords: ClientError {
         switch self {
         case .typeMismatch(_, let context), .valueNotFound(_, let context), .keyNotFound(_, let context),

@@ -3,14 +3,14 @@ import DataModel
 import Driver
 import Primitives
 
-/// A value of a row, or a part of one: its type, and where its bytes lie.
+/// A column value or a nested part of one: its type and the location of its bytes.
 struct ValuePart {
     let type: CQLType
     private let body: [UInt8]
     /// Nil for null.
     private let place: Range<Int>?
 
-    /// The value of a column that the row has.
+    /// Creates the value of a row's column. The index must be valid.
     init(_ row: Row, _ index: Int) {
         self.type = row.columns[index].type
         self.body = row.body
@@ -18,7 +18,7 @@ struct ValuePart {
         self.place = value.hasBytes ? value.offset..<(value.offset + value.byteCount) : nil
     }
 
-    /// A part of a value, copied out of it.
+    /// Creates a nested part by copying its bytes.
     init(_ bytes: RawSpan?, type: CQLType) {
         self.type = type
         if let bytes {
@@ -32,7 +32,7 @@ struct ValuePart {
 
     var isNull: Bool { place == nil }
 
-    /// Reads the value as a type that knows CQL, or has the type take it apart.
+    /// Reads a `CQLDecodable` type directly; any other type decodes itself through a `PartDecoder`.
     func decode<Value: Decodable>(_ wanted: Value.Type, at path: [any CodingKey]) throws -> Value {
         guard let direct = wanted as? any CQLDecodable.Type else {
             return try Value(from: PartDecoder(part: self, codingPath: path))
@@ -44,7 +44,7 @@ struct ValuePart {
     private func read<Value: CQLDecodable>(_ wanted: Value.Type, at path: [any CodingKey]) throws -> Value {
         do {
             if let place { return try Value(cqlBytes: body.span.bytes.extracting(place), type: type) }
-            // Servers keep no cells for a collection without elements, and send null.
+            // Servers store no cells for an empty collection, and send null.
             guard type.isCollection else { throw refusal("\(wanted)", at: path) }
             let empty: [UInt8] = [0, 0, 0, 0]
             return try Value(cqlBytes: empty.span.bytes, type: type)
@@ -53,13 +53,13 @@ struct ValuePart {
         }
     }
 
-    /// The error for a value that is not what was asked for.
+    /// Returns the error for a value that cannot be read as the requested type.
     func refusal(_ wanted: String, at path: [any CodingKey]) -> ClientError {
         let found: String = isNull ? "null, of type \(type.cqlName)," : "a value of type \(type.cqlName)"
         return .invalidValue("column \(PartKey.text(path)): \(found) cannot be read as \(wanted)")
     }
 
-    /// The fields of a user-defined type, or the entries of a map by the texts of their keys.
+    /// Returns the fields of a user-defined type, or the entries of a map with their keys as text.
     func named(at path: [any CodingKey]) throws -> (names: [String], parts: [ValuePart]) {
         switch type {
         case .userDefined(let definition, _) where !isNull:
@@ -74,7 +74,7 @@ struct ValuePart {
         }
     }
 
-    /// The elements of a collection, a vector or a tuple; keys and values of a map take turns.
+    /// Returns the elements of a collection, a vector or a tuple. For a map, keys and values alternate.
     func elements(at path: [any CodingKey]) throws -> [ValuePart] {
         if isNull, !type.isCollection { throw refusal("sequence", at: path) }
         var parts: [ValuePart] = []
@@ -119,7 +119,7 @@ struct ValuePart {
     }
 }
 
-/// The name of a column or a field, or the place of an element.
+/// The name of a column or a field, or the index of an element.
 struct PartKey: CodingKey {
     let stringValue: String
     let intValue: Int?
@@ -137,7 +137,7 @@ struct PartKey: CodingKey {
     init?(stringValue: String) { self.init(stringValue) }
     init?(intValue: Int) { self.init(intValue) }
 
-    /// Such as `home.lines[2]`.
+    /// Formats a coding path, such as `home.lines[2]`.
     static func text(_ path: [any CodingKey]) -> String {
         var text = ""
         for key in path {
@@ -150,7 +150,7 @@ struct PartKey: CodingKey {
         return text
     }
 
-    /// Whether a property's name is that of a column or a field: without regard to capital letters and underscores.
+    /// Whether a property name matches a column or field name, ignoring case and underscores.
     static func matches(_ name: String, _ property: String) -> Bool {
         var (left, right) = (name.utf8.makeIterator(), property.utf8.makeIterator())
         func next(_ letters: inout String.UTF8View.Iterator) -> UInt8? {

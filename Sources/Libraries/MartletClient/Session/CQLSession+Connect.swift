@@ -7,16 +7,16 @@ extension CQLSession {
     ///
     ///     let session = try await CQLSession.connect(to: "10.0.0.1", "node2.example:9042", keyspace: "unicode")
     ///
-    /// One node that answers is enough to find the others. The session follows them as they come, go, stop and start, sends
-    /// each request to a node that has the data, and connects again by itself.
+    /// One reachable node is enough to discover the others. The session tracks topology and status changes, routes each
+    /// request to a replica, and reconnects automatically.
     ///
     /// - Parameters:
-    ///   - contactPoints: names or addresses, with a port where it is not 9042.
+    ///   - contactPoints: host names or addresses, with an optional port (default: 9042).
     ///   - keyspace: the keyspace of unqualified names.
-    ///   - options: user and password, encryption, consistency, data center, retries and so on.
-    ///   - logger: told of connections that are lost, cannot be made, and are there again.
-    /// - Throws: `NoNodeAvailable` with the reason of each node when none answers; the server's `CQLError` when there is no
-    ///   such keyspace.
+    ///   - options: credentials, encryption, consistency, datacenter, retries and so on.
+    ///   - logger: receives messages about lost, failed and restored connections.
+    /// - Throws: `NoNodeAvailable` with each node's error if none responds; the server's `CQLError` if the keyspace
+    ///   does not exist.
     public static func connect(
         to contactPoints: String..., keyspace: String? = nil, options: ClusterOptions = ClusterOptions(),
         logger: Logger = Logger(label: "martlet.client")
@@ -24,7 +24,7 @@ extension CQLSession {
         try await connect(to: contactPoints, keyspace: keyspace, options: options, logger: logger)
     }
 
-    /// Connects to a cluster whose contact points are in a list.
+    /// Connects to a cluster, given an array of contact points.
     public static func connect(
         to contactPoints: [String], keyspace: String? = nil, options: ClusterOptions = ClusterOptions(),
         logger: Logger = Logger(label: "martlet.client")
@@ -37,7 +37,7 @@ extension CQLSession {
         }
     }
 
-    /// Connects, runs `body` with the session, and closes it, whatever happens.
+    /// Connects, runs `body` with the session, and closes the session even if `body` throws.
     @discardableResult
     public static func withSession<Result>(
         to contactPoints: String..., keyspace: String? = nil, options: ClusterOptions = ClusterOptions(),
@@ -48,7 +48,7 @@ extension CQLSession {
         return try await body(session)
     }
 
-    /// - Parameter host: the world outside of the process.
+    /// - Parameter host: provides the network, the clock and the event loops.
     package static func connect(
         to contactPoints: [String], keyspace: String?, options: ClusterOptions, logger: Logger, host: Host
     ) async throws -> CQLSession {

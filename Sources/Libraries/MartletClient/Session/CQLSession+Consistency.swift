@@ -1,7 +1,7 @@
 import CQL
 public import Driver
 
-/// Requests at a consistency level of their own. All else comes from `options`, or from the session's defaults.
+/// Requests with an explicit consistency level. Other settings come from `options` or the session's defaults.
 extension CQLSession {
     /// The rows of a result, read at `consistency`.
     public func rows(
@@ -63,7 +63,7 @@ extension CQLSession {
         pages(statement, values: values, options: resolved(nil, consistency), pageSize: pageSize)
     }
 
-    /// Sends a statement's text as it is, with values for its bind markers, at `consistency`.
+    /// Sends a statement's text verbatim, with values for its bind markers, at `consistency`.
     @discardableResult
     public func query(
         _ text: String, values: [(any CQLEncodable)?], consistency: Consistency, isTraced: Bool = false

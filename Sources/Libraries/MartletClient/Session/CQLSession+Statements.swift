@@ -3,19 +3,19 @@ public import Driver
 
 /// Statements with interpolated values.
 ///
-/// One with values is prepared when it is needed for the first time, so that they take the types that the table has, and
-/// goes to a node that holds its row. `options` that are nil are the session's: `ClusterOptions.requestDefaults`.
+/// A statement with values is prepared on first use, so that the values are encoded as the table's types and the
+/// request is routed to a replica. Nil `options` select the session's `ClusterOptions.requestDefaults`.
 extension CQLSession {
-    /// The rows of a result. A page is fetched when its first row is asked for, so a slow reader slows the server down.
+    /// The rows of a result. Each page is fetched on demand, so a slow reader applies backpressure.
     ///
     ///     for try await row in session.rows("SELECT name FROM characters WHERE block = \(block)") { … }
     ///
-    /// - Parameter pageSize: how many rows are fetched at once.
+    /// - Parameter pageSize: the number of rows per page.
     public func rows(_ statement: CQLStatement, options: QueryOptions? = nil, pageSize: Int32 = 5_000) -> AsyncRows {
         pages(statement, options: options, pageSize: pageSize).rows
     }
 
-    /// The pages of a result, each with its warnings, fetched when it is asked for.
+    /// The pages of a result, each with its warnings, fetched on demand.
     public func pages(
         _ statement: CQLStatement, options: QueryOptions? = nil, pageSize: Int32 = 5_000
     ) -> ResultPages {
@@ -24,11 +24,12 @@ extension CQLSession {
         }
     }
 
-    /// Carries a statement out and returns when it is done.
+    /// Executes a statement and waits for its result.
     ///
     /// - Parameters:
-    ///   - isIdempotent: whether it may happen twice; if so it is sent again when an answer is lost. Those that read are.
-    ///   - isTraced: whether the server is to record what it does, under the result's `tracingID`.
+    ///   - isIdempotent: whether it is safe to apply twice, and so to retry if the response is lost. A SELECT always
+    ///     is.
+    ///   - isTraced: whether the server records a trace under the result's `tracingID`.
     /// - Throws: the server's `CQLError`, a `ClientError`, or `NoNodeAvailable`.
     @discardableResult
     public func execute(
@@ -39,7 +40,7 @@ extension CQLSession {
         return try await send(request)
     }
 
-    /// The same as `execute`. It is here so that values are not text either when they are interpolated in a `query`.
+    /// The same as `execute`. It exists so that values interpolated in a `query` are also bound, not inserted as text.
     @discardableResult
     public func query(
         _ statement: CQLStatement, options: QueryOptions? = nil, isIdempotent: Bool = false, isTraced: Bool = false
@@ -47,9 +48,10 @@ extension CQLSession {
         try await execute(statement, options: options, isIdempotent: isIdempotent, isTraced: isTraced)
     }
 
-    /// Carries several writes out as one.
+    /// Executes several writes as a batch.
     ///
-    /// - Parameter type: `.logged` for all or nothing, `.unlogged` for writes to one partition, `.counter` for counters.
+    /// - Parameter type: `.logged` for all or nothing, `.unlogged` for writes to one partition, `.counter` for
+    ///   counters.
     @_disfavoredOverload
     @discardableResult
     public func batch(

@@ -9,18 +9,19 @@ public struct TransactionOutcomeUnknown: Error, CustomStringConvertible {
     /// The error of the last attempt.
     public let cause: any Error
 
-    /// What has happened, as a part of a sentence.
+    /// A description of the error, as a sentence fragment.
     public var description: String { "the outcome of the transaction \(id) is unknown: \(cause)" }
 }
 
 extension CQLSession {
-    /// Runs a transaction, and repeats it after transient errors. It is applied at most once.
+    /// Runs a transaction, and retries it after transient errors. It is applied at most once.
     ///
     /// - Parameters:
     ///   - body: the statements between `BEGIN TRANSACTION` and `COMMIT TRANSACTION`.
-    ///   - id: nil for a random one. Give your own to retry after a cancellation or a restart of your program.
-    ///   - retryingFor: no attempt begins after this time.
-    /// - Throws: `TransactionOutcomeUnknown`, or `CancellationError`. After any other error, this call has not applied it.
+    ///   - id: nil for a random ID. Pass your own to retry after a cancellation or a restart of your program.
+    ///   - retryingFor: no attempt starts after this time.
+    /// - Throws: `TransactionOutcomeUnknown`, or `CancellationError`. After any other error, this call has not applied
+    ///   it.
     @discardableResult
     public func transaction(
         _ body: CQLStatement, id: TransactionID? = nil, options: QueryOptions? = nil,
@@ -50,9 +51,9 @@ extension CQLSession {
     }
 }
 
-/// What an error says about one attempt.
+/// Classifies the error of one attempt.
 private enum TransactionFailure {
-    /// It had no effect, and another one would fail too.
+    /// The attempt had no effect, and a retry would fail too.
     case refused
     case transient
     case unknown
@@ -72,7 +73,7 @@ private enum TransactionFailure {
         switch error {
         case .invalid, .syntaxError, .unauthorized, .functionFailure, .badCredentials: self = .refused
         case .unavailable, .overloaded, .isBootstrapping: self = .transient
-        // Before protocol v5, only the message tells these from an unknown outcome.
+        // Before protocol v5, only the message distinguishes these from an unknown outcome.
         case .writeTimeout, .writeFailure:
             self = error.message.hasPrefix("This attempt had no effect") ? .transient : .unknown
         default: self = .unknown

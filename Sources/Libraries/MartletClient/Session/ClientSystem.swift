@@ -7,10 +7,10 @@ import TLSHost
 
 /// The event loops and sockets of all sessions of a process.
 package enum ClientSystem {
-    /// A loop carries hundreds of thousands of requests a second; nodes are spread over them.
+    /// One loop handles hundreds of thousands of requests per second. Nodes are spread over the loops.
     private static let loopCount: Int = 2
 
-    /// Made when the first session connects; it ends with the process.
+    /// Created when the first session connects; lives until the process exits.
     private static let system = OperatingSystem(loopCount: loopCount, diskThreadCount: 1, securing: securing)
 
     private static var securing: (any ChannelSecuring)? {
@@ -24,7 +24,7 @@ package enum ClientSystem {
     package static var host: Host { system.host }
 }
 
-/// Connections are to be encrypted, and the package was built without what does it.
+/// TLS was requested, but the package was built without the `TLS` trait.
 public struct TLSMissing: Error, CustomStringConvertible {
     public var description: String {
         "TLS is not part of this build: add traits: [\"TLS\"] to the dependency on the package martlet"

@@ -2,14 +2,14 @@ import CQL
 import Driver
 import Environment
 
-/// A node to begin with, as people write it: `node1`, `node1:9042`, `10.0.0.1`, `[::1]:9042`, `::1`.
+/// A contact point as users write it: `node1`, `node1:9042`, `10.0.0.1`, `[::1]:9042`, `::1`.
 struct ContactPoint: Equatable {
     static let standardPort: UInt16 = 9_042
 
     let host: String
     let port: UInt16
 
-    /// - Throws: `ClientError.invalidValue` when it is neither a name nor an address with or without a port.
+    /// - Throws: `ClientError.invalidValue` unless the text is a host name or an address with an optional port.
     init(_ text: String) throws {
         let refusal = ClientError.invalidValue(
             "'\(text)' is not a valid contact point: expected host or host:port (the default port is 9042)"
@@ -35,14 +35,14 @@ struct ContactPoint: Equatable {
         self.host = String(host)
     }
 
-    /// The addresses of all of `texts`, in their order.
+    /// Resolves all contact points, in order, skipping unknown hosts.
     ///
-    /// - Throws: `ClientError.unknownHost` when none of them is known; those that are not are passed over otherwise.
+    /// - Throws: `ClientError.unknownHost` if none can be resolved.
     static func addresses(of texts: [String], network: any Network) async throws -> [SocketAddress] {
         let points: [ContactPoint] = try texts.map { try ContactPoint($0) }
         var addresses: [SocketAddress] = []
         for point in points {
-            // An unknown host is no reason to fail while another one is known.
+            // An unknown host is not an error if another one resolves.
             let found: [SocketAddress] = (try? await network.resolve(point.host, port: point.port)) ?? []
             for address in found where !addresses.contains(address) { addresses.append(address) }
         }

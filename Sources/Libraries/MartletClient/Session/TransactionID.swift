@@ -14,7 +14,7 @@ public struct TransactionID: Hashable, Sendable, LosslessStringConvertible, CQLE
         self.uuid = uuid
     }
 
-    /// A random one, of version 4.
+    /// Creates a random (version 4) ID.
     init(_ entropy: any Entropy) {
         uuid = .version4(high: entropy.next(), low: entropy.next())
     }

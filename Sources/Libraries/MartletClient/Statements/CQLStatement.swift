@@ -1,23 +1,23 @@
 import DataModel
 public import Driver
 
-/// A statement and the values for its markers.
+/// A statement and the values for its bind markers.
 ///
-/// Written as a text in which values are interpolated. They travel beside the text and never in it, so nothing that they
-/// hold is read as CQL:
+/// Write it as a string with interpolated values. The values are bound and never inserted into the text, so they cannot
+/// be interpreted as CQL:
 ///
 ///     let statement: CQLStatement = "SELECT name FROM characters WHERE code_point = \(number)"
 ///     statement.text      // SELECT name FROM characters WHERE code_point = ?
 ///
-/// Names of tables and columns cannot be values. They are put into the text by `\(identifier:)`, which quotes them, and
-/// parts that are CQL by `\(unsafe:)`, which does not. A statement inside of another one brings its values along.
+/// Table and column names cannot be bound. Insert them with `\(identifier:)`, which quotes them. Insert raw CQL with
+/// `\(unsafe:)`, which does not. An interpolated statement contributes both its text and its values.
 public struct CQLStatement: Sendable, ExpressibleByStringInterpolation, CustomStringConvertible {
     /// The text with a `?` for each value.
     public let text: String
-    /// In the order of the markers; nil is null.
+    /// The values in marker order; nil is null.
     public let values: [(any CQLEncodable)?]
 
-    /// - Parameter text: CQL as it is, with a `?` for each of `values`. Nothing that comes from outside belongs in it.
+    /// - Parameter text: raw CQL with a `?` for each of `values`. It must not contain untrusted input.
     public init(unsafeText text: String, values: [(any CQLEncodable)?] = []) {
         self.text = text
         self.values = values
@@ -34,7 +34,7 @@ public struct CQLStatement: Sendable, ExpressibleByStringInterpolation, CustomSt
     /// The text; values are not shown.
     public var description: String { text }
 
-    /// Gathers the text and the values of an interpolated statement.
+    /// Collects the text and the values of an interpolated statement.
     public struct StringInterpolation: StringInterpolationProtocol {
         var text = ""
         var values: [(any CQLEncodable)?] = []
@@ -58,29 +58,29 @@ public struct CQLStatement: Sendable, ExpressibleByStringInterpolation, CustomSt
             bind(value)
         }
 
-        /// Binds a value whose type is known when the program runs, or null.
+        /// Binds a value whose type is known only at run time, or null.
         public mutating func appendInterpolation(_ value: (any CQLEncodable)?) {
             bind(value)
         }
 
-        /// Binds a value of a type of your own: a structure as a user-defined type, an enumeration as its raw value.
+        /// Binds a value of your own type: a structure as a user-defined type, an enumeration as its raw value.
         @_disfavoredOverload
         public mutating func appendInterpolation(_ value: some Encodable & Sendable) {
             bind(EncodedValue(value))
         }
 
-        /// Puts a part of a statement here, with its values.
+        /// Inserts a statement fragment with its values.
         public mutating func appendInterpolation(_ part: CQLStatement) {
             text += part.text
             values += part.values
         }
 
-        /// Puts the name of a keyspace, a table, a column or a type here, between double quotes: capital letters count.
+        /// Inserts the name of a keyspace, table, column or type in double quotes, which makes it case-sensitive.
         public mutating func appendInterpolation(identifier name: String) {
             text += CQLIdentifier.quoted(name)
         }
 
-        /// Puts CQL here as it is. Nothing that comes from outside belongs in it.
+        /// Inserts raw CQL. It must not contain untrusted input.
         public mutating func appendInterpolation(unsafe cql: String) {
             text += cql
         }

@@ -2,13 +2,13 @@ import CQL
 import DataModel
 import Driver
 
-/// A value in the form that its marker takes, made once however many nodes are asked.
+/// A value encoded for its bind marker once, however many nodes the request is sent to.
 struct MarkedValue: CQLEncodable {
     private let value: (any CQLEncodable)?
     private let type: CQLType
     private let bound: BoundValue
 
-    /// - Throws: `ClientError.invalidValue`, which names the column, when there is no such value of the marker's type.
+    /// - Throws: `ClientError.invalidValue`, which names the column, if the value does not fit the marker's type.
     init(_ value: (any CQLEncodable)?, for marker: ColumnSpecification) throws {
         self.value = value
         self.type = marker.type
@@ -19,7 +19,7 @@ struct MarkedValue: CQLEncodable {
         }
     }
 
-    /// A table that was dropped and made anew may want another type than the one that was known.
+    /// Encodes the value again if the type differs, as it may after the table was dropped and recreated.
     func boundValue(as type: CQLType?) throws -> BoundValue {
         if type == self.type { return bound }
         return try value?.boundValue(as: type) ?? .null
@@ -27,7 +27,7 @@ struct MarkedValue: CQLEncodable {
 }
 
 extension CQLStatement {
-    /// The statements that define something take names, and no values.
+    /// The first words of statements that accept names but no bind values.
     private static let definitions: Set<String> = ["alter", "create", "drop", "grant", "revoke", "truncate", "use"]
 
     /// The values for the markers of the prepared statement.
@@ -43,7 +43,7 @@ extension CQLStatement {
         return try zip(values, markers).map { value, marker in try MarkedValue(value, for: marker) }
     }
 
-    /// - Throws: `ClientError.invalidValue` when there are values in a statement that cannot have any.
+    /// - Throws: `ClientError.invalidValue` if the statement cannot have bind values.
     func checkThatValuesMayStand() throws {
         let verb: String = text.drop { $0.isWhitespace }.prefix { $0.isLetter }.lowercased()
         guard CQLStatement.definitions.contains(verb) else { return }

@@ -2,7 +2,7 @@ import Driver
 import Environment
 import Logging
 
-/// Says in a log what becomes of a session's connections.
+/// Logs the connection events of a session.
 struct ConnectionLog: Sendable {
     private let logger: Logger
 

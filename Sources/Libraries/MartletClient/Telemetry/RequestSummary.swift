@@ -1,10 +1,10 @@
 import Driver
 
-/// What a request does to what, in few words: the name of its span.
+/// The operation and target of a request, which form the name of its span.
 struct RequestSummary: Equatable {
     /// Such as `SELECT`; `BATCH` for several statements.
     let operation: String
-    /// The table or whatever else it is about, as the text names it.
+    /// The table or other object, as spelled in the statement.
     let target: String?
 
     init(_ content: SessionRequest.Content) {
@@ -15,7 +15,7 @@ struct RequestSummary: Equatable {
         }
     }
 
-    /// Reads the first word of a statement, and the one behind FROM, INTO, UPDATE, TABLE, KEYSPACE and the like.
+    /// Extracts the first word of a statement, and the word after FROM, INTO, UPDATE, TABLE, KEYSPACE and so on.
     init(_ text: String) {
         let words: [Substring] = text.split(
             maxSplits: RequestSummary.wordLimit, omittingEmptySubsequences: true
@@ -30,9 +30,9 @@ struct RequestSummary: Equatable {
     /// The name of a span.
     var name: String { target.map { "\(operation) \($0)" } ?? operation }
 
-    /// Words that stand in front of the name of what a statement is about.
+    /// The keywords that precede a statement's target.
     private static let heralds: Set<String> = ["from", "into", "update", "table", "keyspace", "truncate", "use", "on"]
-    /// Nobody selects more columns than this and wants to read of it in the name of a span.
+    /// Only this many words are searched for the target, which covers any practical select list.
     private static let wordLimit: Int = 200
     private static let targetLimit: Int = 100
 }

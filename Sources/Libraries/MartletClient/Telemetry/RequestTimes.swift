@@ -1,14 +1,14 @@
 import Metrics
 import Synchronization
 
-/// How long requests take, as the metric `db.client.operation.duration`, by what they do and how they fail.
+/// Records request latencies as the metric `db.client.operation.duration`, by operation and error type.
 final class RequestTimes: Sendable {
     private struct Key: Hashable {
         let operation: String
         let failure: String?
     }
 
-    /// Nobody has this many verbs and kinds of errors; a text that begins with something else does not make metrics.
+    /// Bounds the number of metrics if statements begin with arbitrary words. Valid keys stay well below it.
     private static let limit: Int = 256
 
     private let timers = Mutex<[Key: Timer]>([:])

@@ -4,9 +4,9 @@ import Environment
 import Logging
 import Tracing
 
-/// Spans, times and log lines of requests, by the names of OpenTelemetry's conventions for databases.
+/// Emits spans, metrics and log lines for requests, following OpenTelemetry's database conventions.
 ///
-/// The span's context travels with the request as a custom payload, `traceparent` and whatever else the tracer writes.
+/// The span's context is sent with the request as a custom payload: `traceparent` and whatever else the tracer writes.
 struct Telemetry: RequestObserver {
     private let logger: Logger
     private let time: any TimeSource
@@ -41,7 +41,7 @@ struct Telemetry: RequestObserver {
         }
     }
 
-    /// Sends the request with the span's context, and tells the span what there is to know.
+    /// Sends the request with the span's context, and sets the span's attributes.
     private static func trace(
         _ request: SessionRequest, _ summary: RequestSummary, _ keyspace: String?, _ span: any Span,
         _ send: (SessionRequest) async throws -> QueryResult
@@ -79,7 +79,7 @@ struct Telemetry: RequestObserver {
         attributes["cassandra.query.idempotent"] = request.isIdempotent
         if let pageSize = request.options.pageSize { attributes["cassandra.page.size"] = Int(pageSize) }
         switch request.content {
-        // A text without markers may hold what nobody but the database should see.
+        // A statement without markers may contain sensitive literals.
         case .text(_, let values) where values.isEmpty: break
         case .text(let text, _): attributes["db.query.text"] = text
         case .prepared(let statement, _): attributes["db.query.text"] = StatementSecrets.hidden(statement.text)
@@ -87,7 +87,7 @@ struct Telemetry: RequestObserver {
         }
     }
 
-    /// A word for what went wrong, of which there are few.
+    /// Returns a low-cardinality name for an error.
     static func kind(of error: any Error) -> String {
         switch error {
         case let error as CQLError: String(error.code)

@@ -8,10 +8,10 @@ import Primitives
 ///     let place = CQLTuple(52.5, 13.4)                     // binds as tuple<double, double>
 ///     let (latitude, longitude) = place.fields             // both optional
 public struct CQLTuple<each Field: CQLValue>: CQLValue {
-    /// Nil for null.
+    /// The fields; nil is null.
     public let fields: (repeat (each Field)?)
 
-    /// A tuple of these fields.
+    /// Creates a tuple of these fields.
     public init(_ fields: repeat (each Field)?) {
         self.fields = (repeat each fields)
     }
@@ -40,7 +40,7 @@ public struct CQLTuple<each Field: CQLValue>: CQLValue {
             throw ClientError.invalidValue(
                 "a value of type \(type.cqlName) cannot be read as a tuple of \(count) fields")
         }
-        // Fields are read in the order in which they are written here.
+        // The fields are read in declaration order.
         var index = 0
         var rest: [[UInt8]?] = []
         do {
@@ -63,7 +63,7 @@ public struct CQLTuple<each Field: CQLValue>: CQLValue {
     }
 }
 
-/// In other formats than a row's, such as JSON, a tuple is a list.
+/// In other formats, such as JSON, a tuple is an array.
 extension CQLTuple: Codable where repeat each Field: Codable {
     public func encode(to encoder: any Encoder) throws {
         var container = encoder.unkeyedContainer()

@@ -2,7 +2,7 @@ import CQL
 import DataModel
 import Driver
 
-/// Binds a value of any `Encodable` type as the type of its marker says: structures as user-defined types or maps,
+/// Binds any `Encodable` value according to its marker's type: structures as user-defined types or maps, and
 /// enumerations as their raw values.
 struct EncodedValue: CQLEncodable {
     private let value: any Encodable & Sendable
@@ -21,9 +21,9 @@ struct EncodedValue: CQLEncodable {
     }
 }
 
-/// Gathers what an `Encodable` type says of one value. Its parts are encoders of their own.
+/// Collects the encoding of one `Encodable` value. Each nested part has its own encoder.
 ///
-/// The containers that it gives out write into it, as `Encoder` wants it; all of them are gone when `bytes` is called.
+/// Its containers write into it, as `Encoder` requires. They are all gone when `bytes` is called.
 final class PartEncoder: Encoder, SingleValueEncodingContainer {
     private enum Content {
         case null
@@ -36,7 +36,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
     let codingPath: [any CodingKey]
     var userInfo: [CodingUserInfoKey: Any] { [:] }
     private var content = Content.null
-    /// Why a part could not be added, where `Encodable` has no way to throw.
+    /// An error deferred from a method in which `Encoder` does not allow throwing.
     private var failure: (any Error)?
 
     init(type: CQLType, codingPath: [any CodingKey]) {
@@ -44,7 +44,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
         self.codingPath = codingPath
     }
 
-    /// Takes a value that knows CQL as it is, and has others take themselves apart.
+    /// Encodes a `CQLEncodable` value directly; any other value encodes itself into this encoder.
     func take(_ value: some Encodable) throws {
         guard let direct = value as? any CQLEncodable else { return try value.encode(to: self) }
         switch try direct.boundValue(as: type) {
@@ -54,7 +54,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
         }
     }
 
-    /// The value in the form of its type; nil for null.
+    /// Returns the value serialized as its CQL type; nil for null.
     func bytes() throws -> [UInt8]? {
         if let failure { throw failure }
         switch (content, type) {
@@ -101,7 +101,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
 
     // MARK: Parts
 
-    /// A new part for a property or a key.
+    /// Adds a part for a property or a map key.
     func addPart(named key: any CodingKey) throws -> PartEncoder {
         var parts: [(name: String, part: PartEncoder)] = []
         if case .named(let present) = content { parts = present }
@@ -111,7 +111,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
         return part
     }
 
-    /// A new part behind those that there are.
+    /// Appends a part to a sequence.
     func addPart() throws -> PartEncoder {
         var parts: [PartEncoder] = []
         if case .ordered(let present) = content { parts = present }
@@ -120,7 +120,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
         return part
     }
 
-    /// A part that is asked for where nothing can be thrown: when there can be none, `bytes` throws why.
+    /// Adds a part from a non-throwing method. Any error is deferred until `bytes` is called.
     func part(_ add: () throws -> PartEncoder) -> PartEncoder {
         do { return try add() } catch {
             failure = failure ?? error
@@ -130,7 +130,7 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
 
     var partCount: Int { if case .ordered(let parts) = content { parts.count } else { 0 } }
 
-    /// The field that a property is, and its type.
+    /// Returns the name and type of the field that matches a property.
     private func named(_ property: String) throws -> (name: String, type: CQLType) {
         switch type {
         case .userDefined(let definition, _):
@@ -171,11 +171,11 @@ final class PartEncoder: Encoder, SingleValueEncodingContainer {
 
     func encode(_ value: some Encodable) throws { try take(value) }
 
-    // The standard library has a method of its own for these, which refuses them.
+    // The standard library's default for `Int128` throws.
     func encode(_ value: Int128) throws { try take(value) }
 }
 
-/// Takes the properties of a structure.
+/// Encodes the properties of a structure.
 private struct NamedValues<Key: CodingKey>: KeyedEncodingContainerProtocol {
     let encoder: PartEncoder
     var codingPath: [any CodingKey] { encoder.codingPath }
@@ -203,7 +203,7 @@ private struct NamedValues<Key: CodingKey>: KeyedEncodingContainerProtocol {
     }
 }
 
-/// Takes the elements of a sequence.
+/// Encodes the elements of a sequence.
 private struct OrderedValues: UnkeyedEncodingContainer {
     let encoder: PartEncoder
     var codingPath: [any CodingKey] { encoder.codingPath }

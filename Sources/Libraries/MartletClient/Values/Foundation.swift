@@ -8,7 +8,7 @@ public import FoundationEssentials
 public import Foundation
 #endif
 
-/// Foundation's types for values: nothing else of it is used, and no other file here imports it.
+/// CQL conformances for Foundation's value types. No other file in this module imports Foundation.
 
 extension UUID: CQLValue {
     public func boundValue(as type: CQLType?) throws -> BoundValue {
@@ -26,10 +26,10 @@ extension UUID: CQLValue {
     }
 }
 
-/// A timestamp, to the millisecond; or a date, as its first moment in UTC.
+/// A `timestamp`, to the millisecond, or a `date`, as midnight UTC.
 extension Date: CQLValue {
     private static let secondsPerDay: Double = 86_400
-    /// The number that a `date` has on the first day of 1970.
+    /// The encoded `date` value of 1970-01-01.
     private static let dayOfEpoch: Int64 = 1 << 31
 
     public func boundValue(as type: CQLType?) throws -> BoundValue {
@@ -54,7 +54,7 @@ extension Date: CQLValue {
     }
 }
 
-/// The bytes of a blob, or of a value of any other type as they are.
+/// The bytes of a blob, or the raw bytes of a value of any other type.
 extension Data: CQLValue {
     public func boundValue(as type: CQLType?) throws -> BoundValue { .bytes([UInt8](self)) }
 
@@ -63,7 +63,7 @@ extension Data: CQLValue {
     }
 }
 
-/// Numbers of up to 38 digits; those with more are refused, and can be read as a `String`.
+/// Numbers of up to 38 digits. Longer ones are rejected, but can be read as a `String`.
 extension Decimal: CQLValue {
     public func boundValue(as type: CQLType?) throws -> BoundValue {
         try description.boundValue(as: type ?? .decimal)
@@ -77,7 +77,7 @@ extension Decimal: CQLValue {
         self = number
     }
 
-    /// Reads `-12.5E+3`; nil when there are more digits than a `Decimal` holds.
+    /// Parses text such as `-12.5E+3`. Returns nil if it has more digits than a `Decimal` holds.
     private init?(digitsOf text: String) {
         let parts: [Substring] = text.uppercased().split(separator: "E", maxSplits: 1)
         guard let mantissa = parts.first else { return nil }

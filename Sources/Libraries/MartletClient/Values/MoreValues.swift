@@ -14,7 +14,7 @@ extension Substring: CQLEncodable {
     }
 }
 
-/// A time of the day, since midnight; a length of time that counts months and days is a `CQLDuration`.
+/// A `time`, as the duration since midnight. Use `CQLDuration` for a `duration`, which has months and days.
 extension Duration: CQLValue {
     private static let nanosecondsPerDay: Int128 = 86_400_000_000_000
 
@@ -35,7 +35,7 @@ extension Duration: CQLValue {
     }
 }
 
-/// As text, in rows and in other formats.
+/// Encoded as text, both in rows and in other formats.
 extension InetAddress: Codable {
     public init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
@@ -53,7 +53,7 @@ extension InetAddress: Codable {
     }
 }
 
-/// As text, such as `1mo2d3h`, in rows and in other formats.
+/// Encoded as text such as `1mo2d3h`, both in rows and in other formats.
 extension CQLDuration: Codable {
     public init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
