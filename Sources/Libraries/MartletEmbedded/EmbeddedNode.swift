@@ -65,7 +65,7 @@ public final class EmbeddedNode: Sendable {
         try await start(in: directory, options: options, sockets: nil)
     }
 
-    /// Starts a node, runs `body` with it, and stops it, whatever happens.
+    /// Starts a node, runs `body` with it, and stops the node even if `body` throws.
     @discardableResult
     public static func withNode<Result>(
         in directory: String? = nil, options: EmbeddedNodeOptions = EmbeddedNodeOptions(),
@@ -82,7 +82,7 @@ public final class EmbeddedNode: Sendable {
         }
     }
 
-    /// - Parameter sockets: takes the place of the operating system's network.
+    /// - Parameter sockets: replaces the operating system's network.
     static func start(
         in directory: String?, options: EmbeddedNodeOptions, sockets: (any Network)?
     ) async throws -> EmbeddedNode {
@@ -125,7 +125,7 @@ public final class EmbeddedNode: Sendable {
         throw stopped
     }
 
-    /// Closes the node's sessions, flushes its memtables, ends its threads and removes a temporary directory.
+    /// Closes the node's sessions, flushes its memtables, stops its threads and removes a temporary directory.
     ///
     /// It may be called more than once, and from a cancelled task. Every call returns when the node has stopped.
     public func stop() async {

@@ -25,11 +25,11 @@ public struct EmbeddedNodeOptions: Sendable {
         self.log = log
     }
 
-    /// Where a node listens inside the process when no port is asked for.
+    /// The in-process addresses of a node for which no port is requested.
     private static let privateNative: SocketAddress = .loopback(port: 9_042)
     private static let privateInternode: SocketAddress = .loopback(port: 7_000)
 
-    /// Settings that an embedded node takes from elsewhere.
+    /// Settings that an embedded node rejects, with the option that replaces each.
     private static let replacements: [String: String] = [
         "data_file_directories": "the directory parameter", "native_transport_port": "the option nativePort",
         "admin_port": "the option adminPort", "storage_port": "the option internodePort", "log_file": "the option log",
@@ -45,7 +45,7 @@ public struct EmbeddedNodeOptions: Sendable {
         return addresses
     }
 
-    /// Every setting but the directory.
+    /// Returns the configuration with every setting except the directory.
     func configuration() throws(ConfigurationError) -> NodeConfiguration {
         try checkPorts()
         var configuration: NodeConfiguration = NodeConfiguration()

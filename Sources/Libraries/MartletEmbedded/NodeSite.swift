@@ -3,11 +3,11 @@ import MartletClient
 import NodeCore
 import SystemHost
 
-/// What one embedded node takes from the process: threads, a directory, and a network that it shares with its sessions.
+/// The resources of one embedded node: threads, a directory, and a network that it shares with its sessions.
 struct NodeSite: Sendable {
     let directory: String
     let nodeHost: Host
-    /// On the event loops of the client, which last as long as the process: a session may outlive its node.
+    /// Uses the client's event loops, which live as long as the process, because a session may outlive its node.
     let clientHost: Host
     private let isTemporary: Bool
     private let system: OperatingSystem
@@ -16,7 +16,7 @@ struct NodeSite: Sendable {
     /// - Parameters:
     ///   - directory: nil for a temporary one.
     ///   - shardCount: 0 for one per CPU core.
-    ///   - sockets: takes the place of the operating system's network.
+    ///   - sockets: replaces the operating system's network.
     init(
         directory: String?, shardCount: Int, privateAddresses: Set<SocketAddress>, passwords: any PasswordHashing,
         sockets: (any Network)?
@@ -45,7 +45,7 @@ struct NodeSite: Sendable {
         self.clientHost = connected(ClientSystem.host)
     }
 
-    /// Gives everything back, after the node has stopped.
+    /// Releases all resources after the node has stopped.
     func close() async {
         await ports.closeAll()
         await system.shutdown()

@@ -6,17 +6,17 @@ import Synchronization
 ///
 ///     send ─▶ the peer's inbox ─▶ a job on the peer's loop ─▶ its handler
 ///
-/// Bytes count as unsent until the peer has taken them from its inbox, so a peer that pauses slows the sender down.
-/// `Sendable` is unchecked because everything outside the inbox is touched on the loop only.
+/// Bytes count as unsent until the peer has taken them from its inbox, so a paused peer applies backpressure.
+/// `Sendable` is unchecked because everything outside the inbox is accessed only on the loop.
 final class InProcessConnection: Connection, @unchecked Sendable {
     private struct Inbox {
         var bytes: [UInt8] = []
-        /// Whether the peer sends no more.
+        /// Whether the peer has finished sending.
         var hasInputEnded: Bool = false
         /// Whether the peer has seen unsent bytes, and waits for `drained`.
         var isWatched: Bool = false
         var isDeliveryScheduled: Bool = false
-        /// Whether this end is gone. Its loop may be too.
+        /// Whether this end has closed. Its loop may have shut down too.
         var hasEnded: Bool = false
     }
 
@@ -26,7 +26,7 @@ final class InProcessConnection: Connection, @unchecked Sendable {
     private let inbox: Mutex<Inbox> = Mutex(Inbox())
     private var peer: InProcessConnection?
     private var handler: (any ConnectionHandler)?
-    /// What the handler has been shown and has not used.
+    /// Bytes that were delivered to the handler but not consumed.
     private var unused: [UInt8] = []
     private var isPaused: Bool = false
     private var hasResumed: Bool = false
@@ -39,7 +39,7 @@ final class InProcessConnection: Connection, @unchecked Sendable {
         self.remoteAddress = remote
     }
 
-    /// Both ends of a stream. They keep each other alive until they end.
+    /// Creates both ends of a stream. They keep each other alive until they close.
     static func pair(
         from source: SocketAddress, on sourceLoop: any Loop, to target: SocketAddress, on targetLoop: any Loop
     ) -> (InProcessConnection, InProcessConnection) {
@@ -87,13 +87,13 @@ final class InProcessConnection: Connection, @unchecked Sendable {
         peer?.wake { $0.hasInputEnded = true }
     }
 
-    /// The handler hears of the end in a later job, never inside its own call.
+    /// The handler is notified in a later job, never during its own call.
     func close() {
         isClosing = true
         wake()
     }
 
-    /// Ends this side at once. The peer still receives what was sent.
+    /// Closes this end immediately. The peer still receives what was sent.
     func end() {
         inbox.withLock { ($0.hasEnded, $0.bytes) = (true, []) }
         reportDrained()
@@ -137,7 +137,7 @@ final class InProcessConnection: Connection, @unchecked Sendable {
         if !handler.inputEnded() { end() }
     }
 
-    /// Tells a peer that waits for it that the inbox has been emptied.
+    /// Notifies a waiting peer that the inbox has been emptied.
     private func reportDrained() {
         let isWatched: Bool = inbox.withLock { inbox in
             defer { inbox.isWatched = false }

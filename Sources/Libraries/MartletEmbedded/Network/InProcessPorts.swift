@@ -28,7 +28,7 @@ final class InProcessPorts: Sendable {
         }
     }
 
-    /// Connections come from these port numbers in turn, since `system_views.clients` tells clients apart by them.
+    /// Source ports are assigned round-robin, because `system_views.clients` distinguishes clients by port.
     private static let clientPorts: Range<Int> = 49_152..<65_536
 
     let addresses: Set<SocketAddress>
@@ -49,7 +49,7 @@ final class InProcessPorts: Sendable {
         return Port(address, self)
     }
 
-    /// Has the listener accept a connection, and returns the other end, which is still to be opened.
+    /// Makes the listener accept a connection. Returns the client's end, which the caller must open.
     func connect(to address: SocketAddress, on loop: any Loop) throws(NetworkError) -> InProcessConnection {
         try state.withLock { (state) throws(NetworkError) in
             guard let acceptor = state.acceptors[address] else { throw .refused(address) }
@@ -59,13 +59,13 @@ final class InProcessPorts: Sendable {
                 from: .loopback(port: UInt16(port)), on: loop, to: address,
                 on: acceptor.loops[acceptor.acceptedCount % acceptor.loops.count])
             state.connections = state.connections.filter { !$0.hasEnded } + [client, server]
-            // Under the lock, so that `closeAll` cannot come first.
+            // Scheduled under the lock, so that `closeAll` cannot run first.
             server.loop.execute { server.open(acceptor.makeHandler(server.loop)) }
             return client
         }
     }
 
-    /// Ends all listeners and connections. Afterwards no job is given to any of their loops.
+    /// Closes all listeners and connections. Afterward, no job is scheduled on any of their loops.
     func closeAll() async {
         let connections: [InProcessConnection] = state.withLock { state in
             defer { state = State() }
