@@ -2,11 +2,11 @@ import CPrefetch
 internal import DataModel
 internal import Primitives
 
-/// One decompressed block of an SSTable: segments of partitions, each with rows in ascending order of clustering.
+/// One decompressed SSTable block: partition segments, each with rows in ascending clustering order.
 ///
-/// Rows, range deletions and index entries all stand in blocks of this one form (docs/formats/sstable.md, Blocks).
-/// Everything that a search relies on for its memory safety is checked once, here, when the block is made; searches
-/// then use raw pointers. Immutable; whoever holds a reference may keep pointers into it.
+/// Rows, range tombstones and index entries all use this block format (docs/formats/sstable.md, Blocks). The
+/// initializer validates everything that searches rely on for memory safety, so searches can use raw pointers. The
+/// block is immutable. Pointers into it stay valid while the caller holds a reference.
 ///
 /// `Sendable` is unchecked because nothing is written after `init`.
 final class Block: CachedPart, @unchecked Sendable {
@@ -14,13 +14,13 @@ final class Block: CachedPart, @unchecked Sendable {
     let segmentCount: Int
     /// The ordinals of the segments' tokens, ascending, 8 bytes each, big-endian.
     private let tokens: UnsafeRawPointer
-    /// Where each segment starts, 4 bytes each, big-endian.
+    /// The start offset of each segment, 4 bytes each, big-endian.
     private let offsets: UnsafeRawPointer
     private let segmentsEnd: Int
 
-    /// Takes over `memory`, which came from `allocate`, and frees it in the end, also when it throws.
+    /// Takes ownership of `memory`, which must come from `allocate`, and frees it even if the initializer throws.
     ///
-    /// - Parameter isUnpacked: whether `BlockUnpacker` has made the bytes, which is check enough.
+    /// - Parameter isUnpacked: true if `BlockUnpacker` produced the bytes, in which case they are already validated.
     init(
         adopting memory: UnsafeMutableRawBufferPointer, at fileOffset: Int, isUnpacked: Bool = false
     ) throws(BlockDamage) {
@@ -50,7 +50,7 @@ final class Block: CachedPart, @unchecked Sendable {
         UnsafeMutableRawPointer(mutating: base).deallocate()
     }
 
-    /// Where the segments of a block are, without a hold on it.
+    /// An unowned view of a block's segment tokens and offsets.
     struct Directory {
         fileprivate let base: UnsafeRawPointer
         fileprivate let tokens: UnsafeRawPointer
@@ -72,14 +72,13 @@ final class Block: CachedPart, @unchecked Sendable {
         Directory(base: base, tokens: tokens, offsets: offsets, count: segmentCount)
     }
 
-    /// The ordinal of a segment's token.
     @inline(__always)
     func ordinal(_ index: Int) -> UInt64 { directory.ordinal(index) }
 
     @inline(__always)
     func segment(_ index: Int) -> BlockSegment { BlockSegment(directory.start(index)) }
 
-    /// The first segment whose token is not before `ordinal`; `segmentCount` when all are.
+    /// Returns the first segment whose token is at or after `ordinal`, or `segmentCount` if there is none.
     @inline(__always)
     func lowerBound(_ ordinal: UInt64) -> Int {
         var low = 0
@@ -96,11 +95,11 @@ final class Block: CachedPart, @unchecked Sendable {
         return low
     }
 
-    /// The segment of a partition; nil when the block has none.
+    /// Returns the index of a partition's segment, or nil if the block has none.
     ///
     /// Hot: once per point read.
     func find(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer) -> Int? {
-        // Each step of the search, and then the row, would wait for memory by itself.
+        // Prefetch, or each search step and then the row would stall on a separate cache miss.
         martlet_prefetch(tokens)
         martlet_prefetch(tokens + 256)
         martlet_prefetch(offsets)
@@ -113,7 +112,7 @@ final class Block: CachedPart, @unchecked Sendable {
         return nil
     }
 
-    /// The first segment that is not before (token, key); `segmentCount` when all are.
+    /// Returns the first segment at or after (token, key), or `segmentCount` if there is none.
     func lowerBound(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer) -> Int {
         var index: Int = lowerBound(ordinal)
         while index < segmentCount, self.ordinal(index) == ordinal, ByteOrder.compare(segment(index).key, key) < 0 {
@@ -122,7 +121,7 @@ final class Block: CachedPart, @unchecked Sendable {
         return index
     }
 
-    /// The last row of the block that is at or before (token, key, clustering); nil when all rows are after it.
+    /// Returns the last row at or before (token, key, clustering), or nil if there is none.
     ///
     /// Hot: once or twice per point read, in index blocks.
     func floor(_ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) -> BlockPlace? {
@@ -147,7 +146,7 @@ final class Block: CachedPart, @unchecked Sendable {
     /// The first row of the block; nil when it has none.
     var firstPlace: BlockPlace? { place(after: -1, lastRow: 0) }
 
-    /// The row after `place`, in whatever segment; nil at the end of the block.
+    /// Returns the row after `place`, crossing segment boundaries, or nil at the end of the block.
     func place(after place: BlockPlace) -> BlockPlace? {
         let segment: BlockSegment = self.segment(place.segment)
         if place.row + 1 < segment.rowCount {
@@ -191,7 +190,7 @@ final class Block: CachedPart, @unchecked Sendable {
         return nil
     }
 
-    /// Walks the whole block with every step checked.
+    /// Validates the structure of the entire block.
     private func isWellFormed() -> Bool {
         let end: UnsafeRawPointer = base + segmentsEnd
         var previous: UInt64 = 0
@@ -210,7 +209,7 @@ final class Block: CachedPart, @unchecked Sendable {
     }
 }
 
-/// One row of a block: its segment, its place in the segment, and its body.
+/// One row of a block: its segment, its index in the segment, and its body.
 struct BlockPlace {
     var segment: Int
     var row: Int

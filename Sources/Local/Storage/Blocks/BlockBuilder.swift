@@ -1,9 +1,9 @@
 internal import DataModel
 internal import Primitives
 
-/// Builds one block, segment by segment, row by row. Kept and reused by the tree that it builds for.
+/// Builds one block, segment by segment and row by row. The owning tree reuses it for each block.
 ///
-/// Hot: once per row that is flushed or compacted. Warm, it allocates nothing.
+/// Hot: once per row that is flushed or compacted. It does not allocate once its buffers have grown.
 final class BlockBuilder: SegmentBuilder {
     private var segments = ByteWriter(capacity: 4_096)
     private var rows = ByteWriter(capacity: 4_096)
@@ -14,17 +14,16 @@ final class BlockBuilder: SegmentBuilder {
     private var openFlags: SegmentFlags = []
     private var openStart = 0
     private var isOpen = false
-    /// Rows of the open segment.
     private(set) var openRowCount = 0
 
     var isEmpty: Bool { ordinals.isEmpty }
 
-    /// About how large the block would be if it ended now.
+    /// The approximate size of the block if it were finished now.
     var byteCount: Int {
         segments.count &+ rows.count &+ ordinals.count &* 12 &+ restarts.count &* 4 &+ 8
     }
 
-    /// Starts a segment; the one before it was ended. `staticRow` is empty when it has none.
+    /// Starts a segment. The previous one must have been ended. `staticRow` is empty if there is no static row.
     func beginSegment(
         _ ordinal: UInt64, _ key: UnsafeRawBufferPointer, flags: SegmentFlags, deletion: Deletion,
         staticRow: UnsafeRawBufferPointer
@@ -72,7 +71,6 @@ final class BlockBuilder: SegmentBuilder {
         openRowCount &+= 1
     }
 
-    /// Ends the open segment.
     func endSegment(continuesAfter: Bool) {
         guard isOpen else { return }
         isOpen = false
@@ -89,14 +87,14 @@ final class BlockBuilder: SegmentBuilder {
         restarts.removeAll(keepingCapacity: true)
     }
 
-    /// Ends the block, hands its bytes to `body`, and is empty again.
+    /// Finishes the block, passes its bytes to `body`, and resets the builder.
     func finish<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         endSegment(continuesAfter: false)
         for ordinal in ordinals { segments.write(ordinal) }
         for offset in offsets { segments.write(offset) }
         segments.write(UInt32(truncatingIfNeeded: ordinals.count))
         let result: Result = segments.withUnsafeBytes { body($0) }
-        // One huge row must not keep its memory for the rest of the file.
+        // Shrink the buffers, so that one huge row does not pin memory for the rest of the SSTable.
         segments.removeAll(keepingAtMost: 1 << 20)
         rows.removeAll(keepingAtMost: 1 << 20)
         ordinals.removeAll(keepingCapacity: true)

@@ -1,10 +1,10 @@
 internal import Primitives
 
-/// A part of a file that caches hold: read once, never changed.
+/// An immutable part of an SSTable that can be cached.
 ///
-/// `Sendable` is unchecked because subclasses may hold pointers; they say why nothing changes behind these.
+/// `Sendable` is unchecked because subclasses may hold pointers. Each explains why their targets are immutable.
 class CachedPart: @unchecked Sendable {
-    /// In memory.
+    /// The size in memory.
     final let byteCount: Int
 
     init(byteCount: Int) {
@@ -12,40 +12,39 @@ class CachedPart: @unchecked Sendable {
     }
 }
 
-/// How well a block cache does.
+/// The hit, miss and eviction counts of a block cache.
 public struct BlockCacheStatistics: Sendable, Equatable {
     public var hitCount = 0
     public var missCount = 0
     public var evictionCount = 0
 }
 
-/// The decompressed blocks of one shard's SSTables, and parts of their filters, bounded in bytes. Confined to the shard's
-/// loop.
+/// A size-bounded cache of a shard's decompressed SSTable blocks and filter parts. Confined to its event loop.
 ///
-/// Scans do not wash it out: S3-FIFO (Yang, Zhang, Qiu, Yue, Vinayak, "FIFO Queues are All You Need for Cache
-/// Eviction"). New blocks wait in a small queue; those that are asked for again there move to the main queue, others
-/// leave and are remembered for a while, so that a second visit puts them into the main queue at once.
+/// Eviction is scan-resistant: S3-FIFO (Yang, Zhang, Qiu, Yue, Vinayak, "FIFO Queues are All You Need for Cache
+/// Eviction"). New blocks enter a small queue, and those that are hit there move to the main queue. The rest are
+/// evicted and recorded as ghosts for a while, so that a second access inserts them directly into the main queue.
 ///
-///     new ─▶ small (a tenth) ─▶ asked for again? ─▶ main ─▶ asked for lately? goes round again, else out
-///                             └▶ not ─▶ out, remembered ──┘
+///     new ─▶ small (a tenth) ─▶ hit again? ─▶ main ─▶ hit recently? requeued, else evicted
+///                             └▶ no ─▶ ghost ──┘
 ///
-/// A block that a cursor reads stays alive by the cursor's reference, in the cache or not.
+/// A cursor's reference keeps its block alive, whether or not the block is still cached.
 public final class BlockCache {
     private struct Slot {
         var file: UInt64 = 0
-        /// That of a part of a filter has `filterMark`, so that it is never taken for a block.
+        /// Filter parts have `filterMark` set in the offset, so that they are never mistaken for blocks.
         var offset: Int = 0
         var part: CachedPart?
         var frequency: UInt8 = 0
         var isInMain = false
-        /// The next slot with the same hash bucket, or the next free one; -1 for none.
+        /// The next slot in the same hash bucket or in the free list; -1 for none.
         var nextInBucket: Int32 = -1
-        /// The slot that came later into the same queue; -1 for none.
+        /// The next newer slot in the same queue; -1 for none.
         var later: Int32 = -1
         var earlier: Int32 = -1
     }
 
-    /// One first-in-first-out queue of slots.
+    /// A FIFO queue of slots.
     private struct Queue {
         var oldest: Int32 = -1
         var newest: Int32 = -1
@@ -53,15 +52,15 @@ public final class BlockCache {
     }
 
     private static let filterMark: Int = 1 << 62
-    /// What an entry costs beside its bytes.
+    /// The per-entry memory overhead.
     private static let overheadByteCount: Int = 160
 
     public private(set) var byteLimit: Int
-    // By themselves, and private: a lookup costs several times as much when others could be looking at what it counts.
+    // Separate private fields: a lookup is several times slower if other code can access the counters that it updates.
     private var hitCount = 0
     private var missCount = 0
     private var evictionCount = 0
-    /// Raw memory and no array for the same reason; `Benchmarks/Files` watches it. The first `slotCount` are initialized.
+    /// Raw memory, not an array, for the same reason (`Benchmarks/Files`). The first `slotCount` are initialized.
     private var slots = UnsafeMutablePointer<Slot>.allocate(capacity: 256)
     private var slotCapacity = 256
     private var slotCount = 0
@@ -70,11 +69,11 @@ public final class BlockCache {
     private var small = Queue()
     private var main = Queue()
     private var entryCount = 0
-    /// Hashes of blocks that left the small queue, each with the number of the departure.
+    /// The ghost entries: hashes of blocks evicted from the small queue, each with its eviction sequence number.
     private var departed: [(hash: UInt64, number: Int)]
     private var departureCount = 0
     let decompressor = BlockDecompressor()
-    /// For the stored form of blocks that are read on the loop.
+    /// A buffer for the on-disk bytes of blocks that are read on the event loop.
     private(set) var scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1_024, alignment: 16)
 
     public init(byteLimit: Int) {
@@ -90,39 +89,39 @@ public final class BlockCache {
         scratch.deallocate()
     }
 
-    /// Bytes held, with what the entries cost.
+    /// The cached bytes, including per-entry overhead.
     public var byteCount: Int { small.byteCount + main.byteCount }
     public var count: Int { entryCount }
     public var statistics: BlockCacheStatistics {
         BlockCacheStatistics(hitCount: hitCount, missCount: missCount, evictionCount: evictionCount)
     }
 
-    /// Changes the limit; what is too much leaves at once.
+    /// Changes the limit and immediately evicts any excess.
     public func resize(byteLimit: Int) {
         self.byteLimit = max(0, byteLimit)
         evict()
     }
 
-    /// The block at an offset of a file; nil when it is not here.
+    /// Returns the block at an offset of a file, or nil if it is not cached.
     ///
     /// Hot: two or three times per point read.
     @inline(__always)
     func find(_ file: UInt64, _ offset: Int) -> Block? {
         guard let place = visit(file, offset), let part = slots[place].part else { return nil }
-        // Offsets of blocks have no mark, and only blocks are inserted under them.
+        // Only blocks are inserted under offsets without `filterMark`.
         return unsafeDowncast(part, to: Block.self)
     }
 
-    /// What the part of a filter at an offset of a file says of a token; nil when it is not here.
+    /// Tests a token against the filter part at an offset of a file. Returns nil if the part is not cached.
     ///
-    /// Hot: once per large file and point read.
+    /// Hot: once per large SSTable per point read.
     @inline(__always)
     func mayContain(_ ordinal: UInt64, _ file: UInt64, _ offset: Int) -> Bool? {
         guard let place = visit(file, offset | BlockCache.filterMark), let part = slots[place].part else { return nil }
         return unsafeDowncast(part, to: PartitionFilter.self).mayContain(ordinal)
     }
 
-    /// The slot of a part that is here, which counts as asked for.
+    /// Returns the slot of a cached part and records the hit or miss.
     @inline(__always)
     private func visit(_ file: UInt64, _ offset: Int) -> Int? {
         guard let place = indexOf(file, offset) else {
@@ -139,14 +138,14 @@ public final class BlockCache {
         insert(part: block, file, offset)
     }
 
-    /// Adds a part of a filter that `mayContain` did not find.
+    /// Adds a filter part that `mayContain` did not find.
     func insert(_ filter: PartitionFilter, _ file: UInt64, _ offset: Int) {
         insert(part: filter, file, offset | BlockCache.filterMark)
     }
 
     private func insert(part: CachedPart, _ file: UInt64, _ offset: Int) {
         let cost: Int = part.byteCount + BlockCache.overheadByteCount
-        // What would push out a good part of the cache is not worth it.
+        // Do not cache an entry that would evict a large share of the cache.
         guard cost <= byteLimit / 4, indexOf(file, offset) == nil else { return }
         if entryCount >= buckets.count { grow() }
         let hash: UInt64 = BlockCache.hash(file, offset)
@@ -161,7 +160,7 @@ public final class BlockCache {
         evict()
     }
 
-    /// Forgets the blocks of a file that is gone.
+    /// Removes the blocks of a deleted file.
     public func removeFile(_ file: UInt64) {
         for index in 0..<slotCount where slots[index].part != nil && slots[index].file == file {
             unlink(Int32(index))
@@ -169,7 +168,7 @@ public final class BlockCache {
         }
     }
 
-    /// Room for `byteCount` stored bytes; nil for blocks so large that they are read off the loop.
+    /// Returns a buffer for `byteCount` on-disk bytes, or nil for large blocks, which are read off the event loop.
     func scratch(_ byteCount: Int) -> UnsafeMutableRawBufferPointer? {
         guard byteCount <= 1 << 20 else { return nil }
         if scratch.count < byteCount {
@@ -220,7 +219,7 @@ public final class BlockCache {
         evictionCount += 1
     }
 
-    /// Whether a block left the small queue no longer ago than as many departures as there are entries.
+    /// Whether a block was evicted from the small queue within the last `entryCount` evictions (at least 16).
     private func hasDepartedLately(_ hash: UInt64) -> Bool {
         let entry: (hash: UInt64, number: Int) = departed[Int(truncatingIfNeeded: hash >> 20) & (departed.count - 1)]
         return entry.hash == hash && departureCount - entry.number < max(16, entryCount)
@@ -238,7 +237,7 @@ public final class BlockCache {
         }
     }
 
-    /// Takes a slot out of its queue and returns what it cost there.
+    /// Removes a slot from its queue and returns its cost in bytes.
     @discardableResult
     private func unlink(_ index: Int32) -> Int {
         let cost: Int = (slots[Int(index)].part?.byteCount ?? 0) + BlockCache.overheadByteCount
@@ -284,7 +283,7 @@ public final class BlockCache {
         return Int32(slotCount - 1)
     }
 
-    /// Takes a slot that is in no queue out of its bucket, and drops its block.
+    /// Removes an unlinked slot from its hash bucket and releases its block.
     private func free(_ index: Int32) {
         let hash: UInt64 = BlockCache.hash(slots[Int(index)].file, slots[Int(index)].offset)
         let bucket: Int = Int(truncatingIfNeeded: hash) & (buckets.count - 1)

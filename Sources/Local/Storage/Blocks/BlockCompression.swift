@@ -2,30 +2,30 @@ internal import CLZ4
 internal import CZstd
 internal import Primitives
 
-/// How the blocks of an SSTable are made smaller: the table's `compression` option.
+/// How SSTable blocks are compressed: the table's `compression` option.
 package enum BlockCompression: Sendable, Equatable {
     case none
     case lz4
-    /// Smaller than `lz4` and slower to write; read like it.
+    /// Smaller output and slower compression than `lz4`, with the same decompressor.
     case lz4High(level: Int32)
     case zstd(level: Int32)
 }
 
-/// How the stored form of one block is to be read back (docs/formats/sstable.md, Blocks).
+/// The encoding of one stored block (docs/formats/sstable.md, Blocks).
 enum BlockKind: UInt8 {
     case plain = 0
     case lz4 = 1
     case zstd = 2
-    /// With the file's dictionary.
+    /// Zstd with the SSTable's dictionary.
     case zstdDictionary = 3
 }
 
-/// Compresses the blocks of one file; keeps what the compressor needs between them.
+/// Compresses the blocks of one SSTable, reusing the compression context.
 final class BlockCompressor {
     private let compression: BlockCompression
     private let minimumRatio: Double
     private var context: OpaquePointer?
-    /// What zstd has made of a dictionary.
+    /// The digested zstd dictionary.
     private var digested: OpaquePointer?
 
     init(_ compression: BlockCompression, minimumRatio: Double = 1) {
@@ -38,14 +38,14 @@ final class BlockCompressor {
         if let digested { ZSTD_freeCDict(digested) }
     }
 
-    /// Has all blocks from now on begin with a dictionary, once; false when that cannot be.
+    /// Uses a dictionary for all later blocks. Returns false if one is already set or it cannot be used.
     func begin(with dictionary: [UInt8]) -> Bool {
         guard case .zstd(let level) = compression, digested == nil else { return false }
         digested = ZSTD_createCDict(dictionary, dictionary.count, level)
         return digested != nil
     }
 
-    /// Appends the compressed form of a block, or the block itself where that is not smaller enough, and says which it was.
+    /// Appends the compressed block, or the raw block if compression saves too little. Returns the encoding used.
     func append(_ bytes: UnsafeRawBufferPointer, to writer: inout ByteWriter) -> BlockKind {
         let start: Int = writer.count
         let kind: BlockKind
@@ -98,9 +98,9 @@ final class BlockCompressor {
     }
 }
 
-/// Reads stored blocks back; keeps what the decompressor needs between them.
+/// Decompresses stored blocks, reusing the decompression context.
 final class BlockDecompressor {
-    /// Room beyond this goes back at the next smaller block.
+    /// A buffer larger than this is shrunk when the next smaller block is read.
     private static let keptByteCount: Int = 1 << 20
 
     private var context: OpaquePointer?
@@ -111,7 +111,7 @@ final class BlockDecompressor {
         if let context { ZSTD_freeDCtx(context) }
     }
 
-    /// Room for a packed block, which is there until the next call.
+    /// Returns a buffer for a packed block, valid until the next call.
     func room(_ byteCount: Int) -> UnsafeMutableRawBufferPointer {
         if packed.count < byteCount || packed.count > max(byteCount, BlockDecompressor.keptByteCount) {
             packed.deallocate()
@@ -120,7 +120,7 @@ final class BlockDecompressor {
         return UnsafeMutableRawBufferPointer(start: packed.baseAddress, count: byteCount)
     }
 
-    /// Fills `target` with the original bytes; false when `source` is not the compressed form of as many.
+    /// Decompresses `source` into `target`. Returns false if it is malformed or does not fill `target` exactly.
     func decompress(
         _ source: UnsafeRawBufferPointer, _ kind: BlockKind, into target: UnsafeMutableRawBufferPointer,
         dictionary: BlockDictionary?

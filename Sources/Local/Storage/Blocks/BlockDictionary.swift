@@ -1,17 +1,17 @@
 internal import CZstd
 
-/// What the blocks of a file have in common: zstd reads each of them as if it had just seen it.
+/// The zstd dictionary shared by the blocks of one SSTable.
 ///
-/// `Sendable` is unchecked because the digested form is never changed.
+/// `Sendable` is unchecked because the digested dictionary is immutable.
 final class BlockDictionary: @unchecked Sendable {
-    /// No larger one is made, or read.
+    /// The maximum size of a dictionary, for both writing and reading.
     static let byteCountLimit: Int = 64 << 10
 
     private let digested: OpaquePointer
-    /// Memory that it takes.
+    /// The size in memory.
     let byteCount: Int
 
-    /// Nil when the bytes are no dictionary.
+    /// Returns nil if the bytes are not a valid dictionary.
     init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count <= BlockDictionary.byteCountLimit, ZDICT_getDictID(bytes.baseAddress, bytes.count) != 0,
             let digested = ZSTD_createDDict(bytes.baseAddress, bytes.count)
@@ -24,7 +24,7 @@ final class BlockDictionary: @unchecked Sendable {
         ZSTD_freeDDict(digested)
     }
 
-    /// Fills `target` with the original bytes; false when `source` is not the compressed form of as many.
+    /// Decompresses `source` into `target`. Returns false if it is malformed or does not fill `target` exactly.
     func decompress(
         _ source: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, _ context: OpaquePointer
     ) -> Bool {

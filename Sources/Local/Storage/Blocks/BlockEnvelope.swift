@@ -1,12 +1,12 @@
 internal import Primitives
 
-/// Where a block stands in its file.
+/// The offset and size of a block in its file.
 struct BlockLocation: Equatable, Sendable {
     var offset: Int
-    /// With the trailer.
+    /// Includes the trailer.
     var storedByteCount: Int
 
-    /// No file is larger; what says so is damaged.
+    /// The maximum file size. A larger offset indicates corruption.
     static let offsetLimit: Int = 1 << 56
 
     func write(to writer: inout ByteWriter) {
@@ -14,8 +14,8 @@ struct BlockLocation: Equatable, Sendable {
         writer.writeLength(storedByteCount)
     }
 
-    /// Reads a location that `write` made. The caller has checked the block that it stands in; a location outside the
-    /// file is caught when the block is fetched.
+    /// Decodes a location encoded by `write`. The caller has validated the enclosing block. A location outside the file
+    /// is detected when the block is fetched.
     init(_ body: UnsafeRawBufferPointer) {
         guard let start = body.baseAddress, body.count >= 2, let end = body.baseAddress?.advanced(by: body.count),
             let (offset, rest) = loadCheckedVint(start, end: end),
@@ -33,17 +33,17 @@ struct BlockLocation: Equatable, Sendable {
     }
 }
 
-/// The stored form of a block (docs/formats/sstable.md, Blocks):
+/// The on-disk format of a block (docs/formats/sstable.md, Blocks):
 ///
 ///     stored := payload · kind u8 · raw byte count u32 · CRC-32C u32
 ///
-/// The checksum covers the offset of the block in its file, then everything before the checksum: a block that is read
-/// from the wrong place is damage too.
+/// The checksum covers the block's file offset followed by all bytes before the checksum, so a block that is read from
+/// the wrong offset is also detected as corrupt.
 enum BlockEnvelope {
     static let trailerByteCount: Int = 9
-    /// Beside the kind: what was compressed is a packed block.
+    /// A flag in the kind byte: the decompressed payload is a packed block.
     static let packedMark: UInt8 = 0x10
-    /// No block is larger than this before compression; a length beyond it is damage, not a wish for memory.
+    /// The maximum uncompressed block size. A larger length is treated as corruption and is not allocated.
     static let rawByteCountLimit: Int = 1 << 30
 
     static func checksum(of stored: UnsafeRawBufferPointer, at offset: Int) -> UInt32 {
@@ -52,7 +52,7 @@ enum BlockEnvelope {
         return Checksum.crc32c(stored, seed: seed)
     }
 
-    /// Appends a block that will stand at `offset`, and returns where it then is.
+    /// Appends a block that will be stored at `offset`, and returns its location.
     static func append(
         _ raw: UnsafeRawBufferPointer, at offset: Int, isPacked: Bool = false, compressor: BlockCompressor,
         to writer: inout ByteWriter
@@ -73,7 +73,7 @@ enum BlockEnvelope {
         (try? StoredPart(stored, at: offset)) != nil
     }
 
-    /// Checks a stored part and returns its contents in new memory, which the caller frees.
+    /// Verifies a stored part and returns its contents in new memory, which the caller must free.
     static func open(
         _ stored: UnsafeRawBufferPointer, at offset: Int, decompressor: BlockDecompressor
     ) throws(BlockDamage) -> UnsafeMutableRawBufferPointer {
@@ -84,9 +84,9 @@ enum BlockEnvelope {
         return try decompress(part, at: offset, decompressor, nil)
     }
 
-    /// Checks a stored block and brings it into the form in memory.
+    /// Verifies a stored block and converts it to the in-memory format.
     ///
-    /// Hot: once per block that comes from the disk.
+    /// Hot: once per block read from disk.
     static func openBlock(
         _ stored: UnsafeRawBufferPointer, at offset: Int, decompressor: BlockDecompressor,
         dictionary: BlockDictionary? = nil
@@ -122,7 +122,7 @@ enum BlockEnvelope {
         return wanted
     }
 
-    /// What stands in an envelope whose checksum is right.
+    /// The contents of an envelope whose checksum has been verified.
     private struct StoredPart {
         var payload: UnsafeRawBufferPointer
         var kind: BlockKind
@@ -153,15 +153,15 @@ enum BlockEnvelope {
     }
 }
 
-/// What is wrong with a block; whoever knows the file makes a `StorageError` of it.
+/// Corruption in a block. The caller, which knows the file, converts it to a `StorageError`.
 struct BlockDamage: Error {
     var offset: Int
     var reason: String
 }
 
-/// Reads a variable-length integer (`ByteWriter.writeUnsignedVint`) that a check of the block has already passed over.
+/// Reads a variable-length integer (`ByteWriter.writeUnsignedVint`) from an already validated block.
 ///
-/// Hot: three times per row that a search looks at.
+/// Hot: three times per row that a search visits.
 @inline(__always)
 func loadVint(_ place: inout UnsafeRawPointer) -> Int {
     let first: UInt8 = place.load(as: UInt8.self)
@@ -173,7 +173,7 @@ func loadVint(_ place: inout UnsafeRawPointer) -> Int {
         defer { place += 2 }
         return Int(UInt16(bigEndian: place.loadUnaligned(as: UInt16.self)) & 0x3FFF)
     }
-    // A copy, so that the caller's place can stay in a register.
+    // Use a copy, so that the caller's pointer can stay in a register.
     var moved: UnsafeRawPointer = place
     defer { place = moved }
     return loadLongVint(&moved, first)
@@ -188,7 +188,7 @@ private func loadLongVint(_ place: inout UnsafeRawPointer, _ first: UInt8) -> In
     return Int(truncatingIfNeeded: value)
 }
 
-/// Reads a variable-length integer from unchecked bytes; nil when it does not end before `end` or is no size.
+/// Reads a variable-length integer from unvalidated bytes. Returns nil if it extends past `end` or is negative.
 func loadCheckedVint(_ start: UnsafeRawPointer, end: UnsafeRawPointer) -> (value: Int, next: UnsafeRawPointer)? {
     guard start < end else { return nil }
     let extra: Int = (~start.load(as: UInt8.self)).leadingZeroBitCount

@@ -1,11 +1,11 @@
 internal import DataModel
 internal import Primitives
 
-/// What a segment of a block says about its partition.
+/// The flags of a partition segment in a block.
 struct SegmentFlags: OptionSet {
     let rawValue: UInt8
 
-    /// The partition has a segment in the block before this one.
+    /// The partition has a segment in the previous block.
     static let continuesBefore = SegmentFlags(rawValue: 0x01)
     /// The partition has another segment in the next block.
     static let continuesAfter = SegmentFlags(rawValue: 0x02)
@@ -23,7 +23,7 @@ struct SegmentFlags: OptionSet {
     ]
 }
 
-/// One row as it stands in a block: how much of its clustering it shares with the row before it, and the rest.
+/// One encoded row of a block. Its clustering key is prefix-compressed against the previous row.
 struct BlockRow {
     var shared: Int
     var suffix: UnsafeRawBufferPointer
@@ -43,13 +43,13 @@ struct BlockRow {
     }
 }
 
-/// A view of the part of a partition that stands in one block.
+/// A view of the part of a partition that is stored in one block.
 ///
 ///     segment := flags u8 · key length u16 · key · [deletion 16 bytes] · [static row: vint length · bytes]
 ///                · vint row count · [restart table: u32 each, when there are more than 16 rows] · row*
 ///     row     := vint shared · vint suffix length · vint body length · suffix · body
 ///
-/// Every sixteenth row is a restart: it shares nothing, so a search can begin there. Valid as long as its block.
+/// Every 16th row is a restart point: it shares no prefix, so a search can start there. Valid while its block is alive.
 struct BlockSegment {
     static let restartInterval: Int = 16
 
@@ -60,7 +60,7 @@ struct BlockSegment {
     private let restarts: UnsafeRawPointer
     private let rows: UnsafeRawPointer
 
-    /// Reads the head of a segment that `isWellFormed` has passed.
+    /// Reads the header of a segment that has passed `isWellFormed`.
     @inline(__always)
     init(_ start: UnsafeRawPointer) {
         self.flags = SegmentFlags(rawValue: start.load(as: UInt8.self))
@@ -79,15 +79,15 @@ struct BlockSegment {
         self.rows = place
     }
 
-    /// The row of a segment that is a whole partition with nothing else; nil for all others, and for a row with a long
-    /// clustering key or of 16 KiB and more, where the way to it hardly counts.
+    /// Fast path for a segment that is a complete single-row partition with no flags. Returns nil for other segments,
+    /// and for rows with a long clustering key or a body of 16 KiB or more, where the fast path would gain little.
     @inline(__always)
     static func onlyRow(at start: UnsafeRawPointer) -> RowBatch.Row? {
         guard start.load(as: UInt8.self) == 0 else { return nil }
         let keyCount = Int(UInt16(bigEndian: start.loadUnaligned(fromByteOffset: 1, as: UInt16.self)))
         let afterKey: UnsafeRawPointer = start + (3 &+ keyCount)
         guard afterKey.load(as: UInt8.self) == 1 else { return nil }
-        // The first row shares nothing.
+        // The first row shares no prefix.
         let clusteringCount = Int(afterKey.load(fromByteOffset: 2, as: Int8.self))
         var bodyCount = Int(afterKey.load(fromByteOffset: 3, as: UInt8.self))
         guard clusteringCount >= 0, bodyCount < 0xC0 else { return nil }
@@ -113,7 +113,7 @@ struct BlockSegment {
         return Deletion(timestamp: timestamp, localSeconds: seconds)
     }
 
-    /// Empty when this segment has none.
+    /// Empty if this segment has no static row.
     var staticRow: UnsafeRawBufferPointer {
         guard flags.contains(.staticRow) else { return UnsafeRawBufferPointer(start: nil, count: 0) }
         var place: UnsafeRawPointer = flags.contains(.deletion) ? afterKey + Deletion.byteCount : afterKey
@@ -121,14 +121,14 @@ struct BlockSegment {
         return UnsafeRawBufferPointer(start: place, count: count)
     }
 
-    /// Where the restart begins that row `restart * 16` is.
+    /// Returns the address of a restart point, which is row `restart * 16`.
     @inline(__always)
     func restartPointer(_ restart: Int) -> UnsafeRawPointer {
         if restart == 0 { return rows }
         return rows + Int(UInt32(bigEndian: restarts.loadUnaligned(fromByteOffset: restart &* 4, as: UInt32.self)))
     }
 
-    /// The last restart whose row is not after `clustering`; 0 when all are.
+    /// Returns the last restart point whose row is at or before `clustering`, or 0 if there is none.
     @inline(__always)
     func restart(notAfter clustering: UnsafeRawBufferPointer) -> Int {
         guard rowCount > BlockSegment.restartInterval else { return 0 }
@@ -153,7 +153,7 @@ struct BlockSegment {
         return row.body
     }
 
-    /// The last row that is not after `clustering`; nil when all are.
+    /// Returns the last row at or before `clustering`, or nil if there is none.
     @inline(__always)
     func floor(_ clustering: UnsafeRawBufferPointer) -> (index: Int, body: UnsafeRawBufferPointer)? {
         guard let found = search(clustering) else { return nil }
@@ -167,11 +167,11 @@ struct BlockSegment {
         return found.row.body
     }
 
-    /// The last row that is not after `target`.
+    /// Returns the last row at or before `target`.
     ///
-    /// Hot: once per block of a point read. It never puts a whole clustering together: what a row shares with the one
-    /// before it tells how it stands to the target. With `matched` bytes of the target equal to the row before, which
-    /// was smaller, a row that shares less is greater than the target, and one that shares more is smaller.
+    /// Hot: once per block of a point read. It never reconstructs a full clustering key, because the shared prefix
+    /// length determines the order. Suppose the previous row was smaller than the target and matched `matched` bytes of
+    /// it. Then a row that shares fewer bytes is greater than the target, and a row that shares more is smaller.
     private func search(
         _ target: UnsafeRawBufferPointer
     ) -> (index: Int, row: BlockRow, isExact: Bool)? {
@@ -197,8 +197,8 @@ struct BlockSegment {
         return (index, best, false)
     }
 
-    /// Compares a suffix with what follows `start` in the target: how many bytes of the target are then matched, and
-    /// which is greater.
+    /// Compares a suffix with the target from `start` onward. Returns the total number of matched target bytes and the
+    /// comparison result.
     @inline(__always)
     private func compareTail(
         _ suffix: UnsafeRawBufferPointer, _ target: UnsafeRawBufferPointer, from start: Int
@@ -215,7 +215,7 @@ struct BlockSegment {
         return (start &+ common, a < b ? -1 : 1)
     }
 
-    /// Checks a segment that ends at `end`, byte by byte.
+    /// Validates a segment that ends at `end`.
     static func isWellFormed(_ start: UnsafeRawPointer, end: UnsafeRawPointer) -> Bool {
         guard end - start >= 4 else { return false }
         let flags = SegmentFlags(rawValue: start.load(as: UInt8.self))
@@ -267,7 +267,7 @@ struct BlockSegment {
     }
 }
 
-/// How many of the first `limit` bytes are equal. Hot: once per row that a search looks at.
+/// Returns the length of the common prefix, at most `limit`. Hot: once per row that a search visits.
 @inline(__always)
 func commonPrefix(_ left: UnsafeRawPointer, _ right: UnsafeRawPointer, _ limit: Int) -> Int {
     var offset = 0

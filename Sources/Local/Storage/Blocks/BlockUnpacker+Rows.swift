@@ -1,9 +1,9 @@
 internal import DataModel
 internal import Primitives
 
-/// How rows are put together again.
+/// Row unpacking.
 extension BlockUnpacker {
-    /// False when something does not fit. There is room for the restarts.
+    /// Returns false if the block is malformed. The caller has checked that there is space for the restart table.
     @inline(__always)
     mutating func unpackRows(_ rowCount: Int) -> Bool {
         let restarts: UnsafeMutableRawPointer = target
@@ -61,7 +61,7 @@ extension BlockUnpacker {
         return unpackCells(shape)
     }
 
-    /// What stands before the body of a row; false when there is no room for all of it.
+    /// Writes a row's lengths and clustering suffix. Returns false if the entire row, including its body, does not fit.
     @inline(__always)
     private mutating func beginRow(_ shared: Int, _ suffixCount: Int, bodyCount: Int) -> Bool {
         var headCount = 3
@@ -77,7 +77,7 @@ extension BlockUnpacker {
         return true
     }
 
-    /// A row of which only the timestamp stands apart.
+    /// Unpacks a row without a shape, for which only the timestamp is stored separately.
     @inline(never)
     private mutating func unpackWhole(_ shared: Int, _ suffixCount: Int) -> Bool {
         guard let count = takeLength(&lengths, lengthsEnd), count < end - bodies, let change = takeTime(),
@@ -93,15 +93,15 @@ extension BlockUnpacker {
         return true
     }
 
-    /// The cells of a row, for which there is room, and whose lengths and values are there.
+    /// Unpacks the cells of a row. The caller has checked the output space and that the lengths and values are present.
     ///
-    /// Hot: what most of the time goes into. It works on copies of the places, which then stay in registers.
+    /// Hot: dominates the unpacking time. It works on local copies of the pointers, so that they stay in registers.
     @inline(__always)
     private mutating func unpackCells(_ shape: RowShape) -> Bool {
         var (cell, lengths, bodies): (UnsafeRawPointer, UnsafeRawPointer, UnsafeRawPointer) =
             (shape.cells, self.lengths, self.bodies)
         var target: UnsafeMutableRawPointer = self.target
-        // Up to here 16 bytes can be copied whatever the length is; more than wanted are overwritten later.
+        // Up to these addresses, a fixed 16-byte copy is safe for any length. Excess bytes are overwritten later.
         let (lastSource, lastTarget): (UnsafeRawPointer, UnsafeMutableRawPointer) = (end - 16, limit - 16)
         for _ in 0..<shape.cellCount {
             let flags: UInt8 = cell.load(fromByteOffset: 2, as: UInt8.self)
@@ -132,7 +132,7 @@ extension BlockUnpacker {
         return true
     }
 
-    /// The times of a cell, or of the row's marker, for which there is room.
+    /// Unpacks the timestamp, TTL and expiration time of a cell or row marker. The caller has checked the output space.
     @inline(never)
     private mutating func unpackTimes(_ cell: UInt8) -> Bool {
         var own: Int64 = time
@@ -159,7 +159,7 @@ extension BlockUnpacker {
         return true
     }
 
-    /// The next difference between times; nil when there is none.
+    /// Reads the next time delta. Returns nil if the stream is exhausted or truncated.
     @inline(__always)
     private mutating func takeTime() -> Int64? {
         guard times < timesEnd else { return nil }

@@ -1,7 +1,7 @@
 internal import DataModel
 internal import Primitives
 
-/// Brings a packed block into the form in memory, which searches use: one pass in which every length is checked.
+/// Converts a packed block to the searchable in-memory format, in a single pass that validates every length.
 ///
 ///     segments ─┐
 ///     shapes   ─┤
@@ -10,7 +10,7 @@ internal import Primitives
 ///     keys     ─┤
 ///     bodies   ─┘
 ///
-/// Hot: once per block that comes from the disk. `Benchmarks/Files` watches its cost.
+/// Hot: once per block read from disk. `Benchmarks/Files` measures it.
 struct BlockUnpacker {
     let traits: PackedBlock.Traits
     private let segmentCount: Int
@@ -27,20 +27,20 @@ struct BlockUnpacker {
     let keysEnd: UnsafeRawPointer
     var bodies: UnsafeRawPointer
     let end: UnsafeRawPointer
-    /// The timestamp and the time to live that came last.
+    /// The most recent timestamp and TTL, to which the next deltas apply.
     var time: Int64 = 0
     var ttl: UInt32 = 0
     var target: UnsafeMutableRawPointer
-    /// Where the segments end in memory, and the tokens begin.
+    /// The end of the segments in the output, which is also the start of the tokens.
     let limit: UnsafeMutableRawPointer
 
-    /// The block in new memory, which whoever gets it frees; nil when the bytes are no packed block.
+    /// Returns the block in new memory, which the caller must free, or nil if the packed block is malformed.
     static func unpack(_ packed: UnsafeRawBufferPointer) -> UnsafeMutableRawBufferPointer? {
         guard let start = packed.baseAddress else { return nil }
         let end: UnsafeRawPointer = start + packed.count
         var place: UnsafeRawPointer = start + 1
         guard packed.count > 1, let byteCount = takeLength(&place, end), let segmentCount = takeLength(&place, end),
-            // Nothing that is stored becomes more than 16 times larger, and each segment takes a byte at least.
+            // No stored item expands more than 16 times, and each segment takes at least one byte.
             segmentCount > 0, segmentCount < packed.count, byteCount <= packed.count &* 17,
             byteCount <= BlockEnvelope.rawByteCountLimit,
             byteCount > segmentCount &* PackedBlock.entryByteCount &+ PackedBlock.countByteCount
@@ -97,7 +97,7 @@ struct BlockUnpacker {
         }
     }
 
-    /// False when something does not fit.
+    /// Returns false if the block is malformed.
     private mutating func run(_ memory: UnsafeMutableRawBufferPointer) -> Bool {
         guard let start = memory.baseAddress else { return false }
         let offsets: UnsafeMutableRawPointer = limit + segmentCount &* 8
@@ -116,9 +116,9 @@ struct BlockUnpacker {
             && keys == keysEnd && bodies == end
     }
 
-    /// Returns the ordinal of the segment's token; nil when something does not fit.
+    /// Returns the ordinal of the segment's token, or nil if the block is malformed.
     ///
-    /// - Parameter keyCount: how long the key before was.
+    /// - Parameter keyCount: the length of the previous key.
     @inline(__always)
     private mutating func unpackSegment(_ keyCount: inout Int) -> UInt64? {
         guard segments < segmentsEnd else { return nil }
@@ -130,7 +130,7 @@ struct BlockUnpacker {
         }
         var rowCount = 1
         if head & PackedBlock.hasOneRow == 0 {
-            // A row has two lengths at least.
+            // Each row has at least two lengths.
             guard let count = takeLength(&segments, segmentsEnd), count <= (lengthsEnd - lengths) / 2 else {
                 return nil
             }
@@ -168,7 +168,7 @@ struct BlockUnpacker {
         return Token(ofKey: unsafe RawSpan(_unsafeBytes: key)).ordinal
     }
 
-    /// The deletion and the static row of a segment, for which there is room.
+    /// Unpacks a segment's partition deletion and static row. The caller has checked the output space.
     @inline(never)
     private mutating func unpackHead(_ flags: SegmentFlags, _ staticCount: Int) -> Bool {
         if flags.contains(.deletion) {
@@ -185,8 +185,8 @@ struct BlockUnpacker {
         return true
     }
 
-    /// Copies bytes that are there to where there is room for them. Short runs are copied without a call, with what
-    /// follows them, which is overwritten later.
+    /// Copies bytes whose source and target bounds the caller has checked. Short runs use an inline 16-byte copy, and
+    /// the excess bytes are overwritten later.
     @inline(__always)
     mutating func copy(_ count: Int, from source: UnsafeRawPointer) {
         if count <= 16, end - source >= 16, limit - target >= 16 {
@@ -201,7 +201,7 @@ struct BlockUnpacker {
     }
 }
 
-/// Writes a length for which there is room.
+/// Writes a length. The caller has checked the output space.
 @inline(__always)
 func storeLength(_ value: Int, _ place: inout UnsafeMutableRawPointer) {
     if value < 0x80 {

@@ -1,11 +1,11 @@
 internal import DataModel
 
-/// The `compression` option of a table, parsed for validation and for use.
+/// The parsed and validated `compression` option of a table.
 ///
-/// Compressors that this build does not have become LZ4: the option says how blocks are stored, not what they mean.
+/// Unsupported compressors fall back to LZ4, because the option affects only how blocks are stored, not their contents.
 package struct CompressionOptions {
     private static let prefix: String = "org.apache.cassandra.io.compress."
-    /// The options that each compressor knows beyond those of all.
+    /// The options specific to each compressor.
     private static let compressors: [String: Set<String>] = [
         "LZ4Compressor": ["lz4_compressor_type", "lz4_high_compressor_level"],
         "SnappyCompressor": [], "DeflateCompressor": [], "NoopCompressor": [],
@@ -13,15 +13,15 @@ package struct CompressionOptions {
     ]
 
     package private(set) var compression: BlockCompression = .none
-    /// The bytes that a block holds before compression.
+    /// The uncompressed block size.
     package private(set) var blockByteCount: Int = 16_384
-    /// How many times smaller a block must become for its compressed form to be kept.
+    /// The minimum compression ratio at which a block is stored compressed.
     package private(set) var minimumRatio: Double = 1
-    /// What the schema keeps: the options with the full class name and the defaults.
+    /// The options as stored in the schema, with the full class name and the defaults.
     package private(set) var map: [String: String] = [:]
-    /// The values that are not applied as written, by their name in a warning.
+    /// The values that are not applied as written, keyed by their description in a warning.
     package private(set) var withoutEffect: [String: String] = [:]
-    /// Why a statement with these options is refused. The other properties can be used regardless.
+    /// The reason to reject a statement with these options. The other properties are usable regardless.
     package private(set) var problem: String?
 
     package init(_ options: [String: String]) {
@@ -47,7 +47,7 @@ package struct CompressionOptions {
     private mutating func readChunkLength(_ reader: inout OptionReader) {
         let name: String = "chunk_length_in_kb"
         let written: Int32? = reader.value(name, { Int32($0) }, invalid: { _ in "Invalid value for \(name)" })
-        // The name before Cassandra 3.0 stays unread, so that statements cannot use it.
+        // The pre-3.0 Cassandra option name is not marked as read, so that statements cannot use it.
         let kibibytes: Int32 = written ?? reader.unread["chunk_length_kb"].flatMap { Int32($0) } ?? 16
         reader.require(kibibytes <= Int32.max / 1_024, "Value of \(name) is too large (\(kibibytes))")
         guard reader.require(kibibytes > 0, "Invalid negative or null \(name)") else { return }

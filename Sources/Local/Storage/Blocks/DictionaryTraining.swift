@@ -1,19 +1,19 @@
 internal import CZstd
 internal import Primitives
 
-/// Looks at the first blocks of a large file while it is written, and makes a dictionary of them where that pays.
+/// Samples the first blocks of a large SSTable while it is written, and trains a zstd dictionary if that saves space.
 ///
-/// Partitions are in the order of their hashes, so the blocks to come are like those that have been. Every second sample goes
-/// into the dictionary, and the others tell what it saves. All of it takes a processor some milliseconds, once a file.
+/// Partitions are in token order, so early blocks are representative of later ones. Half of the samples train the
+/// dictionary, and the other half measure the saving. This costs a few milliseconds of CPU time, once per SSTable.
 struct DictionaryTraining {
-    /// A file has this many bytes before compression when its dictionary is made. Smaller ones would save too little.
+    /// The uncompressed SSTable size at which the dictionary is trained. Smaller SSTables would save too little.
     static let startByteCount: Int = 16 << 20
-    /// zstd finds what repeats within a larger block by itself.
+    /// Larger blocks are not sampled, because zstd finds their repetitions without a dictionary.
     private static let sampleByteCountLimit: Int = 64 << 10
     private static let sampleCount: Int = 32
-    /// Of the pieces of blocks that a dictionary consists of.
+    /// The total size of the block fragments in a dictionary.
     private static let contentByteCount: Int = 16 << 10
-    /// Blocks must become smaller by a thirtieth.
+    /// The dictionary must shrink blocks by at least 1/30.
     private static let worthwhileShare: Double = 29.0 / 30
 
     private let startByteCount: Int
@@ -27,9 +27,9 @@ struct DictionaryTraining {
         self.startByteCount = startByteCount
     }
 
-    /// Takes note of a block. Returns the dictionary when enough was seen and it pays; called no more once it is over.
+    /// Records a block. Returns the dictionary once sampling is done, if it is worthwhile. Do not call after `isOver`.
     mutating func add(_ block: UnsafeRawBufferPointer) -> [UInt8]? {
-        // Samples are spread over all that is seen.
+        // Spread the samples evenly over the input.
         let due: Int = startByteCount / DictionaryTraining.sampleCount * samples.count
         if seenByteCount >= due, block.count <= DictionaryTraining.sampleByteCountLimit {
             samples.append([UInt8](block))
@@ -53,7 +53,7 @@ struct DictionaryTraining {
             }
             teachers += sample
             counts.append(sample.count)
-            // Blocks begin with lengths and end with values: pieces from everywhere have something of all.
+            // Blocks start with lengths and end with values, so take fragments from varying offsets to cover both.
             let byteCount: Int = min(
                 sample.count, DictionaryTraining.contentByteCount * 2 / DictionaryTraining.sampleCount)
             let start: Int = (sample.count - byteCount) * (index + 1) / samples.count

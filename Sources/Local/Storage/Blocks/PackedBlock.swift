@@ -1,21 +1,21 @@
 internal import DataModel
 internal import Primitives
 
-/// The packed form of a block (docs/formats/sstable.md, Packed blocks): what a file holds of it before compression.
+/// The packed block format (docs/formats/sstable.md, Packed blocks): how an SSTable stores a block before compression.
 ///
 ///     packed := traits u8 · vint byte count in memory · vint segment count
 ///               · vint byte counts of segments, shapes, lengths, times and keys · [token ordinal u64 per segment]
 ///               · segments · shapes · lengths · times · keys · bodies
 ///
-/// What is alike in all rows stands side by side, so that compression leaves little of it, and what follows from the rest
-/// is left out: tokens, offsets, restarts, the columns of rows that have the same ones.
+/// Similar fields of all rows are stored together, so that they compress well. Derivable data is omitted: tokens,
+/// offsets, restart points, and the column lists of rows that have the same columns.
 enum PackedBlock {
     struct Traits: OptionSet {
         let rawValue: UInt8
 
-        /// The bodies are rows, which are taken apart.
+        /// The bodies are rows, which are split into streams.
         static let rows = Traits(rawValue: 0x01)
-        /// Tokens are stored, since some do not follow from their keys.
+        /// Tokens are stored explicitly, because some are not the hash of their key.
         static let ownTokens = Traits(rawValue: 0x02)
         static let all: Traits = [.rows, .ownTokens]
 
@@ -27,17 +27,17 @@ enum PackedBlock {
         }
     }
 
-    /// In the head of a segment, above its flags: its key is as long as the one before it.
+    /// A bit in the segment header, above the flags: the key has the same length as the previous key.
     static let hasSameKeyCount: UInt8 = 0x40
-    /// It has one row; otherwise the count follows.
+    /// A bit in the segment header: the segment has one row. Otherwise the row count follows.
     static let hasOneRow: UInt8 = 0x80
     /// Flags and base timestamp of a row.
     static let rowHeadByteCount = 9
-    /// What stands at the end of a block in memory: for each segment its token and its offset, then their count.
+    /// The trailer of an in-memory block has a token and an offset per segment, followed by the segment count.
     static let entryByteCount = 12
     static let countByteCount = 4
 
-    /// What a segment takes in memory before its rows.
+    /// Returns the in-memory size of a segment without its rows.
     static func expandedHeadByteCount(
         _ flags: SegmentFlags, keyCount: Int, staticCount: Int, rowCount: Int
     ) -> Int {
@@ -48,22 +48,22 @@ enum PackedBlock {
         return count
     }
 
-    /// When something with a time to live ends, in seconds, if it was written when its timestamp says. What is stored is
-    /// how far that is wrong, which is nearly always by nothing.
+    /// Predicts the expiration time in seconds, assuming that the write happened at its timestamp. Only the difference
+    /// from this prediction is stored, and it is almost always zero.
     @inline(__always)
     static func expectedSeconds(timestamp: Int64, ttl: UInt32) -> Int64 { timestamp / 1_000_000 &+ Int64(ttl) }
 }
 
-/// What rows of a packed block have in common: their flags, and the columns and flags of their cells.
+/// The layout shared by rows of a packed block: the row flags, and the column and flags of each cell.
 ///
 ///     shape := vint byte count · flags u8 · (column u16 · flags u8) per cell
 ///
-/// Only plain rows have one: those without a deletion, elements of collections and counters.
+/// Only plain rows have a shape: those without a deletion, collection elements or counters.
 struct RowShape {
-    /// How many a block has at most; rows of others stand in it as they are.
+    /// The maximum number of shapes per block. Rows with further shapes are stored unsplit.
     static let limit = 32
-    // Flags of `RowFormat`, as numbers that the compiler knows.
-    /// A row's marker, that it expires, and that something in the row dies.
+    // The flags of `RowFormat`, as compile-time constants.
+    /// The row has a marker, the marker expires, and the row contains a tombstone or expiring data.
     static let rowFlags: UInt8 = 0x13
     static let markerExpires: UInt8 = 0x02
     static let cellFlags: UInt8 = 0x07
@@ -72,7 +72,7 @@ struct RowShape {
     static let mortal: UInt8 = 0x03
     static let ownTimestamp: UInt8 = 0x04
     static let cellByteCount = 3
-    /// Seconds to live, and when they end.
+    /// The size of the TTL plus the expiration time.
     static let expiryByteCount = 12
 
     let flags: UInt8
@@ -80,12 +80,12 @@ struct RowShape {
     let cellCount: Int
     /// How many of the cells have a value.
     let valueCount: Int
-    /// What a row takes without its values and their lengths.
+    /// The size of a row without its values and their lengths.
     let fixedByteCount: Int
 
     var hasExpiry: Bool { flags & RowShape.markerExpires != 0 }
 
-    /// Reads a shape and moves past it; nil when there is none.
+    /// Reads a shape and advances past it. Returns nil if it is malformed.
     init?(_ place: inout UnsafeRawPointer, _ end: UnsafeRawPointer) {
         guard let count = takeLength(&place, end), count > 0, count <= end - place,
             (count - 1) % RowShape.cellByteCount == 0
@@ -111,14 +111,14 @@ struct RowShape {
     }
 }
 
-/// How many bytes a length takes as a variable-length integer.
+/// Returns the encoded size of a length as a variable-length integer.
 @inline(__always)
 func vintByteCount(_ value: Int) -> Int {
     if value < 0x80 { return 1 }
     return min(9, (63 &- value.leadingZeroBitCount) / 7 &+ 1)
 }
 
-/// Reads a length and moves past it; nil when it does not end before `end` or is none.
+/// Reads a length and advances past it. Returns nil if it extends past `end` or is negative.
 @inline(__always)
 func takeLength(_ place: inout UnsafeRawPointer, _ end: UnsafeRawPointer) -> Int? {
     guard place < end else { return nil }

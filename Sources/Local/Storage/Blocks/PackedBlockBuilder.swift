@@ -1,13 +1,13 @@
 internal import DataModel
 internal import Primitives
 
-/// What a tree fills its data blocks with: segment by segment, row by row.
+/// Builds the data blocks of a tree, segment by segment and row by row.
 protocol SegmentBuilder: AnyObject {
     var isEmpty: Bool { get }
-    /// About how large the block would be in memory if it ended now.
+    /// The approximate in-memory size of the block if it were finished now.
     var byteCount: Int { get }
 
-    /// Starts a segment; the one before it was ended. `staticRow` is empty when it has none.
+    /// Starts a segment. The previous one must have been ended. `staticRow` is empty if there is no static row.
     func beginSegment(
         _ ordinal: UInt64, _ key: UnsafeRawBufferPointer, flags: SegmentFlags, deletion: Deletion,
         staticRow: UnsafeRawBufferPointer)
@@ -17,13 +17,13 @@ protocol SegmentBuilder: AnyObject {
     /// Ends the open segment, if there is one.
     func endSegment(continuesAfter: Bool)
 
-    /// Ends the block, hands its bytes to `body`, and is empty again.
+    /// Finishes the block, passes its bytes to `body`, and resets the builder.
     func finish<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result
 }
 
-/// Builds one block in the packed form (docs/formats/sstable.md, Packed blocks), which `BlockUnpacker` reads back.
+/// Builds one block in the packed format (docs/formats/sstable.md, Packed blocks), which `BlockUnpacker` reads.
 ///
-/// Hot: once per row that is flushed or compacted. Warm, it allocates nothing.
+/// Hot: once per row that is flushed or compacted. It does not allocate once its buffers have grown.
 final class PackedBlockBuilder: SegmentBuilder {
     private let hasRows: Bool
     private var segments = ByteWriter(capacity: 1_024)
@@ -31,11 +31,11 @@ final class PackedBlockBuilder: SegmentBuilder {
     private var rows = RowSplitter()
     private var whole = ByteWriter(capacity: 16_384)
     private var ordinals: [UInt64] = []
-    /// Whether a token is not the hash of its key, so that all of them have to be stored.
+    /// Whether some token is not the hash of its key, in which case all tokens must be stored.
     private var hasOwnTokens = false
     private var lastClustering = ByteWriter(capacity: 64)
     private var lastKeyCount = -1
-    /// What the ended segments take in memory, with their entries at the end of the block.
+    /// The in-memory size of the finished segments, including their entries in the block trailer.
     private var expandedByteCount = PackedBlock.countByteCount
     private var openFlags: SegmentFlags = []
     private var openKeyCount = 0
@@ -44,7 +44,7 @@ final class PackedBlockBuilder: SegmentBuilder {
     private var openRowsByteCount = 0
     private var isOpen = false
 
-    /// - Parameter hasRows: whether the bodies are rows; those of range deletions are not.
+    /// - Parameter hasRows: whether the bodies are rows, as opposed to range tombstones.
     init(hasRows: Bool) {
         self.hasRows = hasRows
     }
@@ -147,7 +147,7 @@ final class PackedBlockBuilder: SegmentBuilder {
     }
 
     private func removeAll() {
-        // One huge row must not keep its memory for the rest of the file.
+        // Shrink the buffers, so that one huge row does not pin memory for the rest of the SSTable.
         whole.removeAll(keepingAtMost: 1 << 20)
         keys.removeAll(keepingAtMost: 1 << 20)
         segments.removeAll()

@@ -1,32 +1,32 @@
 internal import DataModel
 internal import Primitives
 
-/// Takes rows apart for a packed block: what is alike in many of them goes to one place.
+/// Splits rows into the streams of a packed block, so that similar fields are stored together.
 ///
-///     row ─▶ flags and columns ─▶ shapes, one for all rows that have the same
-///          ▶ lengths of values ─▶ lengths
-///          ▶ timestamps, times to live and their ends ─▶ times, each as the difference to what is expected
+///     row ─▶ flags and columns ─▶ shapes, shared by all rows with the same layout
+///          ▶ value lengths ─▶ lengths
+///          ▶ timestamps, TTLs and expiration times ─▶ times, each as a delta from the expected value
 ///          ▶ values ─▶ bodies
 ///
-/// Hot: once per row that is flushed or compacted. Warm, it allocates nothing.
+/// Hot: once per row that is flushed or compacted. It does not allocate once its buffers have grown.
 struct RowSplitter: ~Copyable {
     var lengths = ByteWriter(capacity: 1_024)
     var bodies = ByteWriter(capacity: 16_384)
     private(set) var times = ByteWriter(capacity: 1_024)
-    /// Those of the block, end to end, each as it is stored.
+    /// The block's encoded shapes, concatenated.
     private(set) var shapes = ByteWriter(capacity: 256)
-    /// Where each of them begins, and the last one ends.
+    /// The start offset of each shape, followed by the end of the last one.
     private var shapeEnds: [Int] = [0]
-    /// The number of the shape that was met last, from 1 on.
+    /// The 1-based number of the most recently used shape.
     private var lastShape = 0
-    /// That of the row that is being taken apart.
+    /// The shape of the current row.
     private var shape = ByteWriter(capacity: 64)
-    /// The flags of rows that have nothing else, and the number of their shape; 0 before the first.
+    /// The flags and shape number of header-only rows. The shape number is 0 until the first such row.
     private var bare: (flags: UInt8, shape: Int) = (0, 0)
     private var lastTime: Int64 = 0
     private var lastTTL: UInt32 = 0
 
-    /// Adds what `RowWriter` has made.
+    /// Adds a row encoded by `RowWriter`.
     mutating func add(_ row: UnsafeRawBufferPointer) {
         if row.count == PackedBlock.rowHeadByteCount, bare.shape > 0, row[0] == bare.flags {
             lengths.write(UInt8(truncatingIfNeeded: bare.shape))
@@ -34,7 +34,7 @@ struct RowSplitter: ~Copyable {
         }
         let (lengthCount, timeCount, bodyCount): (Int, Int, Int) = (lengths.count, times.count, bodies.count)
         let (time, ttl): (Int64, UInt32) = (lastTime, lastTTL)
-        // The number of the shape is known in the end.
+        // A placeholder for the shape number, which is known only after the split.
         lengths.write(UInt8(0))
         if split(row), let number = shapeNumber() {
             lengths.overwrite(UInt8(truncatingIfNeeded: number), at: lengthCount)
@@ -48,7 +48,7 @@ struct RowSplitter: ~Copyable {
         addWhole(row)
     }
 
-    /// Only the timestamp stands apart.
+    /// Adds a row without a shape. Only its timestamp is stored separately.
     private mutating func addWhole(_ row: UnsafeRawBufferPointer) {
         guard let start = row.baseAddress, row.count >= PackedBlock.rowHeadByteCount else {
             require(false, "a row has its head")
@@ -65,7 +65,7 @@ struct RowSplitter: ~Copyable {
         lastTime = time
     }
 
-    /// False when the row is not plain; what was written of it has to go again.
+    /// Returns false if the row is not plain. The caller must then roll back the partial output.
     private mutating func split(_ row: UnsafeRawBufferPointer) -> Bool {
         guard let start = row.baseAddress, row.count >= PackedBlock.rowHeadByteCount else { return false }
         let end: UnsafeRawPointer = start + row.count
@@ -91,7 +91,7 @@ struct RowSplitter: ~Copyable {
                 splitTimes(cell, time, &place)
             }
             if cell & RowShape.tombstone == 0 {
-                // A length that could be shorter would not come back as it is.
+                // A length that is not minimally encoded would not round-trip.
                 let before: UnsafeRawPointer = place
                 guard let count = takeLength(&place, end), place - before == vintByteCount(count), count <= end - place
                 else { return false }
@@ -108,7 +108,7 @@ struct RowSplitter: ~Copyable {
             + (cell & RowShape.mortal != 0 ? 8 : 0)
     }
 
-    /// The times of a cell, for which there are bytes.
+    /// Splits off the timestamp, TTL and expiration time of a cell. The caller has checked the input bounds.
     private mutating func splitTimes(_ cell: UInt8, _ rowTime: Int64, _ place: inout UnsafeRawPointer) {
         var time: Int64 = rowTime
         var ttl: UInt32 = 0
@@ -130,7 +130,7 @@ struct RowSplitter: ~Copyable {
         }
     }
 
-    /// The number of the row's shape, which may be a new one; nil when there are too many.
+    /// Returns the number of the row's shape, adding the shape if it is new. Returns nil if there are too many shapes.
     private mutating func shapeNumber() -> Int? {
         if lastShape > 0, isShape(lastShape) { return lastShape }
         for number in 1..<shapeEnds.count where isShape(number) {
@@ -147,7 +147,7 @@ struct RowSplitter: ~Copyable {
 
     private func isShape(_ number: Int) -> Bool {
         let start: Int = shapeEnds[number] - shape.count
-        guard start - vintByteCount(shape.count) == shapeEnds[number - 1] else { return false }  // of another length
+        guard start - vintByteCount(shape.count) == shapeEnds[number - 1] else { return false }  // the lengths differ
         return shapes.withUnsafeBytes { shapes in
             shape.withUnsafeBytes { shape in
                 guard let known = shapes.baseAddress, let wanted = shape.baseAddress else { return false }
@@ -159,7 +159,7 @@ struct RowSplitter: ~Copyable {
     mutating func removeAll() {
         lengths.removeAll()
         times.removeAll()
-        // One huge row must not keep its memory for the rest of the file.
+        // Shrink the buffers, so that one huge row does not pin memory for the rest of the SSTable.
         bodies.removeAll(keepingAtMost: 1 << 20)
         shapes.removeAll(keepingAtMost: 1 << 16)
         shapeEnds.removeAll(keepingCapacity: true)

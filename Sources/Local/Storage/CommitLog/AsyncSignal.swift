@@ -1,6 +1,6 @@
 import Synchronization
 
-/// A bell: whoever waits goes on once it has been rung since the last wait. One waiter at a time.
+/// An auto-reset event: `wait` returns once it has been signaled since the previous wait. One waiter at a time.
 package final class AsyncSignal: Sendable {
     private enum State {
         case quiet
@@ -12,7 +12,7 @@ package final class AsyncSignal: Sendable {
 
     package init() {}
 
-    /// Rings. Several rings before a wait are one.
+    /// Signals the event. Multiple signals before a wait are coalesced.
     package func ring() {
         let waiter: UnsafeContinuation<Void, Never>? = state.withLock { state in
             if case .waiting(let continuation) = state {
@@ -25,7 +25,7 @@ package final class AsyncSignal: Sendable {
         waiter?.resume()
     }
 
-    /// Returns once the bell has been rung.
+    /// Returns once the event has been signaled.
     package func wait() async {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             let isRung: Bool = state.withLock { state in

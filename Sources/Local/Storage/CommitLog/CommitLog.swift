@@ -2,14 +2,14 @@ package import Environment
 public import Primitives
 import Synchronization
 
-/// The commit log of a node: what every shard has written and no SSTable has yet.
+/// The commit log of a node: the mutations of all shards that are not yet in SSTables.
 ///
 ///     shard ──append──▶ CommitLogShard ──store──────────────▶ segment file            periodic
 ///                            └──outbox──▶ GroupWriter ──writeDurably──▶ segment file  batch, group
 ///
-/// Open it after `LogReplay.run` has read what an earlier process left; the old files stay until `discardReplayed`.
+/// Open it after `LogReplay.run` has read the segments of earlier processes. Those stay until `discardReplayed`.
 public final class CommitLog: Sendable {
-    /// One for each loop of the host, in their order.
+    /// One per event loop of the host, in loop order.
     public let shards: [CommitLogShard]
     private let host: Host
     private let segments: LogSegments
@@ -28,13 +28,13 @@ public final class CommitLog: Sendable {
         self.background = Mutex([])
     }
 
-    /// Opens the log for writing, in new segments.
+    /// Opens the commit log for writing, in new segments.
     ///
     /// - Parameters:
-    ///   - replayed: what `LogReplay.run` found in the same folder.
-    ///   - flushed: the greatest position that is recorded as flushed anywhere; new positions are greater.
-    ///   - health: is told when the log fails, or has no room.
-    ///   - spacePressed: called, from any thread, when segments take more than they may; what to flush first.
+    ///   - replayed: the result of `LogReplay.run` on the same directory.
+    ///   - flushed: the highest position recorded as flushed anywhere. New positions are higher.
+    ///   - health: is notified when the commit log fails or runs out of space.
+    ///   - spacePressed: called from any thread with the tables to flush first when the segments exceed their limit.
     package static func open(
         _ options: CommitLogOptions, host: Host, replayed: LogReplay.Outcome, flushed: LogPosition = .start,
         location: LogLocationFile? = nil, health: StorageHealth = StorageHealth(),
@@ -73,23 +73,23 @@ public final class CommitLog: Sendable {
         background.withLock { $0 = [maintenance, writing] }
     }
 
-    /// The largest mutation that the log takes.
+    /// The maximum size of a mutation.
     public var mutationLimit: Int { segments.options.mutationLimit }
 
-    /// Whether nobody needs it at the next start.
+    /// Whether all mutations are flushed, so that the next start needs no replay.
     var isAllInFiles: Bool { segments.readState { !$0.ledger.isDirty } }
 
-    /// The bytes of all segments that are in use.
+    /// The total size of the segments in use.
     public var byteCount: Int {
         segments.readState { $0.ledger.segmentCount } * segments.options.segmentByteCount
     }
 
-    /// Tells that the mutations of a table up to a position of a shard are in SSTables. Runs on that shard's loop.
+    /// Records that a table's mutations are flushed up to a shard's position. Runs on that shard's event loop.
     public func markFlushed(_ table: UUID, shard: Int, upTo position: LogPosition) {
         shards[shard].markFlushed(table, upTo: position)
     }
 
-    /// Removes the segments of earlier processes, once what they hold is in SSTables.
+    /// Removes the segments of earlier processes. Call it after their mutations are flushed.
     package func discardReplayed() async throws(StorageError) {
         if segments.readState({ $0.listed == nil }) { try await segments.list() }
         let paths: [String] = replayedPaths.withLock { paths in
@@ -98,7 +98,7 @@ public final class CommitLog: Sendable {
         }
         guard !paths.isEmpty else { return }
         do throws(DiskError) {
-            // One after the other, also for a crash: a segment that is missing between others is a loss.
+            // Make each removal durable in order: after a crash, a gap between segments counts as data loss.
             for path in paths where try await host.disk.kind(of: path) != nil {
                 try await host.disk.remove(path)
                 try await host.disk.syncDirectory(segments.options.directory)
@@ -109,14 +109,14 @@ public final class CommitLog: Sendable {
         }
     }
 
-    /// Makes durable what was appended so far.
+    /// Makes all appended mutations durable.
     ///
-    /// - Throws: what the log has failed with.
+    /// - Throws: the error that the commit log failed with.
     package func sync() async throws(StorageError) {
         try await writer.flush()
     }
 
-    /// Makes everything durable and lets the files go. Nothing may be appended any more.
+    /// Makes all mutations durable and closes the files. No more mutations may be appended.
     package func close() async throws(StorageError) {
         for shard in shards { await shard.loop.value { shard.finish() } }
         let outcome: Result<Void, StorageError>

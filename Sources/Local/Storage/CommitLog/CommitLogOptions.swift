@@ -1,18 +1,18 @@
 public import Primitives
 
-/// What the commit log is told at its start. Keys of the configuration are named in parentheses.
+/// The startup options of the commit log. Configuration keys are given in parentheses.
 public struct CommitLogOptions: Sendable {
-    /// What happens after a failed write or sync (`commit_failure_policy`; names and meanings are Cassandra's). A full disk
-    /// is not final under any policy: what it did not take is written again once there is room.
+    /// The response to a failed write or sync (`commit_failure_policy`, with Cassandra's names and meanings). A full
+    /// disk is not fatal under any policy: the failed writes are retried once there is space.
     public enum FailurePolicy: String, Sendable, Hashable, CaseIterable {
-        /// As `stopCommit`, and the node leaves its clients and the other nodes; operators can still ask it.
+        /// Like `stopCommit`, and the node also disconnects from clients and peers. Operators can still query it.
         case stop
-        /// As `stopCommit`, and the process ends.
+        /// Like `stopCommit`, and the process also exits.
         case die
-        /// The log takes no more writes until the next start; reads go on. A start that finds damage in the log fails.
+        /// Writes are rejected until the next start, but reads continue. Startup fails if the commit log is corrupt.
         case stopCommit = "stop_commit"
-        /// What was waiting has failed for whoever waited, and is written again in another segment, where the log goes
-        /// on. A start passes damage over.
+        /// Pending writes are reported as failed and rewritten to another segment, where the commit log continues.
+        /// Startup skips corrupt records.
         case ignore
     }
 
@@ -42,7 +42,7 @@ public struct CommitLogOptions: Sendable {
         self.failurePolicy = failurePolicy
     }
 
-    /// The largest mutation that the log takes: half a segment, as in Cassandra.
+    /// The maximum size of a mutation: half a segment, as in Cassandra.
     public var mutationLimit: Int { segmentByteCount / 2 - LogFormat.pageByteCount }
 
     var isPeriodic: Bool {
@@ -51,7 +51,7 @@ public struct CommitLogOptions: Sendable {
     }
 }
 
-/// A table on a shard that has mutations in the log which are in no SSTable yet.
+/// A table on a shard that has unflushed mutations in the commit log.
 public struct DirtyTable: Hashable, Sendable {
     public var shard: Int
     public var table: UUID

@@ -1,51 +1,51 @@
 import Environment
 public import Primitives
 
-/// One shard's way into the commit log. Confined to the shard's loop.
+/// One shard's interface to the commit log. Confined to the shard's event loop.
 ///
-/// In periodic mode a record is in the log's file when `append` returns, so it survives the process and may be
-/// acknowledged. In the other modes it is gathered, and `onAdvance` says when it is durable.
+/// In periodic mode a record is in the segment file when `append` returns, so it survives a process crash and may be
+/// acknowledged. In the other modes records are buffered, and `onAdvance` reports when they are durable.
 ///
-/// A record that could not be written, and that has failed for whoever waited for it, is written later all the same
-/// unless the log has failed for good: memtables have it, so that nothing after it may count as durable before it.
+/// A record whose write failed is retried even after the failure was reported, unless the commit log has failed
+/// permanently. The record is already in a memtable, so no later record may count as durable before it.
 ///
-/// `Sendable` is unchecked because everything but `outbox` and `segments`, which guard themselves, is used on the
-/// loop of the shard only.
+/// `Sendable` is unchecked because all state is used only on the shard's event loop, except `outbox` and `segments`,
+/// which have their own locks.
 public final class CommitLogShard: @unchecked Sendable {
     /// The last mutation that may be acknowledged.
     public private(set) var acknowledgeable: LogPosition
-    /// Called on the loop, once per group, when `acknowledgeable` has grown later than `append` returned.
+    /// Called on the event loop, once per group, when `acknowledgeable` advances after `append` has returned.
     public var onAdvance: ((LogPosition) -> Void)?
-    /// Called on the loop when what was appended and is not yet acknowledgeable could not be made durable. It may be later.
+    /// Called on the event loop when unacknowledged records could not be made durable. A retry may still persist them.
     public var onFailure: ((StorageError) -> Void)?
 
-    /// The place of the shard in the log, and of its loop in the host.
+    /// The index of the shard in the commit log, and of its event loop in the host.
     public let index: Int
     let loop: any Loop
     let outbox: LogOutbox
     private let segments: LogSegments
-    /// Set from when the log is open until it is closed.
+    /// Non-nil while the commit log is open.
     var writer: GroupWriter?
     private let isPeriodic: Bool
-    /// The largest mutation that the log takes, in bytes.
+    /// The maximum size of a mutation, in bytes.
     package let mutationLimit: Int
     private var position: LogPosition
-    /// Why the log takes nothing more; what was not acknowledgeable when it failed never will be.
+    /// The permanent failure, if any. Records that were not acknowledgeable when it occurred never will be.
     public private(set) var failure: StorageError?
-    /// Why the log takes nothing more for now: what could not be written is to be written first.
+    /// The error with which appends are temporarily rejected until the failed writes have been retried.
     private var obstacle: StorageError?
-    /// What is being gathered: in periodic mode one record at a time, else those of this turn of the loop.
+    /// The buffered records: one at a time in periodic mode, otherwise those of this event loop iteration.
     private var gathered = ByteWriter(capacity: 4_096)
     private var gatheredCount: Int = 0
     private var isPublishing = false
-    /// The tables of the records since the last note to the segments; the one of the last record is `lastTable`.
+    /// The tables written since the last report to `segments`. `lastTable` indexes the table of the latest record.
     private var tables: [(table: UUID, last: LogPosition)] = []
     private var lastTable: Int = 0
-    /// Periodic mode: the segment and chunk that are being filled. The chunk's room ends at `chunkEnd`.
+    /// Periodic mode: the segment and chunk being filled. The chunk's reserved space ends at `chunkEnd`.
     private var segment: LogSegment?
     private var chunkOffset: Int = 0
     private var chunkEnd: Int = 0
-    /// Of the segment, which other shards use too, while there is a chunk.
+    /// Cached fields of the segment, which is shared with other shards. Valid while there is a chunk.
     private var chunkSegment: (id: UInt64, memory: UnsafeMutableRawPointer?) = (0, nil)
     /// Where the last record ends.
     private var lastEnd: LogPlace
@@ -68,12 +68,12 @@ public final class CommitLogShard: @unchecked Sendable {
     /// The position of the last mutation that was appended.
     public var lastPosition: LogPosition { position }
 
-    /// Adds a mutation to the log.
+    /// Appends a mutation to the commit log.
     ///
-    /// Hot: once per write. In periodic mode it makes no system call; in the others it copies the bytes.
+    /// Hot: once per write. In periodic mode it makes no system call; in the other modes it copies the bytes.
     ///
-    /// - Throws: `.tooLarge`; `.overloaded` when the log is behind; what the log failed with, when it has, or why it can
-    ///   not go on for now. Nothing was appended then.
+    /// - Throws: `.tooLarge`; `.overloaded` if the commit log is behind; or the commit log's permanent or temporary
+    ///   failure. Nothing is appended in these cases.
     public func append(_ mutation: RawSpan) throws(StorageError) -> LogPosition {
         try checkAccepts(mutation.byteCount)
         let table: UUID = try CommitLogShard.table(of: mutation)
@@ -82,9 +82,9 @@ public final class CommitLogShard: @unchecked Sendable {
         return position
     }
 
-    /// Adds mutations as one record, at one position. Releases before formats 5 cannot read it.
+    /// Appends several mutations as one record, at one position. Releases before format 5 cannot read it.
     ///
-    /// - Throws: as `append`; the limit of size is for all of them together.
+    /// - Throws: the same errors as `append`. The size limit applies to the entire group.
     func append(group writes: [(mutation: [UInt8], table: TableStore)], byteCount: Int) throws(StorageError)
         -> LogPosition
     {
@@ -117,7 +117,7 @@ public final class CommitLogShard: @unchecked Sendable {
         let next = LogPosition(position.value &+ 1)
         let recordByteCount: Int = LogFormat.recordHeadByteCount &+ mutation.byteCount
         if isPeriodic {
-            // Behind every record there is room for the mark that ends the chunk.
+            // Always leave space after a record for the end-of-chunk marker.
             if chunkEnd &- chunkOffset < recordByteCount &+ LogFormat.recordHeadByteCount {
                 try startChunk(recordByteCount)
             }
@@ -130,7 +130,7 @@ public final class CommitLogShard: @unchecked Sendable {
         return next
     }
 
-    /// Says that the mutations of a table up to `position` are in SSTables.
+    /// Records that a table's mutations are flushed up to `position`.
     public func markFlushed(_ table: UUID, upTo position: LogPosition) {
         if isPeriodic { noteTables(isLeaving: false) }
         segments.markFlushed(DirtyTable(shard: index, table: table), upTo: position)
@@ -149,7 +149,7 @@ public final class CommitLogShard: @unchecked Sendable {
         }
     }
 
-    /// In periodic mode with zeros behind it.
+    /// Encodes a record into the buffer. In periodic mode it is followed by zeros.
     @inline(__always)
     private func writeRecord(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
         let checksum: UInt32 = mutation.withUnsafeBytes { LogFormat.checksum($0, position, shard: index) }
@@ -163,7 +163,7 @@ public final class CommitLogShard: @unchecked Sendable {
 
     // MARK: Periodic
 
-    /// Puts a record into the chunk, and zeros behind it that end the chunk until the next record.
+    /// Stores a record in the chunk, followed by zeros that terminate the chunk until the next record overwrites them.
     @inline(__always)
     private func store(_ mutation: RawSpan, _ position: LogPosition, _ checksumMask: UInt32) {
         gathered.removeAll(keepingAtMost: 256 << 10)
@@ -177,7 +177,7 @@ public final class CommitLogShard: @unchecked Sendable {
         lastEnd = LogPlace(segment: chunkSegment.id, offset: chunkOffset)
     }
 
-    /// Takes a new chunk with room for a record of `recordByteCount`.
+    /// Reserves a new chunk with space for a record of `recordByteCount`.
     @inline(never)
     private func startChunk(_ recordByteCount: Int) throws(StorageError) {
         let needed: Int = ChunkHead.byteCount + recordByteCount + LogFormat.recordHeadByteCount
@@ -217,7 +217,7 @@ public final class CommitLogShard: @unchecked Sendable {
         chunkSegment = (segment.id, segment.file.storedMemory)
     }
 
-    /// Marks the chunk as ended, so that a reader knows that nothing of it is missing.
+    /// Writes the end-of-chunk marker, which tells replay that the chunk is complete.
     private func endChunk() {
         guard let segment, chunkEnd > 0 else { return }
         gathered.removeAll()
@@ -235,8 +235,8 @@ public final class CommitLogShard: @unchecked Sendable {
         lastTable = 0
     }
 
-    /// Before a sync: tells the segments what is in them, and leaves one that is full. Returns where the shard's
-    /// records end.
+    /// Prepares for a sync: reports the dirty tables and releases the segment if it is full. Returns the end of the
+    /// shard's records.
     func settle() -> LogPlace {
         guard let current = segment else { return lastEnd }
         let isFull: Bool = segments.readState { $0.ledger.isSealed(current.id) }
@@ -258,7 +258,7 @@ public final class CommitLogShard: @unchecked Sendable {
         loop.execute { self.publish() }
     }
 
-    /// Hands what was gathered in this turn of the loop to the writer, unless that is behind: then it asks again.
+    /// Passes this iteration's buffered records to the writer. If the writer is behind, `advance` retries later.
     private func publish() {
         isPublishing = false
         guard gatheredCount > 0 else { return }
@@ -270,7 +270,7 @@ public final class CommitLogShard: @unchecked Sendable {
         writer?.ring()
     }
 
-    /// The writer has made more of the outbox durable.
+    /// Called when the writer has made more of the outbox durable.
     func advance() {
         let position: LogPosition = outbox.durable
         obstacle = nil
@@ -281,14 +281,14 @@ public final class CommitLogShard: @unchecked Sendable {
         publish()
     }
 
-    /// Hands over what was gathered; whether nothing is left here.
+    /// Passes the buffered records to the writer. Returns whether the buffer is now empty.
     func handOver() -> Bool {
         publish()
         return gatheredCount == 0
     }
 
-    /// What waits has failed. When that is final it is dropped, and further mutations are refused; else it is written as
-    /// soon as that is possible, and nothing more is taken before.
+    /// Fails the pending records. If the failure is final, they are dropped and further mutations are rejected.
+    /// Otherwise they are retried as soon as possible, and new mutations are rejected until then.
     func fail(_ error: StorageError, isFinal: Bool) {
         if isFinal {
             failure = error
@@ -303,7 +303,7 @@ public final class CommitLogShard: @unchecked Sendable {
         onFailure?(error)
     }
 
-    /// Ends the shard's part: everything is handed over, and nothing more is taken.
+    /// Passes all buffered records to the writer and rejects further appends.
     func finish() {
         if isPeriodic {
             endChunk()

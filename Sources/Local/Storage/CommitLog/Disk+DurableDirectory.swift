@@ -1,10 +1,10 @@
 package import Environment
 
 extension Disk {
-    /// Makes a folder whose name a loss of power does not take back.
+    /// Creates a directory whose entry survives a power failure.
     ///
-    /// The folders above are synced whether or not they are new, because a process that was killed right after making
-    /// one has left it without.
+    /// All ancestors are synced even if they already exist, because an earlier process may have been killed between
+    /// creating and syncing one.
     package func createDurableDirectory(_ path: String) async throws(DiskError) {
         try await createDirectory(path)
         var rest: Substring = path[...]
@@ -15,7 +15,7 @@ extension Disk {
         if !rest.isEmpty { _ = try await syncAncestor(".") }
     }
 
-    /// Returns false for a folder that the process may not open, or whose file system is read-only or cannot sync folders.
+    /// Returns false if the directory may not be opened, or its file system is read-only or cannot sync directories.
     private func syncAncestor(_ path: String) async throws(DiskError) -> Bool {
         do throws(DiskError) {
             try await syncDirectory(path)

@@ -2,34 +2,34 @@ import Environment
 import Primitives
 import Synchronization
 
-/// Writes what waits in the outboxes of all shards, group after group, in batch and group mode.
+/// Writes the records in all shards' outboxes, one group at a time, in batch and group mode.
 ///
-///     at rest ──ring──▶ take ─▶ encode ─▶ disk ─▶ tell the shards ─┐
-///        ▲               │ ▲                                       │
-///        └───nothing─────┘ └───────────────────────────────────────┘
+///     idle ────ring────▶ take ─▶ encode ─▶ disk ─▶ notify shards ───┐
+///        ▲               │ ▲                                        │
+///        └───nothing─────┘ └────────────────────────────────────────┘
 ///
-/// It has no thread and no task: the shard that wakes it begins the first write, and whoever ends a write begins the next, so
-/// that the disk never waits for a busy loop. Where it has to wait for anything else it halts, and `LogWriter` lets it go on.
+/// It has no thread or task. The shard that wakes it starts the first write, and each write completion starts the next,
+/// so the disk never waits for a busy event loop. To wait for anything else it halts, and `LogWriter` resumes it.
 ///
-/// `Sendable` is unchecked because what is not under the lock belongs to the one caller who runs it at a time.
+/// `Sendable` is unchecked because state outside the lock is owned by the single caller that is currently running it.
 ///
-/// Hot: once per group. Nothing is allocated.
+/// Hot: once per group. It does not allocate.
 final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     enum Halt {
-        /// More is to come together first.
+        /// Waits for the group commit window, so that more records can accumulate.
         case gathers(Duration)
         /// The next segment is not ready.
         case lacksRoom
-        /// The group is kept, to be written again.
+        /// The write failed. The group is kept for a retry.
         case failed(StorageError)
-        /// Nothing waits, and somebody has asked to be told.
+        /// No records are pending, and `haltWhenDrained` was called.
         case drained
         case stopped
     }
 
     private struct State {
         var isRunning = false
-        /// Whether there was a ring since the outboxes were looked into.
+        /// Whether `ring` was called since the outboxes were last checked.
         var isRung = false
         var haltsWhenDrained = false
     }
@@ -41,13 +41,13 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private let isStopped = Atomic(false)
     private let halted = AsyncSignal()
     private var halt: Halt = .drained
-    /// The shards whose `taken` is being written, and how many bytes their chunks have.
+    /// The shards whose `taken` records are being written, and the total size of their chunks.
     private var group: [CommitLogShard] = []
     private var groupByteCount = 0
-    /// Shards take turns in being asked first, since a group may not have room for all.
+    /// The shard that is polled first. It rotates, because a group may not have space for all shards.
     private var firstShard = 0
     private var bytes = ByteWriter(capacity: LogFormat.pageByteCount)
-    /// The segment that was written to last, and what its chunks say of those before it.
+    /// The segment written last, and the `trustedFrom` value for its chunk headers.
     private var current: (segment: LogSegment, trustedFrom: UInt64)?
     private var hasGivenUp = false
 
@@ -61,9 +61,9 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
         }
     }
 
-    // MARK: From anywhere
+    // MARK: Callable from any thread
 
-    /// Says that there is something in an outbox.
+    /// Signals that an outbox has records.
     func ring() {
         let wasRunning: Bool = state.withLock { state in
             defer { state.isRunning = true }
@@ -79,27 +79,27 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
         ring()
     }
 
-    /// Has it halt for good, once no write is under way.
+    /// Halts the writer permanently, once no write is in flight.
     func stop() {
         isStopped.store(true, ordering: .releasing)
         ring()
     }
 
-    /// Waits until it halts; it is the caller's to run then.
+    /// Waits until the writer halts. The caller is then responsible for running it.
     func nextHalt() async -> Halt {
         await halted.wait()
         return halt
     }
 
-    // MARK: For who runs it
+    // MARK: Only for the current runner
 
-    /// Drops the group, and writes nothing any more.
+    /// Drops the group and stops all further writes.
     func giveUp() {
         hasGivenUp = true
         group.removeAll()
     }
 
-    /// Begins the next write, halts, or comes to rest.
+    /// Starts the next write, halts, or goes idle.
     func goOn() {
         while !isStopped.load(ordering: .acquiring) {
             if !group.isEmpty { return write() }
@@ -149,7 +149,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
         }
     }
 
-    /// Takes what fits into one write, from one shard after another; false when there is nothing.
+    /// Collects as many records as fit in one write, shard by shard. Returns false if there are none.
     private func takeGroup() -> Bool {
         let room: Int = segments.options.segmentByteCount - LogFormat.firstChunkOffset - LogFormat.pageByteCount
         groupByteCount = 0
@@ -166,7 +166,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
     private func write() {
         let byteCount: Int = LogFormat.rounded(groupByteCount, to: LogFormat.pageByteCount)
         while true {
-            // A segment that was given up has room for nothing.
+            // An abandoned segment is sealed, so the reservation fails.
             if let (segment, trustedFrom) = current, let offset = segment.reserve(byteCount) {
                 encode(byteCount, segment, offset, trustedFrom)
                 return segment.file.writeDurably(bytes.unsafeBytes, at: offset, for: self)
@@ -182,7 +182,7 @@ final class GroupWriter: DurableWriteObserver, @unchecked Sendable {
         }
     }
 
-    /// The bytes of one write: for each shard a chunk, then zeros up to the end of the page.
+    /// Encodes one write: a chunk for each shard, zero-padded to the end of the page.
     private func encode(_ byteCount: Int, _ segment: LogSegment, _ offset: Int, _ trustedFrom: UInt64) {
         for shard in group {
             let outbox: LogOutbox = shard.outbox

@@ -1,24 +1,24 @@
 import Primitives
 
-/// The bytes of a commit-log segment, as docs/formats/commitlog.md describes them.
+/// The format of a commit log segment (docs/formats/commitlog.md).
 enum LogFormat {
     static let pageByteCount: Int = 4_096
-    /// Chunks start at multiples of this, so that a reader finds the next one behind a damaged place.
+    /// Chunks start at multiples of this, so that replay can find the next chunk after a corrupt region.
     static let chunkAlignment: Int = 512
-    /// Where the first chunk is: behind the page of marks.
+    /// The first chunk follows the page of sync marks.
     static let firstChunkOffset: Int = pageByteCount
     static let recordHeadByteCount: Int = 8
-    /// The length field that ends an open chunk whose shard has gone on to another.
+    /// The length field value that terminates an open chunk when its shard moves on to another.
     static let endOfChunk: UInt32 = .max
-    /// What a shard takes at a time in periodic mode.
+    /// The chunk size that a shard reserves in periodic mode.
     static let openChunkByteCount: Int = 64 << 10
 
     static func rounded(_ byteCount: Int, to unit: Int) -> Int {
         (byteCount &+ unit &- 1) / unit &* unit
     }
 
-    /// What the checksum of a record starts from: with its place in the shard's sequence in it, no record of another
-    /// place is ever taken for this one, whatever a recycled file still holds.
+    /// Returns the checksum seed of a record. It includes the record's position and shard, so stale records in a
+    /// recycled file are never mistaken for this one.
     ///
     /// Hot: once per record.
     @inline(__always)
@@ -39,21 +39,21 @@ enum LogFormat {
         return "commitlog-" + String(repeating: "0", count: max(0, 20 - digits.utf8.count)) + digits + ".log"
     }
 
-    /// The number of the segment with a file name; nil for other files.
+    /// Parses the segment ID from a file name. Returns nil for other files.
     static func segmentID(_ name: String) -> UInt64? {
         guard name.hasPrefix("commitlog-"), name.hasSuffix(".log"), name.utf8.count == 34 else { return nil }
         return UInt64(name.dropFirst(10).dropLast(4))
     }
 }
 
-/// The head of a chunk: a run of records that one shard wrote.
+/// The header of a chunk, which is a run of records written by one shard.
 ///
 ///     head := magic u32 · version u16 · kind u8 · 0 u8 · segment u64 · trusted from u64 · durable before u32
 ///             · byte count u32 · first position u64 · shard u16 · 0 u16 · record count u32 · extent u32
 ///             · end of the previous segment u32 · segment byte count u32 · CRC-32C u32
 struct ChunkHead: Equatable {
     enum Kind: UInt8 {
-        /// Written at once, with all its records.
+        /// Written in one piece, with all its records.
         case exact = 0
         /// Reserved, and filled record by record.
         case open = 1
@@ -65,21 +65,21 @@ struct ChunkHead: Equatable {
 
     var kind: Kind
     var segment: UInt64
-    /// The first segment for which what this head says of durability counts.
+    /// The first segment to which this header's durability claims apply.
     var trustedFrom: UInt64
     /// Everything before this offset of the segment was durable when this chunk was written. 0 in open chunks.
     var durableBefore: Int
-    /// Head and records; for an open chunk, its room.
+    /// The size of the header and records. For an open chunk, the reserved size.
     var byteCount: Int
     var firstPosition: LogPosition
     var shard: Int
     /// 0 in open chunks.
     var recordCount: Int
-    /// From the start of this chunk to where the next one starts.
+    /// The distance from the start of this chunk to the start of the next.
     var extent: Int
-    /// Where the chunks of the segment before end. 0 when that one is not trusted, or there is none.
+    /// The end of the previous segment's chunks. 0 if that segment is untrusted or does not exist.
     var previousEnd: Int
-    /// The size of the segment's file. 0 in logs of releases that did not say it, and that did not let segments go in order.
+    /// The size of the segment file. 0 in logs from older releases, which also did not remove segments in order.
     var segmentByteCount: Int
 
     func write(to writer: inout ByteWriter) {
@@ -103,11 +103,11 @@ struct ChunkHead: Equatable {
         writer.write(checksum)
     }
 
-    /// Reads a head; nil when there is none of this segment that could be followed. The file may end before the chunk does.
+    /// Reads a header, or returns nil if it is invalid or from another segment. The file may end before the chunk.
     init?(_ bytes: RawSpan, segment wanted: UInt64) {
         guard bytes.byteCount >= ChunkHead.byteCount else { return nil }
         let head: RawSpan = bytes.extracting(0..<ChunkHead.byteCount)
-        // Behind the end of a log this is asked of every sector.
+        // Check the magic first, because this runs for every sector past the end of the log.
         guard UInt32(bigEndian: unsafe head.unsafeLoadUnaligned(as: UInt32.self)) == ChunkHead.magic else { return nil }
         guard let read = try? ChunkHead(checking: head), read.segment == wanted else { return nil }
         guard read.extent >= ChunkHead.byteCount, read.extent % LogFormat.chunkAlignment == 0 else { return nil }

@@ -1,15 +1,15 @@
 import Primitives
 
-/// Which segments still hold mutations that are in no SSTable. A pure value: it opens and removes no file.
+/// Tracks which segments still contain unflushed mutations. A pure value: it does no I/O.
 ///
-/// A segment may be used again once it is sealed (no new chunk starts in it), nobody holds it (no shard still fills a
-/// chunk of it), no table is dirty in it, and all older ones have gone: one that is missing between others is then a loss.
+/// A segment is reusable once it is sealed (no new chunk starts in it), no shard is still filling a chunk in it, no
+/// table is dirty in it, and all older segments are gone. A gap between segments therefore indicates data loss.
 struct LogLedger: Sendable {
     private struct Entry: Sendable {
         let segment: UInt64
         var isSealed = false
         var holderCount = 0
-        /// For each table the last of its positions in this segment.
+        /// The last position of each table in this segment.
         var dirty: [DirtyTable: LogPosition] = [:]
 
         var isClean: Bool { isSealed && holderCount == 0 && dirty.isEmpty }
@@ -17,11 +17,11 @@ struct LogLedger: Sendable {
 
     /// Ascending by segment.
     private var entries: [Entry] = []
-    /// Up to where the mutations of a table are in SSTables. Records may be written after the flush that they were in.
+    /// The position up to which each table is flushed. A record may reach the log after the flush that included it.
     private var flushed: [DirtyTable: LogPosition] = [:]
 
     var segmentCount: Int { entries.count }
-    /// Whether any segment holds mutations that are in no SSTable.
+    /// Whether any segment contains unflushed mutations.
     var isDirty: Bool { entries.contains { !$0.dirty.isEmpty } }
 
     mutating func begin(_ segment: UInt64) {
@@ -47,7 +47,7 @@ struct LogLedger: Sendable {
         entries.first { $0.segment == segment }?.isSealed ?? true
     }
 
-    /// Whether nothing is stored in a segment any more.
+    /// Whether a segment is sealed and no shard is still writing to it.
     func isLeft(_ segment: UInt64) -> Bool {
         entries.first { $0.segment == segment }.map { $0.isSealed && $0.holderCount == 0 } ?? true
     }
@@ -65,22 +65,22 @@ struct LogLedger: Sendable {
         }
     }
 
-    /// Forgets the segments that may be used again, and names them in ascending order.
+    /// Removes the reusable segments and returns their IDs in ascending order.
     mutating func takeClean() -> [UInt64] {
         let clean: [UInt64] = entries.prefix(while: \.isClean).map(\.segment)
         entries.removeFirst(clean.count)
         return clean
     }
 
-    /// How many segments could be used again but for older ones.
+    /// The number of clean segments that cannot be reused yet because of older ones.
     var heldUpCount: Int { entries.count(where: \.isClean) }
 
-    /// What must be flushed so that the oldest segment can be used again, in ascending order.
+    /// Returns the tables to flush to make the oldest dirty segment reusable, in ascending order.
     func oldestDirtyTables() -> [DirtyTable] {
         entries.first { !$0.dirty.isEmpty }.map { dirtyTables(in: $0.segment) } ?? []
     }
 
-    /// The tables with mutations in a segment that are in no SSTable, in ascending order.
+    /// Returns the tables with unflushed mutations in a segment, in ascending order.
     func dirtyTables(in segment: UInt64) -> [DirtyTable] {
         guard let entry = entries.first(where: { $0.segment == segment }) else { return [] }
         return entry.dirty.keys.sorted {

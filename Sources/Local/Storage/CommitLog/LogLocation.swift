@@ -1,16 +1,16 @@
 import Environment
 import Primitives
 
-/// Where the commit log of a node is and which segments it has, kept beside the data: a log that is not there at the next
-/// start is a loss, and no new beginning.
+/// The directory and segment range of a node's commit log. It is stored in the data directory, so that startup treats a
+/// missing commit log as data loss and not as a fresh start.
 ///
-/// A value; `LogLocationFile` keeps it.
+/// A value, persisted by `LogLocationFile`.
 package struct LogLocation: Equatable, Sendable {
     static let magic: UInt32 = 0x4D52_4C50  // MRLP
     static let fileName = "commitlog-location"
 
     var directory: String
-    /// From the first to the last of these, every segment is there. One or none has been made since.
+    /// Every segment in this inclusive range exists. At most one more has been created since.
     var firstSegment: UInt64
     var lastSegment: UInt64
 
@@ -41,12 +41,12 @@ package struct LogLocation: Equatable, Sendable {
 
     func lists(_ segment: UInt64) -> Bool { firstSegment <= segment && segment <= lastSegment }
 
-    /// What is missing of the log, nil when nothing is.
+    /// Returns an error describing the missing part of the commit log, or nil if nothing is missing.
     ///
-    /// - Parameter present: the segments that are in `directory`, ascending.
+    /// - Parameter present: the segments in `directory`, ascending.
     func loss(in present: [UInt64], of directory: String) -> StorageError? {
         guard firstSegment <= lastSegment else { return nil }
-        // A release that does not know of this has had the log since.
+        // An older release that does not maintain this file has used the commit log since.
         if let oldest = present.first, oldest > lastSegment &+ 1 { return nil }
         let range: ClosedRange<UInt64> = firstSegment...lastSegment
         if directory != self.directory, !present.contains(where: { range.contains($0) }) {
@@ -60,7 +60,7 @@ package struct LogLocation: Equatable, Sendable {
     }
 }
 
-/// The file of it.
+/// The file that stores a `LogLocation`.
 package struct LogLocationFile: Sendable {
     private let file: ManifestFile
     private let directory: String
@@ -72,9 +72,9 @@ package struct LogLocationFile: Sendable {
         self.disk = disk
     }
 
-    /// Nil when nothing is known.
+    /// Returns nil if no location is recorded.
     ///
-    /// - Throws: `.damaged` when the file is not whole.
+    /// - Throws: `.damaged` if the file is corrupt.
     func read() async throws(StorageError) -> LogLocation? {
         guard let bytes = try await file.read() else { return nil }
         do throws(DecodingError) {
@@ -82,17 +82,17 @@ package struct LogLocationFile: Sendable {
         } catch { throw .damaged(manifest: file.path, error) }
     }
 
-    /// Puts a location in the place of the last. Where there is no room for it nothing is said, rather than what holds no
-    /// longer.
+    /// Replaces the recorded location. If the write fails, for example on a full disk, the file is removed so that it
+    /// is not left stale.
     ///
-    /// - Throws: when the last one may still be there.
+    /// - Throws: if the previous location may still be recorded.
     func write(_ location: LogLocation) async throws(StorageError) {
         do throws(StorageError) {
             try await file.write(location.encoded())
         } catch { try await remove() }
     }
 
-    /// Durable when it returns: segments go after that, and must not be looked for.
+    /// Removes the file durably. Segments are deleted afterward, and startup must not expect them.
     func remove() async throws(StorageError) {
         do throws(DiskError) {
             if try await disk.kind(of: file.path) != nil { try await disk.remove(file.path) }

@@ -1,18 +1,18 @@
 import Primitives
 import Synchronization
 
-/// Where a shard leaves its records for the writer. Buffers change hands and are used again: nothing is allocated.
+/// Passes a shard's records to the writer. Buffers are swapped and reused, so it does not allocate.
 ///
-/// `Sendable` is unchecked because `taken` is the writer's alone, and everything else is under the lock.
+/// `Sendable` is unchecked because only the writer uses `taken`, and the lock protects everything else.
 final class LogOutbox: @unchecked Sendable {
-    /// Records of one shard, one after another, as they go into a chunk.
+    /// Consecutive records of one shard, encoded as in a chunk.
     struct Parcel: ~Copyable {
         var bytes = ByteWriter(capacity: 4_096)
         var count = 0
         var first: LogPosition = .start
         var tables: [(table: UUID, last: LogPosition)] = []
 
-        /// What its chunk takes of a segment.
+        /// The space that the chunk occupies in a segment.
         var extent: Int { LogFormat.rounded(ChunkHead.byteCount &+ bytes.count, to: LogFormat.chunkAlignment) }
 
         fileprivate mutating func removeAll() {
@@ -23,7 +23,7 @@ final class LogOutbox: @unchecked Sendable {
     }
 
     let limit: Int
-    /// What the writer has taken last.
+    /// The records that the writer dequeued last.
     private(set) var taken = Parcel()
     private let lock = Mutex<Void>(())
     private var waiting = Parcel()
@@ -34,13 +34,13 @@ final class LogOutbox: @unchecked Sendable {
         self.limit = limit
     }
 
-    /// The last record that is on the disk.
+    /// The position of the last durable record.
     var durable: LogPosition { LogPosition(durableValue.load(ordering: .acquiring)) }
 
-    /// Whether anything waits or is being written.
+    /// Whether any records are pending or in flight.
     var isBusy: Bool { lock.withLock { _ in isInFlight || waiting.count > 0 } }
 
-    /// Takes all that `records` holds and leaves it empty; false, and nothing is taken, when there is too much here.
+    /// Moves all of `records` into the outbox. Returns false and moves nothing if that would exceed the limit.
     func add(
         _ records: inout ByteWriter, count: Int, first: LogPosition, tables: [(table: UUID, last: LogPosition)]
     ) -> Bool {
@@ -62,7 +62,7 @@ final class LogOutbox: @unchecked Sendable {
         }
     }
 
-    /// Makes what waits the `taken`; false when there is nothing, or more than there is room for.
+    /// Moves the pending records to `taken`. Returns false if there are none or they exceed `room`.
     func take(within room: Int) -> Bool {
         lock.withLock { _ in
             guard waiting.count > 0, waiting.extent <= room else { return false }
@@ -73,13 +73,13 @@ final class LogOutbox: @unchecked Sendable {
         }
     }
 
-    /// What was taken is on the disk.
+    /// Marks the `taken` records as durable.
     func settle() {
         durableValue.store(taken.first.value &+ UInt64(taken.count) &- 1, ordering: .releasing)
         lock.withLock { _ in isInFlight = false }
     }
 
-    /// Forgets what is not on the disk.
+    /// Discards the records that are not yet durable.
     func drop() {
         lock.withLock { _ in
             waiting.removeAll()

@@ -1,7 +1,7 @@
-/// The place of a mutation in what one shard wrote to the commit log: later mutations of the shard have greater ones.
+/// The position of a mutation in one shard's part of the commit log. Later mutations have higher positions.
 ///
-/// The upper 24 bits count the times the log was opened, the lower 40 the mutations since then, so that positions grow
-/// across restarts. Positions of different shards have nothing to do with each other.
+/// The upper 24 bits count how often the commit log was opened and the lower 40 count mutations since then, so
+/// positions increase across restarts. Positions of different shards are unrelated.
 public struct LogPosition: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let value: UInt64
 
@@ -15,7 +15,7 @@ public struct LogPosition: Hashable, Comparable, Sendable, CustomStringConvertib
 
     static let sequenceBitCount: UInt64 = 40
 
-    /// The position before the first mutation of the run after the one that `self` is of.
+    /// The position just before the first mutation of the next process run.
     var startOfNextRun: LogPosition {
         LogPosition(((value >> LogPosition.sequenceBitCount) &+ 1) << LogPosition.sequenceBitCount)
     }

@@ -1,10 +1,10 @@
 package import Environment
 import Primitives
 
-/// Reads what earlier processes left in the log, in the order in which each shard wrote it.
+/// Reads the commit log of earlier processes, in the order in which each shard wrote it.
 ///
-/// Whatever is readable is delivered. What is not is judged at the end, when all that the log says of its own durability
-/// is known: it is damage if it was once durable, and otherwise what a crash has left of a write that nobody was told of.
+/// All readable records are delivered. Unreadable regions are classified at the end, once all durability evidence is
+/// known. A region that was once durable is corrupt. Any other is a torn write that was never acknowledged.
 package struct LogReplay: ~Copyable {
     /// Mutations of one chunk.
     package struct Batch: Sendable {
@@ -14,13 +14,13 @@ package struct LogReplay: ~Copyable {
             package let byteCount: Int
         }
 
-        /// The shard that wrote them, of the process that did.
+        /// The index of the shard that wrote them, in the process that wrote them.
         package let shard: Int
         package let bytes: [UInt8]
-        /// Where the mutations are in `bytes`, in ascending order of position; those of a group share one.
+        /// The locations of the mutations in `bytes`, by ascending position. Mutations of a group share one position.
         package internal(set) var records: [Record]
 
-        /// Hands over each mutation.
+        /// Calls `body` for each mutation.
         package func visit<Failure: Error>(
             _ body: (LogPosition, RawSpan) throws(Failure) -> Void
         ) throws(Failure) {
@@ -31,29 +31,29 @@ package struct LogReplay: ~Copyable {
         }
     }
 
-    /// What was found.
+    /// The result of a replay.
     package struct Outcome: Sendable {
         package internal(set) var mutationCount: Int = 0
         /// The greatest position found.
         package internal(set) var lastPosition: LogPosition = .start
-        /// The greatest number of a segment; 0 when there is none.
+        /// The highest segment ID, or 0 if there are no segments.
         package internal(set) var lastSegment: UInt64 = 0
         /// The files read, to be removed once their mutations are in SSTables.
         package internal(set) var paths: [String] = []
-        /// Damage that was passed over because the policy says so.
+        /// Corruption that was skipped because of the failure policy.
         package internal(set) var damages: [StorageError] = []
-        /// The one of them that is no wrong byte but a log that is not where it was, or not as long as it was.
+        /// The entry of `damages` that reports a missing or incomplete commit log, as opposed to corrupt bytes.
         package internal(set) var absence: StorageError?
-        /// What is not as it was made, and has cost nothing.
+        /// Anomalies that caused no data loss.
         package internal(set) var remarks: [String] = []
-        /// The damage, in words.
+        /// A message for each corruption.
         package var warnings: [String] {
             damages.map { damage in
                 guard case .damaged(let file, let offset, let reason) = damage else { return "\(damage)" }
                 return "\(file) is corrupt at offset \(offset): \(reason)"
             }
         }
-        /// Places where a write ended unfinished.
+        /// The number of torn writes.
         package internal(set) var tornCount: Int = 0
 
         package init() {}
@@ -64,17 +64,17 @@ package struct LogReplay: ~Copyable {
     private var outcome = Outcome()
     private var evidence = DurabilityEvidence()
     private var suspicions: [Suspicion] = []
-    /// What files there are, in their order.
+    /// The segment files found, in order.
     private var lengths = SegmentLengths()
-    /// What is missing of what was there once.
+    /// Data that once existed and is now missing.
     private var losses: [StorageError] = []
     /// The last position of each shard that was delivered.
     private var delivered: [Int: LogPosition] = [:]
 
-    /// Something unreadable.
+    /// An unreadable region.
     struct Suspicion {
         var place: LogPlace
-        /// Nil when not even the head of a chunk could be read.
+        /// Nil if even the chunk header was unreadable.
         var openChunkShard: Int?
         var reason: String
     }
@@ -84,13 +84,13 @@ package struct LogReplay: ~Copyable {
         self.directory = directory
     }
 
-    /// Reads all segments of the log's folder; an absent folder is an empty one.
+    /// Reads all segments in the commit log directory. A missing directory is treated as empty.
     ///
     /// - Parameters:
-    ///   - known: what was said of the log when it was opened last.
-    ///   - deliver: gets the mutations, chunk by chunk; each shard's in ascending order of position.
-    /// - Throws: `.damaged` when something that was durable cannot be read and the failure policy is to stop; what
-    ///   `deliver` throws.
+    ///   - known: the location recorded when the commit log was last open.
+    ///   - deliver: receives the mutations chunk by chunk, each shard's in ascending order of position.
+    /// - Throws: `.damaged` if durable data is unreadable and the failure policy is not `ignore`; any error from
+    ///   `deliver`.
     package static func run(
         _ options: CommitLogOptions, host: Host, known: LogLocation? = nil,
         deliver: (Batch) async throws(StorageError) -> Void
@@ -107,7 +107,7 @@ package struct LogReplay: ~Copyable {
         return replay.outcome
     }
 
-    /// As `run`, for whoever takes one mutation at a time: the shard that wrote it, its position, its bytes.
+    /// Like `run`, but delivers one mutation at a time: the shard that wrote it, its position and its bytes.
     package static func run(
         _ options: CommitLogOptions, host: Host,
         each: (Int, LogPosition, RawSpan) throws(StorageError) -> Void
@@ -153,7 +153,7 @@ package struct LogReplay: ~Copyable {
     private mutating func readMarks(_ id: UInt64, _ window: inout SegmentWindow) async throws(StorageError) {
         for offset in [0, SyncMark.slotByteCount] {
             let slot: [UInt8] = try await window.copy(SyncMark.slotByteCount, at: offset)
-            // A slot without a mark of this segment is empty, torn or of the file's former life: nothing follows from it.
+            // A slot without a valid mark is empty, torn or left over from before recycling. It proves nothing.
             guard let mark = try? SyncMark(slot.span.bytes, segment: id) else { continue }
             evidence.add(mark)
         }
@@ -178,7 +178,7 @@ package struct LogReplay: ~Copyable {
             try await window.show(head.byteCount, at: offset)
             var (batch, isWhole): (Batch, Bool) = readRecords(head, at: offset, window)
             lengths.add(head, at: offset, isWhole: isWhole)
-            // What could not be written is written again, and may be there twice.
+            // Failed writes are retried, so a record may appear twice.
             let known: LogPosition = delivered[head.shard] ?? .start
             if let first = batch.records.first, first.position <= known {
                 batch.records.removeAll { $0.position <= known }
@@ -193,7 +193,7 @@ package struct LogReplay: ~Copyable {
         }
     }
 
-    /// Reads the records of a chunk that the window shows, up to the first that is not whole; and whether that was all.
+    /// Reads a chunk's records from the window, up to the first incomplete one, and reports whether it was intact.
     private mutating func readRecords(
         _ head: ChunkHead, at start: Int, _ window: borrowing SegmentWindow
     ) -> (Batch, isWhole: Bool) {
@@ -274,7 +274,7 @@ package struct LogReplay: ~Copyable {
         suspicions.append(Suspicion(place: place, openChunkShard: nil, reason: reason))
     }
 
-    /// Holds the files against each other: a process that dies, and a loss of power, leave none out and none shorter.
+    /// Checks for missing or truncated segments, which neither a process crash nor a power failure can cause.
     private mutating func measure(_ known: LogLocation?) {
         for finding in lengths.findings(evidence, known) {
             let path: String = directory + "/" + LogFormat.segmentName(finding.segment)
@@ -296,20 +296,20 @@ package struct LogReplay: ~Copyable {
     }
 }
 
-/// What the log says of its own durability, gathered from all segments.
+/// The durability claims in the chunk headers and sync marks of all segments.
 struct DurabilityEvidence {
-    /// For each segment: all chunks that start before this offset were durable, and the exact ones with all records.
+    /// Per segment: all chunks that start before this offset were durable, including all records of exact chunks.
     private var chunksBefore: [UInt64: Int] = [:]
-    /// For each segment: where its chunks end, if the next one says so.
+    /// Per segment: the end of its chunks, if the next segment records it.
     private var ends: [UInt64: Int] = [:]
-    /// For each first trusted segment: the last one before which all chunks were durable, in every trusted segment.
+    /// Per `trustedFrom` value: all chunks of the trusted segments before this segment were durable.
     private var wholeBefore: [UInt64: UInt64] = [:]
-    /// For each first trusted segment and shard: all its records before this place were durable.
+    /// Per `trustedFrom` value and shard: all of the shard's records before this location were durable.
     private var recordsBefore: [[UInt64]: LogPlace] = [:]
 
     mutating func add(_ head: ChunkHead) {
         addEnd(beforeSegment: head.segment, head.previousEnd)
-        // An open chunk is written before anything is durable, so it says nothing more.
+        // An open chunk's header is written before anything is durable, so it proves nothing more.
         guard head.kind == .exact else { return }
         addChunks(head.segment, before: head.durableBefore)
         addWhole(from: head.trustedFrom, before: head.segment)
@@ -337,10 +337,10 @@ struct DurabilityEvidence {
         wholeBefore[first] = max(wholeBefore[first] ?? 0, segment)
     }
 
-    /// Where the chunks of a segment end, as the next one says; 0 when it says nothing.
+    /// Returns the end of a segment's chunks as recorded by the next segment, or 0 if unknown.
     func end(of segment: UInt64) -> Int { ends[segment] ?? 0 }
 
-    /// Whether what cannot be read was durable once.
+    /// Whether the unreadable region was once durable.
     func refutes(_ suspicion: LogReplay.Suspicion) -> Bool {
         let place: LogPlace = suspicion.place
         guard let shard = suspicion.openChunkShard else {
@@ -354,13 +354,13 @@ struct DurabilityEvidence {
     }
 }
 
-/// A part of a segment's file in memory, which moves forward through it.
+/// An in-memory window that slides forward over a segment file.
 struct SegmentWindow: ~Copyable {
     private static let smallestByteCount: Int = 256 << 10
 
     let byteCount: Int
     private let file: any DiskFile
-    /// Where `bytes` are in the file.
+    /// The file offset of `bytes`.
     private(set) var offset: Int = 0
     private(set) var bytes: [UInt8] = []
 
@@ -369,7 +369,7 @@ struct SegmentWindow: ~Copyable {
         self.byteCount = file.byteCount
     }
 
-    /// Moves so that `count` bytes from `start` can be seen, or as many as the file has.
+    /// Moves the window to cover `count` bytes from `start`, or up to the end of the file.
     mutating func show(_ count: Int, at start: Int) async throws(StorageError) {
         let end: Int = min(start + count, byteCount)
         if start >= offset, end <= offset + bytes.count { return }
@@ -386,7 +386,7 @@ struct SegmentWindow: ~Copyable {
         return Array(bytes[first..<min(first + count, bytes.count)])
     }
 
-    /// The head of the chunk at a place that is shown.
+    /// Returns the chunk header at a file offset inside the window.
     func head(at start: Int, segment: UInt64) -> ChunkHead? {
         let first: Int = start - offset
         guard first >= 0, first + ChunkHead.byteCount <= bytes.count else { return nil }

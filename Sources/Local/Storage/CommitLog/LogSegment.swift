@@ -2,15 +2,15 @@ import Environment
 import Primitives
 import Synchronization
 
-/// One file of the log, while it is written to.
+/// A commit log segment that is open for writing.
 final class LogSegment: Sendable {
     let id: UInt64
     let path: String
     let file: any LogFile
     let byteCount: Int
-    /// Where the next chunk starts. Shards move it forward themselves, without a lock.
+    /// The offset of the next chunk. Shards advance it without a lock.
     private let reserved: Atomic<Int>
-    /// Where the chunks of the segment before end; 0 when nothing may be concluded from it.
+    /// The end of the previous segment's chunks, or 0 if that segment is untrusted.
     private let endBefore: Atomic<Int>
 
     init(id: UInt64, path: String, file: any LogFile, byteCount: Int) {
@@ -22,7 +22,7 @@ final class LogSegment: Sendable {
         self.endBefore = Atomic(0)
     }
 
-    /// Takes room for a chunk; nil when the segment has too little left. May be called from any thread.
+    /// Reserves space for a chunk. Returns nil if the segment has too little left. Thread-safe.
     func reserve(_ extent: Int) -> Int? {
         var start: Int = reserved.load(ordering: .relaxed)
         while start &+ extent <= byteCount {
@@ -34,21 +34,21 @@ final class LogSegment: Sendable {
         return nil
     }
 
-    /// Where the chunks that were reserved so far end.
+    /// The end of the chunks reserved so far.
     var end: Int { reserved.load(ordering: .acquiring) & ~LogSegment.sealBit }
 
     var previousEnd: Int { endBefore.load(ordering: .acquiring) }
 
-    /// Tells where the segment before ends, before the first chunk is taken from this one.
+    /// Records the end of the previous segment. Call it before the first chunk is reserved in this one.
     func follow(_ previous: LogSegment) {
         endBefore.store(previous.end, ordering: .releasing)
     }
 
-    /// Lets no further chunk start here.
+    /// Prevents further chunk reservations.
     func seal() {
         _ = reserved.bitwiseOr(LogSegment.sealBit, ordering: .acquiringAndReleasing)
     }
 
-    /// Above every size of a file, so that a sealed segment has room for nothing.
+    /// Larger than any file size, so that every reservation in a sealed segment fails.
     private static let sealBit: Int = 1 << 60
 }

@@ -2,39 +2,39 @@ import Environment
 import Primitives
 import Synchronization
 
-/// The segments of the log: the one that chunks are taken from, those that are ready to follow it, and those that are full.
+/// The segments of the commit log: the active segment, the spares that follow it, and the full ones.
 ///
 ///     prepare ──▶ spares ──roll──▶ active ──roll──▶ sealed ──all flushed──▶ clean ──▶ prepare, or removed
 ///
-/// Shared by all shards. Its lock is taken once per chunk or group, never per record; files are made and renamed by one
-/// background task, ahead of need, so that rolling does not wait.
+/// Shared by all shards. The lock is taken once per chunk or group, never per record. One background task creates and
+/// renames files in advance, so that rolling to a new segment does not block.
 final class LogSegments: Sendable {
     struct State: Sendable {
         var ledger = LogLedger()
         var active: LogSegment?
-        /// What follows the active one, ascending.
+        /// The prepared segments that follow the active one, ascending.
         var spares: [LogSegment] = []
-        /// When the last segments became full.
+        /// The times of the recent segment rolls.
         var rolls: [UInt64] = []
         /// Full segments that are not clean yet.
         var sealed: [LogSegment] = []
-        /// Segments whose files may be used again.
+        /// Segments whose files can be recycled.
         var clean: [LogSegment] = []
         var surplusTimer: (any LoopTimer)?
-        /// Segments with stores that no sync has covered, ascending.
+        /// Segments with unsynced writes, ascending.
         var unsynced: [LogSegment] = []
-        /// Segments that a sync has failed for: what they hold is safe only once it is in SSTables.
+        /// Segments whose sync failed. Their mutations are durable only once flushed.
         var doubtful: [UInt64] = []
-        /// What the file beside the data says: these may neither go nor get other names.
+        /// The segments listed in the location file. They must not be removed or renamed.
         var listed: LogLocation?
-        /// The first segment since the last failed write: of those before, not all need be there.
+        /// The first segment since the last failed write. Earlier segments may be incomplete.
         var trustedFrom: UInt64
-        /// The segment behind the last that became clean before its sync, and so never had it.
+        /// The segment after the last one that became clean before it was synced, and so never was.
         var syncedFrom: UInt64 = 0
-        /// For which segment flushes were asked for last, of what, and when.
+        /// The segment, tables and time of the last flush request.
         var pressed: (segment: UInt64?, tables: Set<DirtyTable>, nanoseconds: UInt64) = (nil, [], 0)
         var nextID: UInt64
-        /// Why no further segment could be made at the last attempt.
+        /// The error from the last attempt to create a segment.
         var shortage: StorageError?
         var failure: StorageError?
         var isClosed = false
@@ -42,14 +42,14 @@ final class LogSegments: Sendable {
 
     let options: CommitLogOptions
     let host: Host
-    /// Rung when there is something to prepare or remove.
+    /// Signaled when there is a segment to prepare or remove.
     let work = AsyncSignal()
-    /// Rung when a segment has become ready, or cannot be made.
+    /// Signaled when a segment becomes ready or cannot be created.
     let readiness = AsyncSignal()
     let health: StorageHealth
     private let state: Mutex<State>
     private let spacePressed: @Sendable ([DirtyTable]) -> Void
-    /// Says which segments there are, once what was replayed is gone.
+    /// Records which segments exist, once the replayed segments are removed.
     let location: LogLocationFile?
 
     init(
@@ -77,11 +77,11 @@ final class LogSegments: Sendable {
         state.withLock { body(&$0) }
     }
 
-    // MARK: Taking room
+    // MARK: Reserving space
 
-    /// The segment from which a chunk may be taken when `full` has no room any more; nil for the first one.
+    /// Returns the segment to reserve chunks from once `full` has no space left. Pass nil for the first segment.
     ///
-    /// - Parameter holds: whether the caller fills chunks over time. It then holds the result until `release`.
+    /// - Parameter holds: whether the caller fills chunks incrementally. It then holds the result until `release`.
     func segment(after full: UInt64?, holds: Bool) throws(StorageError) -> LogSegment {
         do throws(StorageError) {
             return try takeSegment(after: full, holds: holds)
@@ -118,7 +118,7 @@ final class LogSegments: Sendable {
         }
     }
 
-    /// Notes what a shard has put into a segment, and that it holds the segment no longer when `isLeaving`.
+    /// Records a shard's dirty tables in a segment. If `isLeaving`, also releases the shard's hold on the segment.
     func note(_ tables: [(table: UUID, last: LogPosition)], shard: Int, in segment: UInt64, isLeaving: Bool) {
         readState { state in
             for mark in tables {
@@ -140,7 +140,7 @@ final class LogSegments: Sendable {
         }
     }
 
-    /// Gives up the active segment after a failed write: what is in it is not to be trusted to the last byte.
+    /// Abandons the active segment after a failed write, because its contents may be incomplete.
     func abandonActive() {
         readState { state in
             guard let old = state.active else { return }
@@ -154,8 +154,8 @@ final class LogSegments: Sendable {
         }
     }
 
-    /// Takes note of a failed sync of a segment. The system takes what it could not write for written, so no later sync of
-    /// the file proves anything: what it holds has to be written elsewhere.
+    /// Records a failed sync of a segment. The kernel marks the unwritten pages as clean, so a later sync of the file
+    /// proves nothing. Its mutations must be persisted elsewhere.
     func distrust(_ segment: UInt64) {
         readState { state in
             state.unsynced.removeAll { $0.id == segment }
@@ -164,7 +164,7 @@ final class LogSegments: Sendable {
         abandonActive()
     }
 
-    /// Asks for the flush of what only segments hold that a sync has failed for; whether there is anything.
+    /// Requests a flush of the tables that are dirty in segments whose sync failed. Returns whether there are any.
     func rescue() -> Bool {
         let tables: [DirtyTable] = readState { state in
             let dirty: [DirtyTable] = state.doubtful.flatMap { state.ledger.dirtyTables(in: $0) }
@@ -192,8 +192,8 @@ final class LogSegments: Sendable {
 
     // MARK: Preparing and removing
 
-    /// Makes the first segment ready; on a full disk `maintain` does it later. The spare is made by `maintain` too, so that
-    /// nobody waits for it at the start.
+    /// Prepares the first segment. If the disk is full, `maintain` does so later. `maintain` also creates the spare, so
+    /// that startup does not wait for it.
     func prepareFirst() async throws(StorageError) {
         do throws(StorageError) {
             _ = try await prepare()
@@ -215,11 +215,11 @@ final class LogSegments: Sendable {
                 do throws(StorageError) {
                     try await list()
                 } catch {
-                    // The log goes on without the disk of the data. What was named stays until that can be changed.
+                    // Keep running without the data disk. The listed segments stay until the file can be updated.
                 }
             }
             do throws(StorageError) {
-                // One at a time: writers may use them up as fast as they are made, and the rest has to be done all the same.
+                // One at a time: writers may use up spares as fast as they appear, and the steps below must still run.
                 if try await prepare() { work.ring() }
                 await removeSurplus()
                 pressSpace()
@@ -227,21 +227,20 @@ final class LogSegments: Sendable {
                 readState { $0.shortage = error }
                 readiness.ring()
                 if case .outOfSpace = error { pressSpace(isFull: true) }
-                // Space may come back at any time; asking once a second is enough and costs nothing.
+                // Space may become available at any time, and polling once a second is cheap.
                 do { try await host.time.sleep(for: .seconds(1)) } catch { return }
                 work.ring()
             }
         }
     }
 
-    /// For how long spare segments last, and how many there are at most.
+    /// The period of writes that the spare segments should cover, and their maximum number.
     private static let spareLimit: (nanoseconds: UInt64, count: Int) = (4_000_000_000, 8)
 
-    /// As many clean segments are kept as were filled in this time.
+    /// The number of clean segments kept equals the number filled within this period.
     private static let keptNanoseconds: UInt64 = 30_000_000_000
 
-    /// How many segments are to be ready: making one takes long while the disk is busy, and writes wait for it when there is
-    /// none.
+    /// Returns how many spares to keep ready. Creating one is slow on a busy disk, and writes stall without one.
     private func spareCount(_ state: inout State) -> Int {
         let now: UInt64 = host.time.monotonicNanoseconds
         state.rolls.removeAll { now &- $0 > LogSegments.keptNanoseconds }
@@ -249,8 +248,8 @@ final class LogSegments: Sendable {
         return max(1, min(most, state.rolls.count { now &- $0 <= LogSegments.spareLimit.nanoseconds }))
     }
 
-    /// Makes a spare segment unless there are enough; returns whether it has. The oldest clean segment is used first, so that
-    /// names go in order.
+    /// Prepares a spare segment unless there are enough, and returns whether it did. The oldest clean segment is
+    /// recycled first, so that file names disappear in order.
     private func prepare() async throws(StorageError) -> Bool {
         let wanted: (id: UInt64, old: LogSegment?)? = readState { state in
             guard state.spares.count < spareCount(&state), !state.isClosed else { return nil }
@@ -269,9 +268,9 @@ final class LogSegments: Sendable {
                 let access: LogAccess = options.isPeriodic ? .stored : .durable
                 file = try await host.disk.openLog(path, byteCount: options.segmentByteCount, access: access)
             }
-            // An idle log does without the memory.
+            // Skip this for an idle commit log, to save memory.
             if options.isPeriodic, readState({ !$0.rolls.isEmpty }) { await file.makeReady(0..<file.byteCount) }
-            // A segment whose name a crash could take back must not have anything that was acknowledged.
+            // The directory entry must be durable before the segment holds any acknowledged write.
             try await host.disk.syncDirectory(options.directory)
         } catch {
             if let left { readState { $0.clean.insert(left, at: 0) } }
@@ -288,16 +287,16 @@ final class LogSegments: Sendable {
         return true
     }
 
-    /// Whether there are more clean segments than a busy log will soon use again. A flush frees many at once, and a new one has
-    /// to be filled with zeros first, on the disk or in memory.
+    /// Whether there are more clean segments than a busy commit log will reuse soon. Some are kept because a flush
+    /// frees many at once, and a new segment must first be zero-filled, on disk or in memory.
     private func hasSurplus(_ state: inout State) -> Bool {
-        // Flushes only begin at the limit, so a busy log comes back to more than that.
+        // Flushes start only at the limit, so a busy commit log regularly grows beyond it.
         let room: Int =
             2 * (options.totalByteCount / options.segmentByteCount) - state.sealed.count - state.spares.count
         return state.clean.count > max(spareCount(&state), min(state.rolls.count, room))
     }
 
-    /// Has the surplus looked at once more when the log may have become quiet.
+    /// Schedules another check for surplus segments, for when the commit log may have become idle.
     private func watchSurplus() {
         readState { state in
             guard state.clean.count > 1, !state.rolls.isEmpty, state.surplusTimer == nil, !state.isClosed else {
@@ -314,7 +313,7 @@ final class LogSegments: Sendable {
         defer { watchSurplus() }
         while let old = readState({ hasSurplus(&$0) ? LogSegments.takeUnlisted(&$0) : nil }) {
             await old.file.close()
-            // A file that cannot be removed holds only what is in SSTables: the next start removes it. Each removal is
+            // A file that cannot be removed holds only flushed data, and the next start removes it. Each removal is
             // made durable before the next, so that a crash leaves no gap.
             do throws(DiskError) {
                 try await host.disk.remove(old.path)
@@ -328,9 +327,9 @@ final class LogSegments: Sendable {
         return state.clean.removeFirst()
     }
 
-    /// Says which segments there are, before any that was named goes.
+    /// Records the current segments in the location file. This must precede the removal of any listed segment.
     ///
-    /// - Throws: when that could not be said: then none goes.
+    /// - Throws: if the file could not be updated. No listed segment is removed in that case.
     func list() async throws(StorageError) {
         guard let location else { return }
         let (listed, present): (LogLocation?, LogLocation) = readState { state in
@@ -345,14 +344,14 @@ final class LogSegments: Sendable {
         readState { $0.listed = present }
     }
 
-    /// Segments that wait for an older one with little in it, after which that is worth a flush.
+    /// The number of clean segments blocked by an older, barely dirty one that justifies a flush.
     private static let heldUpLimit = 4
-    /// For how long a flush is not asked for again: each time would make one more small file for a disk that is behind.
+    /// The minimum interval between repeated flush requests. Each one would add a small SSTable to an overloaded disk.
     private static let pressedNanoseconds: UInt64 = 5_000_000_000
 
-    /// Asks for flushes when the segments take more than they may, or than they need.
+    /// Requests flushes when the segments exceed the space limit, or too many clean ones are blocked.
     ///
-    /// - Parameter isFull: whether the disk has no room for a further one.
+    /// - Parameter isFull: whether the disk has no space for another segment.
     private func pressSpace(isFull: Bool = false) {
         let oldest: [DirtyTable] = readState { state in
             let count: Int =

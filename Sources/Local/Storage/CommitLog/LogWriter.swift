@@ -2,19 +2,19 @@ import Environment
 import Primitives
 import Synchronization
 
-/// Sees to it that what the shards have written gets to the disk, and deals with failures. In periodic mode its task syncs; in
-/// batch and group mode it does the waiting for a `GroupWriter`.
+/// Makes the shards' records durable and handles failures. In periodic mode its task runs the syncs. In batch and group
+/// mode it waits on behalf of a `GroupWriter`.
 final class LogWriter: Sendable {
     private struct State {
         var isStopped = false
         var markNumber: UInt64 = 0
-        /// How often writing or syncing has failed, and how it did last.
+        /// The number of failed writes and syncs, and the latest error.
         var failureCount: Int = 0
         var lastFailure: StorageError?
-        /// Those who wait until all groups are written, or one has failed.
+        /// Callers waiting until all groups are written or one has failed.
         var waiting: [UnsafeContinuation<Void, Never>] = []
         var isSyncing = false
-        /// Those who wait to sync.
+        /// Callers waiting for their turn to sync.
         var syncers: [UnsafeContinuation<Void, Never>] = []
     }
 
@@ -31,7 +31,7 @@ final class LogWriter: Sendable {
 
     private var options: CommitLogOptions { segments.options }
 
-    /// Between two attempts to write what could not be written.
+    /// The delay between retries of a failed write.
     private static let retryPause: Duration = .milliseconds(100)
 
     func run() async {
@@ -48,9 +48,9 @@ final class LogWriter: Sendable {
         groups.stop()
     }
 
-    /// Returns when everything that was appended before the call is durable.
+    /// Returns once everything appended before the call is durable.
     ///
-    /// - Throws: what went wrong meanwhile, even when the log goes on after it.
+    /// - Throws: any failure that occurred meanwhile, even if the commit log recovers from it.
     func flush() async throws(StorageError) {
         if options.isPeriodic { return try await flushStores() }
         let formerFailures: Int = state.withLock { $0.failureCount }
@@ -72,8 +72,8 @@ final class LogWriter: Sendable {
         }
     }
 
-    /// The writer's own rhythm may be slow, so this syncs by itself. What a former sync has failed for counts as durable
-    /// only once it is in SSTables.
+    /// Syncs immediately, because the sync period may be long. Mutations affected by an earlier failed sync count as
+    /// durable only once flushed.
     private func flushStores() async throws(StorageError) {
         if let failure = segments.readState({ $0.failure }) { throw failure }
         do throws(StorageError) {
@@ -89,7 +89,7 @@ final class LogWriter: Sendable {
     }
 
     private func pause(_ duration: Duration) async {
-        // Cancelled only at the end, when whoever waits is to be woken at once.
+        // The sleep is canceled only at shutdown, when waiters must be woken immediately.
         do { try await segments.host.time.sleep(for: duration) } catch { return }
     }
 
@@ -121,9 +121,10 @@ final class LogWriter: Sendable {
         }
     }
 
-    /// Tells the shards that what waits has failed; by policy the log stops, or goes on in another segment.
+    /// Notifies the shards that their pending records failed. Depending on the policy, the commit log stops or
+    /// continues in another segment.
     ///
-    /// - Returns: whether the log has stopped.
+    /// - Returns: whether the commit log has stopped.
     @discardableResult
     private func failed(_ error: StorageError) -> Bool {
         let isFinal: Bool = options.failurePolicy != .ignore && !LogWriter.isShortage(error)
@@ -144,7 +145,7 @@ final class LogWriter: Sendable {
 
     // MARK: Syncs
 
-    /// Whether a failed sync is taken for one that has done its work.
+    /// Whether the injected bug that treats a failed sync as successful is enabled.
     static var isBelieved: Bool {
         #if PLANTS
         return Plant.isOn(.believeFailedSync)
@@ -153,7 +154,7 @@ final class LogWriter: Sendable {
         #endif
     }
 
-    /// One sync at a time: of two at once the system tells only one that it has failed.
+    /// Runs one sync at a time, because the kernel reports a failure to only one of two concurrent syncs.
     private func syncStores() async throws(StorageError) {
         await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
             let isFree: Bool = state.withLock { state in
@@ -174,20 +175,20 @@ final class LogWriter: Sendable {
         try await syncAll()
     }
 
-    /// Makes durable what the shards have stored, and marks in the log what is.
+    /// Syncs the shards' stored records and writes a sync mark.
     private func syncAll() async throws(StorageError) {
         let before: (toSync: [LogSegment], active: LogSegment?, end: Int, trustedFrom: UInt64) =
             segments.readState { state in
                 (state.unsynced, state.active, state.active?.end ?? 0, state.trustedFrom)
             }
-        // Whoever reserved a chunk before has written its head by the time its loop has run this.
+        // By the time its event loop runs this, a shard has written the header of every chunk that it reserved earlier.
         var ends: [LogPlace] = []
         for shard in shards { ends.append(await shard.loop.value { shard.settle() }) }
-        // Nobody stores into these any more, so this sync is their last.
+        // No shard writes to these segments anymore, so this sync is their last.
         let left: [UInt64] = segments.readState { state in
             before.toSync.map(\.id).filter { $0 != before.active?.id && state.ledger.isLeft($0) }
         }
-        // Some may have become clean while others were synced.
+        // Some segments may have become clean while others were being synced.
         for segment in before.toSync where segments.readState({ $0.syncedFrom <= segment.id }) {
             do throws(DiskError) {
                 try await segment.file.sync()
@@ -196,7 +197,7 @@ final class LogWriter: Sendable {
             } catch {
                 if LogWriter.isBelieved { continue }
                 segments.distrust(segment.id)
-                // Whoever still fills a chunk there goes on in another segment; then it is known what is in this one.
+                // Move shards that still fill a chunk there to another segment, so that its dirty tables are known.
                 for shard in shards { _ = await shard.loop.value { shard.settle() } }
                 _ = segments.rescue()
                 throw LogWriter.logError(error)
@@ -214,7 +215,7 @@ final class LogWriter: Sendable {
             previousEnd: active.previousEnd, ends: ends)
         var writer = ByteWriter(capacity: SyncMark.slotByteCount)
         mark.write(to: &writer)
-        // The shards take the same lock.
+        // Prepare the page outside the lock, which the shards also take.
         await active.file.makeReady(mark.slotOffset..<(mark.slotOffset + SyncMark.slotByteCount))
         segments.readState { state in
             guard !state.isClosed, state.active?.id == active.id || state.sealed.contains(where: { $0.id == active.id })
@@ -223,7 +224,7 @@ final class LogWriter: Sendable {
         }
     }
 
-    /// A full disk is told apart from a broken one.
+    /// Converts a disk error, distinguishing a full disk from a failed one.
     static func logError(_ error: DiskError) -> StorageError {
         if case .outOfSpace(let path) = error { return .outOfSpace(path) }
         return .logFailed(String(describing: error))

@@ -1,6 +1,6 @@
 import Primitives
 
-/// Several mutations in one record of the commit log (docs/formats/commitlog.md): a crash keeps all of them or none.
+/// Several mutations in one commit log record (docs/formats/commitlog.md), so that they survive a crash atomically.
 ///
 ///     group := (byte count u32 · mutation)*
 enum MutationGroup {
@@ -12,7 +12,7 @@ enum MutationGroup {
         group.write(mutation)
     }
 
-    /// Where the mutations are in a group.
+    /// Returns the byte range of each mutation in a group.
     static func members(of group: RawSpan) throws(DecodingError) -> [Range<Int>] {
         var reader = ByteReader(group)
         var members: [Range<Int>] = []

@@ -1,10 +1,11 @@
 import Environment
 
-/// Commit log segments beside a new data directory: the data disk was lost or is not mounted, and the log is on another one.
+/// Handles commit log segments found with a new data directory, as when the data disk was lost or is not mounted and
+/// the commit log is on another disk.
 ///
-/// They must not be replayed, because only the former manifests say which of their records were truncated or dropped. They
-/// are moved to a subdirectory. A data directory knows the subdirectories that are older than itself, and so notices when
-/// another one has taken its log away.
+/// They must not be replayed, because only the old manifests record which of their mutations were truncated or dropped.
+/// They are moved to a subdirectory. A data directory records the subdirectories that predate it, so it can detect when
+/// another data directory has moved its commit log.
 struct OrphanedLog {
     private static let prefix = "orphaned-"
     private static let magic: UInt32 = 0x4D52_4F4C  // MROL
@@ -22,9 +23,9 @@ struct OrphanedLog {
         )
     }
 
-    /// Moves the segments away, for a data directory that is about to be created.
+    /// Moves the segments to a subdirectory. Call it before creating a data directory.
     ///
-    /// - Returns: what to tell the operator; nil if there were none.
+    /// - Returns: a message for the operator, or nil if there were no segments.
     func setAside() async throws(StorageError) -> String? {
         let names: [String] = try await list()
         let segments: [String] = names.filter { LogFormat.segmentID($0) != nil }
@@ -43,7 +44,7 @@ struct OrphanedLog {
             + "\(target); delete that directory unless the earlier data directory is going to return"
     }
 
-    /// Refuses a log that another data directory has replaced since this one was created.
+    /// Throws if another data directory has replaced the commit log since this one was created.
     func requireOwnLog() async throws(StorageError) {
         let folders: [String] = try await list().filter { $0.hasPrefix(OrphanedLog.prefix) }
         if folders.isEmpty { return }

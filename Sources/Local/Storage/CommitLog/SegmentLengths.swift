@@ -1,24 +1,24 @@
 import Primitives
 
-/// Which segments a log has and how long they are, held against what they say themselves. A pure value.
+/// Checks the existence and length of the commit log segments against their own headers. A pure value.
 ///
-/// The names and the sizes of segments are durable before anything is written to them, and segments go in the order in
-/// which they came. So one that is missing between others, or is shorter than it was made, was lost behind the node's back.
+/// A segment's name and size are durable before anything is written to it, and segments are removed in order. A gap
+/// between segments or a truncated segment therefore means that data was lost outside the node's control.
 struct SegmentLengths {
     struct Finding: Equatable {
         var segment: UInt64
         var offset: Int = 0
         var reason: String
-        /// Whether records are gone, as far as can be told.
+        /// Whether records appear to be lost.
         var isLoss = true
     }
 
     private struct Entry {
         let segment: UInt64
         let byteCount: Int
-        /// What the chunks say; 0 without chunks, and in logs of releases that let segments go in any order.
+        /// The size in the chunk headers. 0 without chunks, and for releases that removed segments in any order.
         var declaredByteCount = 0
-        /// Where the last chunk ends, and whether all its records were found with their end.
+        /// The end of the last chunk, and whether all its records and its terminator were found.
         var end = 0
         var isLastWhole = false
     }
@@ -30,7 +30,7 @@ struct SegmentLengths {
         entries.append(Entry(segment: segment, byteCount: byteCount))
     }
 
-    /// Adds the next chunk of the segment that was begun last.
+    /// Adds the next chunk of the segment most recently passed to `begin`.
     mutating func add(_ head: ChunkHead, at offset: Int, isWhole: Bool) {
         guard let last = entries.indices.last else { return }
         entries[last].declaredByteCount = max(entries[last].declaredByteCount, head.segmentByteCount)
@@ -38,7 +38,7 @@ struct SegmentLengths {
         entries[last].isLastWhole = isWhole
     }
 
-    /// - Parameter location: names the segments that are known to have been made in full.
+    /// - Parameter location: lists the segments that are known to have been fully created.
     func findings(_ evidence: DurabilityEvidence, _ location: LogLocation?) -> [Finding] {
         var found: [Finding] = []
         var isOrdered = false
@@ -66,8 +66,7 @@ struct SegmentLengths {
         guard entry.byteCount < wanted else { return nil }
         let size: String = entry.declaredByteCount > 0 ? "\(wanted)" : "at least \(wanted)"
         let reason: String = "the file has \(entry.byteCount) bytes, and had \(size)"
-        // The cut went through the room that its last chunk had left. Only the next segment can say that no chunk
-        // followed.
+        // Only unused space in the last chunk was cut off. Only the next segment can prove that no chunk followed.
         let isComplete: Bool = entry.end > entry.byteCount && entry.isLastWhole && end > 0 && end <= entry.end
         if isComplete {
             return Finding(segment: entry.segment, reason: reason + "; no record of it is missing", isLoss: false)

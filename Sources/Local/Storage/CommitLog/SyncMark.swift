@@ -1,6 +1,6 @@
 import Primitives
 
-/// A place in the log: an offset of a segment.
+/// A physical location in the commit log: a segment and an offset.
 struct LogPlace: Hashable, Comparable, Sendable {
     var segment: UInt64
     var offset: Int
@@ -10,28 +10,28 @@ struct LogPlace: Hashable, Comparable, Sendable {
     }
 }
 
-/// What was durable after a sync, as the first page of a segment says it: what is unreadable before these places is
-/// damage, and after them it may be what a crash has left unwritten.
+/// A record in a segment's first page of what was durable after a sync. Unreadable data before these locations is
+/// corrupt. Unreadable data after them may be a write torn by a crash.
 ///
-///     page := slot (2,048 bytes) · slot            a mark goes into the slot that its number is not in
+///     page := slot (2,048 bytes) · slot            consecutive marks alternate between the slots
 ///     slot := magic u32 · segment u64 · trusted from u64 · number u64 · heads before u32 · end of the previous segment u32
 ///             · shard count u16 · (segment u64 · offset u32) for each shard · CRC-32C u32
 struct SyncMark: Equatable {
     static let magic: UInt32 = 0x4D4C_534D
     static let slotByteCount: Int = 2_048
-    /// How many shards fit into a slot; nothing is said of further ones.
+    /// The number of shards that fit in a slot. Further shards are not recorded.
     static let shardLimit: Int = 160
 
     /// The segment that the mark is in.
     var segment: UInt64
     var trustedFrom: UInt64
-    /// Counts the marks of a run.
+    /// The sequence number of the mark within a process run.
     var number: UInt64
-    /// All chunks of the segment that start before this offset are there.
+    /// All chunks of the segment that start before this offset are present.
     var headsBefore: Int
-    /// The same of the segment before; 0 when that is not to be trusted.
+    /// The same offset for the previous segment, or 0 if that segment is untrusted.
     var previousEnd: Int
-    /// For each shard the end of its last record; all before it are there.
+    /// The end of each shard's last record. All earlier records are present.
     var ends: [LogPlace]
 
     var slotOffset: Int { Int(number & 1) * SyncMark.slotByteCount }
@@ -63,7 +63,7 @@ struct SyncMark: Equatable {
         self.ends = ends
     }
 
-    /// Reads a slot; fails for one that holds no mark of this segment.
+    /// Reads a slot. Throws if it holds no valid mark of this segment.
     init(_ slot: RawSpan, segment wanted: UInt64) throws(DecodingError) {
         var reader = ByteReader(slot)
         let magic: UInt32 = try reader.readUInt32()

@@ -1,17 +1,17 @@
 package import DataModel
 
-/// What a strategy knows about one live SSTable.
+/// A live SSTable as seen by a compaction strategy.
 package struct CompactionCandidate: Sendable, Equatable {
     package var generation: UInt64
-    /// Of a file of which only a part is still seen, the bytes of that part, about.
+    /// For an SSTable that is only partly live, the approximate size of the live part.
     package var byteCount: Int
     package var createdSeconds: Int64
-    /// The tokens that the file stands for: a read of one of them may have to look into it.
+    /// The token range that the SSTable covers. A read of any token in it may have to consult the SSTable.
     package var tokens: ClosedRange<Token>
-    /// The share that these are of the shard's tokens; above 0, at most 1.
+    /// The fraction of the shard's token range that `tokens` covers: above 0, at most 1.
     package var coverage: Double = 1
     package var statistics: SSTableStatistics
-    /// Tombstones that were made before this second may go; nil for what the grace of the table says.
+    /// Tombstones created before this second are purgeable. Nil means that the table's `gc_grace_seconds` applies.
     package var graceStart: Int64?
 
     package init(_ description: SSTableDescription) {
@@ -23,7 +23,7 @@ package struct CompactionCandidate: Sendable, Equatable {
         self.statistics = statistics
     }
 
-    /// A live file of a shard that owns `shard`.
+    /// Describes a live SSTable of the shard that owns the token range `shard`.
     init(_ file: LiveSSTable, shard: ClosedRange<Token>) {
         let table: SSTable = file.table
         self.generation = file.generation
@@ -38,31 +38,31 @@ package struct CompactionCandidate: Sendable, Equatable {
         }
     }
 
-    /// How many bytes a file as dense as this one would have if it stood for all tokens of the shard. Strategies compare
-    /// files by it: one that holds a quarter of the tokens counts as much as one four times its size that holds them all.
+    /// The size scaled to the shard's entire token range. Strategies compare SSTables by density: one that covers a
+    /// quarter of the tokens is equivalent to one four times its size that covers them all.
     package var density: Double { Double(byteCount) / coverage }
 }
 
 extension SSTableStatistics {
-    /// From the first token of the file to the last.
+    /// The range from the SSTable's first token to its last.
     fileprivate var tokens: ClosedRange<Token> { min(firstToken, lastToken)...max(firstToken, lastToken) }
 }
 
 extension ClosedRange<Token> {
-    /// How many tokens there are in it, about.
+    /// The approximate number of tokens in the range.
     var width: Double { Double(upperBound.ordinal &- lowerBound.ordinal) + 1 }
 }
 
-/// Which files to merge, and why.
+/// Which SSTables to compact, and why.
 package struct CompactionPlan: Sendable, Equatable {
     package enum Reason: String, Sendable, Equatable {
-        /// Enough files of about one size over the same tokens.
+        /// Enough SSTables of similar size overlap.
         case similarSizes
-        /// One file with many tombstones that may go.
+        /// One SSTable has many droppable tombstones.
         case tombstones
-        /// The files of a time window that has passed.
+        /// The SSTables belong to a past time window.
         case window
-        /// Nothing else is to be done, and reads have to look into many files.
+        /// There is no other work, and reads have to consult many SSTables.
         case quiet
     }
 
@@ -70,7 +70,7 @@ package struct CompactionPlan: Sendable, Equatable {
     package var generations: [UInt64]
     package var reason: Reason
     package var byteCount: Int
-    /// Into how many of the files a read of one token may have to look.
+    /// The maximum number of these SSTables that a read of one token has to consult.
     package var depth: Int
 
     package init(_ files: [CompactionCandidate], _ reason: Reason) {
@@ -81,14 +81,14 @@ package struct CompactionPlan: Sendable, Equatable {
     }
 }
 
-/// Files of which each shares tokens with another one of them, directly or through others.
+/// SSTables whose token ranges overlap, directly or transitively.
 struct OverlapSet {
     /// Ascending by their first tokens.
     var files: [CompactionCandidate]
-    /// How many of them have a token in common, at most.
+    /// The maximum number of them that cover any one token.
     var depth: Int
 
-    /// Puts files into as many sets as there are.
+    /// Groups SSTables into disjoint overlap sets.
     static func sets(_ files: [CompactionCandidate]) -> [OverlapSet] {
         let sorted: [CompactionCandidate] = files.sorted {
             ($0.tokens.lowerBound, $0.generation) < ($1.tokens.lowerBound, $1.generation)
@@ -103,10 +103,10 @@ struct OverlapSet {
         return groups.map { OverlapSet(files: $0, depth: depth($0.map(\.tokens))) }
     }
 
-    /// How many files have a token in common, at most.
+    /// Returns the maximum number of ranges that cover any one token.
     static func depth(_ files: [ClosedRange<Token>]) -> Int { deepest(files).depth }
 
-    /// A token that most files have, and how many these are.
+    /// Returns a token that is covered by the most ranges, and their number.
     private static func deepest(_ files: [ClosedRange<Token>]) -> (token: Token, depth: Int) {
         let firsts: [Token] = files.map(\.lowerBound).sorted()
         let lasts: [Token] = files.map(\.upperBound).sorted()
@@ -119,7 +119,7 @@ struct OverlapSet {
         return most
     }
 
-    /// The files that have a token in common, of the token that most have.
+    /// Returns the largest group of SSTables that cover a common token.
     static func deepest(_ files: [CompactionCandidate]) -> [CompactionCandidate] {
         let token: Token = deepest(files.map(\.tokens)).token
         return files.filter { $0.tokens.contains(token) }

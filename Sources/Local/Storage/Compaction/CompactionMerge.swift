@@ -1,16 +1,16 @@
 package import DataModel
 internal import Primitives
 
-/// What a compaction may leave out, and when.
+/// The rules for what a compaction may purge.
 package struct CompactionPurge {
     /// Seconds since 1970.
     package var nowSeconds: Int64
-    /// Tombstones that were made before this second may go: now less the table's grace.
+    /// Tombstones created before this second are purgeable: the current time minus `gc_grace_seconds`.
     package var graceStartSeconds: Int64
-    /// Says the same for the partitions of a token, where it is not the same for all; nil where it is.
+    /// Returns `graceStartSeconds` for a token. Nil if the value is the same for all tokens.
     package var graceStart: ((Token) -> Int64)?
-    /// For a partition: the smallest timestamp that it can have outside of the compaction, in other files or in
-    /// memtables; `.max` when it cannot be there. A tombstone that is not older than something there stays.
+    /// Returns a partition's minimum timestamp in SSTables and memtables outside the compaction, or `.max` if it cannot
+    /// be in any. Only tombstones older than that can be purged.
     package var purgeableBefore: (Token, UnsafeRawBufferPointer) -> Int64
     /// The tokens whose partitions are kept; nil for all.
     package var owned: TokenRanges?
@@ -31,10 +31,10 @@ package struct CompactionPurge {
 
 }
 
-/// One source of a merge, and whether it stands on a partition or a row.
+/// One input of a merge, and the state of its partition and row cursors.
 private final class MergeSource {
     enum State {
-        /// The cursor has to be moved.
+        /// The cursor must be advanced.
         case behind
         case ready
         case ended
@@ -43,7 +43,7 @@ private final class MergeSource {
     let cursor: any SourceCursor
     var partition: State = .behind
     var row: State = .ended
-    /// Of the partition that it stands on.
+    /// The token of the current partition.
     var token: Token = .minimum
 
     init(_ cursor: any SourceCursor) {
@@ -51,34 +51,34 @@ private final class MergeSource {
     }
 }
 
-/// Merges sorted sources into one run of partitions, with everything left out that is deleted and that may be purged.
+/// Merges sorted sources into one sequence of partitions, omitting shadowed data and purgeable tombstones.
 ///
-/// The caller moves it by `nextPartition` and `nextRow`. What comes out is exactly what a read of all sources would
-/// see, with the tombstones that must stay. Pointers are valid until the next movement.
+/// The caller advances it with `nextPartition` and `nextRow`. The output is exactly what a read of all sources would
+/// return, plus the tombstones that must be kept. Pointers are valid until the next advance.
 final class CompactionMerge {
-    /// Without those that have ended, since a cursor keeps its file on the disk.
+    /// Exhausted sources are removed, because a cursor keeps its SSTable from being deleted.
     private var sources: [MergeSource]
     private let purge: CompactionPurge
     /// The sources that have the current partition.
     private var members: [MergeSource] = []
     private var fold = RowFold()
     private var purged = ByteWriter(capacity: 4_096)
-    /// Of the current partition, once somebody has asked.
+    /// The purge limits of the current partition, computed lazily.
     private var knownLimits: PurgeLimits?
     private var allRanges = RangeDeletions()
-    /// The members whose current row was given out last.
+    /// The members that contributed to the row returned last.
     private var used: [MergeSource] = []
     /// The source that a blocked call waits for.
     private var blocked: MergeSource?
     private(set) var droppedRowCount = 0
-    /// Partitions of tokens that the node is not to keep.
+    /// The number of partitions skipped because the node does not own their tokens.
     private(set) var foreignPartitionCount = 0
-    /// How many partitions were in how many sources: by the number of sources less one.
+    /// A histogram: element `n` counts the partitions that were in `n + 1` sources.
     private(set) var partitionsBySourceCount: [Int] = []
 
     private(set) var token: Token = .minimum
     private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// The deletions that stay.
+    /// The deletions that are kept.
     private(set) var partitionDeletion: Deletion = .none
     private(set) var ranges: [RangeDeletion] = []
     private(set) var staticRow: [UInt8] = []
@@ -106,7 +106,7 @@ final class CompactionMerge {
         try await blocked.cursor.load()
     }
 
-    /// Moves to the next partition of any source that is to be kept.
+    /// Advances to the next owned partition of any source.
     func nextPartition() throws(StorageError) -> SourceStep {
         while true {
             let step: SourceStep = try findPartition()
@@ -138,7 +138,7 @@ final class CompactionMerge {
         return .ready
     }
 
-    /// False when blocked.
+    /// Updates a source's state after a cursor step. Returns false if the cursor is blocked.
     private func move(
         _ source: MergeSource, _ state: ReferenceWritableKeyPath<MergeSource, MergeSource.State>, _ step: SourceStep
     ) throws(StorageError) -> Bool {
@@ -152,7 +152,7 @@ final class CompactionMerge {
         return true
     }
 
-    /// Makes the source a member when no source with an earlier partition was seen.
+    /// Adds the source to `members` unless a source with an earlier partition has been seen.
     private func join(_ source: MergeSource) {
         if let first = members.first {
             let order: Int =
@@ -186,10 +186,10 @@ final class CompactionMerge {
         staticRow = [UInt8](try purgedRow(try fold.finish()))
     }
 
-    /// Tombstones may go that have a timestamp before the one and were made before the other, in seconds.
+    /// A tombstone is purgeable if it is older than `timestamp` and was created before the second `graceStart`.
     private typealias PurgeLimits = (timestamp: Int64, graceStart: Int64)
 
-    /// Found out only for partitions of which something can die: it takes a look into every memtable and filter.
+    /// Computed only for partitions with tombstones or expiring data, because it checks every memtable and filter.
     private var limits: PurgeLimits {
         let limits: PurgeLimits =
             knownLimits ?? (purge.purgeableBefore(token, key), purge.graceStart?(token) ?? purge.graceStartSeconds)
@@ -201,7 +201,7 @@ final class CompactionMerge {
         deletion.timestamp < limits.timestamp && deletion.localSeconds < limits.graceStart
     }
 
-    /// Moves to the next row of the partition that something is left of.
+    /// Advances to the partition's next row that is not empty after purging.
     func nextRow() throws(StorageError) -> SourceStep {
         while true {
             for member in used { member.row = .behind }
@@ -230,9 +230,9 @@ final class CompactionMerge {
         used.append(member)
     }
 
-    /// What stays of a merged row; empty when nothing does.
+    /// Returns a merged row after purging. The result is empty if nothing remains.
     private func purgedRow(_ row: UnsafeRawBufferPointer) throws(StorageError) -> UnsafeRawBufferPointer {
-        // The first byte of a row is its flags: without these two nothing in it can die.
+        // The first byte of a row holds its flags. Without these two, the row has nothing to purge.
         guard let first = row.first else { return row }
         if RowFlags(rawValue: first).isDisjoint(with: [.deletion, .mortal]) { return row }
         purged.removeAll()

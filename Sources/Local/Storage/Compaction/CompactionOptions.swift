@@ -1,18 +1,18 @@
 internal import DataModel
 
-/// Why a table's compaction options were refused.
+/// The reason that a table's compaction options were rejected.
 package struct CompactionOptionsError: Error, Equatable, Sendable {
     package var reason: String
 }
 
-/// What all strategies understand.
+/// The options common to all compaction strategies.
 package struct CompactionOptions: Sendable, Equatable {
     package var isEnabled = true
-    /// From which share of droppable tombstones on a file is worth rewriting by itself.
+    /// The droppable tombstone ratio above which a single-SSTable compaction is worthwhile.
     package var tombstoneThreshold: Double = 0.2
-    /// How old a file must be for that; nil when the table does not say.
+    /// The minimum SSTable age for a tombstone compaction, or nil if the table does not set it.
     package var tombstoneIntervalSeconds: Int64?
-    /// Whether to do so without asking whether other files overlap.
+    /// Whether to run tombstone compactions without checking for overlapping SSTables.
     package var isUncheckedTombstoneCompaction = false
 
     package init() {}
@@ -48,9 +48,9 @@ package struct CompactionOptions: Sendable, Equatable {
         isEnabled = reader.boolean("enabled") { "enabled should either be 'true' or 'false', not \($0)" } ?? true
     }
 
-    /// The files that are worth rewriting for their tombstones alone, the one with the largest share of them first.
+    /// Returns the SSTables that merit a tombstone compaction, highest droppable tombstone ratio first.
     ///
-    /// - Parameter all: every live file, also those that are not to be picked.
+    /// - Parameter all: every live SSTable, including those that are not eligible.
     package func tombstonePicks(
         _ files: [CompactionCandidate], among all: [CompactionCandidate], _ scene: CompactionScene
     ) -> [CompactionCandidate] {
@@ -64,12 +64,12 @@ package struct CompactionOptions: Sendable, Equatable {
         return picks.sorted { ($1.share, $0.file.generation) < ($0.share, $1.file.generation) }.map(\.file)
     }
 
-    /// Where nobody says how old a file has to be, one that is sure to become smaller has to wait for little.
+    /// The minimum SSTable age. The default is short when the overlap check guarantees that the SSTable will shrink.
     private var waitSeconds: Int64 {
         tombstoneIntervalSeconds ?? (isUncheckedTombstoneCompaction ? 86_400 : 600)
     }
 
-    /// Whether no other file can hold data that the tombstones of one still hide.
+    /// Whether no other SSTable can contain data that this one's tombstones still shadow.
     private func isAlone(_ file: CompactionCandidate, among all: [CompactionCandidate]) -> Bool {
         if isUncheckedTombstoneCompaction { return true }
         return !all.contains { other in

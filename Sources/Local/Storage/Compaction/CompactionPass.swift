@@ -2,20 +2,19 @@ package import DataModel
 package import Environment
 internal import Primitives
 
-/// What a merge is to write, where and how.
+/// The parameters of a compaction: what to write, where and how.
 package struct CompactionJob {
-    /// What may be left out.
     package var purge: CompactionPurge
-    /// Where the files go.
+    /// The output directory.
     package var directory: String
     package var disk: any Disk
     package var time: any TimeSource
-    /// Nil for full speed.
+    /// Nil if unthrottled.
     package var throttle: CompactionThrottle?
-    /// The last tokens of the pieces in which the result is written, ascending: each becomes a file. What is behind the last
-    /// one belongs to the last piece.
+    /// The last token of each output piece, ascending. Each piece becomes an SSTable. Tokens after the last boundary
+    /// belong to the last piece.
     package var pieceEnds: [Token] = [.maximum]
-    /// The options of the next file; the count of its partitions, its log position and its dates are set by the pass.
+    /// Returns the options of the next SSTable. The pass sets its partition count, commit log position and dates.
     package var makeOptions: () -> SSTableWriter.Options
 
     package init(
@@ -31,15 +30,15 @@ package struct CompactionJob {
     }
 }
 
-/// A piece of a merge that is finished: up to `end` nothing of the inputs is needed any more.
+/// A finished piece of a compaction. The inputs are no longer needed up to `end`.
 package struct CompactionPart: Sendable {
-    /// Nil when nothing was left.
+    /// Nil if the piece was empty after purging.
     package var output: SSTableDescription?
     package var end: Token
     package var isLast: Bool
 }
 
-/// One walk over the inputs of a merge, piece by piece. Used on the loop of its shard.
+/// One pass over the inputs of a compaction, piece by piece. Confined to the shard's event loop.
 package final class CompactionPass {
     private let run: CompactionRun
     private let job: CompactionJob
@@ -48,10 +47,10 @@ package final class CompactionPass {
     private let repairedAtSeconds: Int64
     private var turn: CompactionTurn
     private var pieceIndex = 0
-    /// Whether the merge stands on a partition that no file has yet.
+    /// Whether the merge is positioned on a partition that has not been written yet.
     private var isOnPartition = false
     private var isOver = false
-    /// Bytes of the files that are finished.
+    /// The total size of the finished SSTables.
     private var finishedByteCount = 0
     private var untilTurn: Int = CompactionTurn.rowCount
     package private(set) var rowCount = 0
@@ -69,15 +68,15 @@ package final class CompactionPass {
         self.merge = CompactionMerge(cursors, purge: job.purge)
     }
 
-    /// Rows of which nothing was left.
+    /// The number of rows that were purged entirely.
     package var droppedRowCount: Int { merge.droppedRowCount }
-    /// How many partitions were in how many inputs: by the number of inputs less one.
+    /// A histogram: element `n` counts the partitions that were in `n + 1` inputs.
     package var partitionsByInputCount: [Int] { merge.partitionsBySourceCount }
 
-    /// Where the piece ends that the next call writes. Before the first call, where the first piece ends.
+    /// The end of the piece that the next call to `next` writes.
     var nextPieceEnd: Token { job.pieceEnds.dropLast().first { $0 >= merge.token } ?? .maximum }
 
-    /// Writes the next piece that there is anything of; nil after the last one. A call that fails leaves no file of its own.
+    /// Writes the next nonempty piece. Returns nil after the last one. A failed call leaves no partial file.
     package func next() async throws(StorageError) -> CompactionPart? {
         if isOver { return nil }
         var writer: SSTableWriter?
@@ -184,7 +183,7 @@ package final class CompactionPass {
         for range in merge.ranges { writer.addRangeDeletion(range) }
     }
 
-    /// Writes what is waiting, lets others have the loop, and keeps to the rate.
+    /// Drains the writer, yields the event loop, and applies the throughput limit.
     private func endTurn(_ writer: SSTableWriter) async throws(StorageError) {
         untilTurn = CompactionTurn.rowCount
         if run.isCancelled || Task.isCancelled { throw .cancelled }
@@ -195,11 +194,11 @@ package final class CompactionPass {
     }
 }
 
-/// When a merge last gave its loop away, and what it has paid for.
+/// Tracks when a compaction last yielded its event loop, and how many bytes it has charged to the throttle.
 private struct CompactionTurn {
-    /// Rows between two looks at the clock and at cancellation.
+    /// The number of rows between checks of the clock and of cancellation.
     static let rowCount = 128
-    /// How long a merge keeps its loop.
+    /// How long a compaction may run before it yields.
     private static let nanoseconds: UInt64 = 30_000
 
     private let time: any TimeSource
@@ -218,7 +217,7 @@ private struct CompactionTurn {
         paidByteCount = writtenByteCount
         if let throttle { try await throttle.spend(spent) }
         let now: UInt64 = time.monotonicNanoseconds
-        // A clock that stands still while code runs, as a simulated one does, must not mean an endless turn.
+        // A simulated clock does not advance while code runs, so also yield when no time has passed.
         guard now &- startNanoseconds >= CompactionTurn.nanoseconds || now == startNanoseconds else { return }
         await Task.yield()
         startNanoseconds = time.monotonicNanoseconds

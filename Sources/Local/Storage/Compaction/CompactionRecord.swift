@@ -2,20 +2,20 @@ import DataModel
 import Environment
 package import Primitives
 
-/// Why files are written anew.
+/// The reason that SSTables are rewritten.
 package enum CompactionKind: String, Sendable, CaseIterable {
-    /// The table's strategy, or an operator, wants files merged.
+    /// A compaction requested by the table's strategy or by an operator.
     case compaction
-    /// Files are read, checked and written anew.
+    /// SSTables are validated and rewritten.
     case scrub
-    /// Files of an earlier form are written in the present one.
+    /// SSTables in an older format are rewritten in the current one.
     case upgrade
-    /// What was overwritten or deleted is left out.
+    /// Overwritten and deleted data is removed.
     case garbageCollection
-    /// What the node is not to keep any more is left out.
+    /// Data that the node no longer owns is removed.
     case cleanup
 
-    /// The word of Cassandra's tools.
+    /// The name that Cassandra's tools display.
     package var word: String {
         switch self {
         case .compaction: "Compaction"
@@ -27,7 +27,7 @@ package enum CompactionKind: String, Sendable, CaseIterable {
     }
 }
 
-/// A compaction that has ended well.
+/// A successfully completed compaction.
 package struct CompactionRecord: Sendable, Hashable {
     package var id: UUID
     package var kind: CompactionKind
@@ -36,7 +36,7 @@ package struct CompactionRecord: Sendable, Hashable {
     package var endedMicroseconds: Int64
     package var inputByteCount: Int
     package var outputByteCount: Int
-    /// How many partitions were in how many inputs: by the number of inputs less one.
+    /// A histogram: element `n` counts the partitions that were in `n + 1` inputs.
     package var partitionsByInputCount: [Int]
 
     init(_ running: ActiveCompaction, _ result: CompactionResult, of table: TableDefinition, at microseconds: Int64) {
@@ -51,7 +51,7 @@ package struct CompactionRecord: Sendable, Hashable {
     }
 }
 
-/// A compaction that runs.
+/// The progress of a running compaction.
 package struct CompactionProgress: Sendable, Hashable {
     package var id: UUID
     package var kind: CompactionKind
@@ -59,7 +59,7 @@ package struct CompactionProgress: Sendable, Hashable {
     package var table: String
     package var shard: Int
     package var inputCount: Int
-    /// Bytes of the inputs, and how much of them is done, about.
+    /// The size of the inputs, and the approximate number of bytes processed.
     package var totalByteCount: Int
     package var doneByteCount: Int
 }

@@ -3,18 +3,18 @@ internal import Environment
 internal import Primitives
 internal import Synchronization
 
-/// What a merge made of its inputs.
+/// The outputs and statistics of a compaction.
 package struct CompactionResult: Sendable, Equatable {
     package var outputs: [SSTableDescription] = []
     package var inputByteCount: Int = 0
     package var rowCount: Int = 0
     package var partitionCount: Int = 0
-    /// Rows of which nothing was left.
+    /// The number of rows that were purged entirely.
     package var droppedRowCount: Int = 0
-    /// How many partitions were in how many inputs: by the number of inputs less one.
+    /// A histogram: element `n` counts the partitions that were in `n + 1` inputs.
     package var partitionsByInputCount: [Int] = []
 
-    /// The only file of a merge that was not cut; nil when nothing was left.
+    /// The only SSTable of a compaction that was not split, or nil if everything was purged.
     package var output: SSTableDescription? { outputs.first }
     package var outputByteCount: Int { outputs.reduce(0) { $0 + $1.byteCount } }
 
@@ -22,7 +22,7 @@ package struct CompactionResult: Sendable, Equatable {
         inputByteCount = run.inputByteCount
     }
 
-    /// Takes over what a pass has counted so far.
+    /// Copies the current counters of a pass.
     mutating func count(_ pass: CompactionPass) {
         rowCount = pass.rowCount
         partitionCount = pass.partitionCount
@@ -31,19 +31,19 @@ package struct CompactionResult: Sendable, Equatable {
     }
 }
 
-/// Merges some SSTables into new ones, on the loop of their shard, a little at a time: what others may know of it.
+/// The thread-safe handle of a compaction, which merges SSTables incrementally on their shard's event loop.
 ///
-/// The inputs are only read; whoever makes the passes replaces them by the outputs in the manifest.
+/// The inputs are only read. The caller that drives the pass replaces them with the outputs in the manifest.
 package final class CompactionRun: Sendable {
-    /// Until the pass takes them. It lets go of each at its end, so that the disk space of that one can return.
+    /// The inputs, until the pass takes them. It releases each when exhausted, so that its disk space is freed.
     private let unread: Mutex<[SSTable]>
     let inputCount: Int
     package let inputByteCount: Int
-    /// How many partitions the output will have at most, about: what the inputs have together, without counting twice.
+    /// An estimated upper bound on the number of distinct partitions in the inputs.
     package let estimatedPartitionCount: Int
     private let cancelled = Atomic<Bool>(false)
     private let writtenBytes = Atomic<Int>(0)
-    /// Tokens that are left out, with whatever is damaged of them.
+    /// Tokens that are skipped, along with any corrupt data in their range.
     let avoided: TokenRanges?
 
     package init(inputs: [SSTable], avoiding avoided: TokenRanges? = nil) {
@@ -54,35 +54,35 @@ package final class CompactionRun: Sendable {
         self.avoided = avoided
     }
 
-    /// How much of the inputs is done, about, in bytes of output.
+    /// The approximate progress, in output bytes.
     package var doneByteCount: Int { writtenBytes.load(ordering: .relaxed) }
     var isCancelled: Bool { cancelled.load(ordering: .relaxed) }
 
     func note(writtenByteCount: Int) { writtenBytes.store(writtenByteCount, ordering: .relaxed) }
 
-    /// Ends the run at its next turn; it then throws `.cancelled`.
+    /// Stops the run at its next yield point, where it throws `.cancelled`.
     package func cancel() {
         cancelled.store(true, ordering: .relaxed)
     }
 
     private static func partitionCount(of inputs: [SSTable]) -> Int {
         let sum: Int = inputs.reduce(0) { $0 + $1.statistics.partitionCount }
-        // Only files of the first form have sketches, and only their filters need the number.
+        // Only SSTables in the first format have key sketches, and only their filters need the count.
         guard inputs.count > 1, inputs.allSatisfy({ $0.form == .first }) else { return sum }
         var sketch = KeySketch()
         for input in inputs { sketch.merge(input.statistics.keySketch) }
-        // The estimate is a few percent off; a filter that is a little too large is the better error.
+        // The estimate can be off by a few percent, so err toward a slightly larger filter.
         return min(sum, sketch.estimate + sketch.estimate / 16 + 16)
     }
 
-    /// Begins the one walk over the inputs.
+    /// Starts the pass over the inputs. Call it only once.
     package func begin(_ job: CompactionJob) -> CompactionPass {
         let inputs: [SSTable] = unread.withLock { exchange(&$0, with: []) }
         require(inputs.count == inputCount, "a compaction run begins once")
         return CompactionPass(self, inputs, job)
     }
 
-    /// Does all the work at once. A run that fails or is cancelled leaves no file.
+    /// Runs the entire compaction. A failed or canceled run leaves no files.
     package func run(_ job: CompactionJob) async throws(StorageError) -> CompactionResult {
         var result = CompactionResult(of: self)
         let pass: CompactionPass = begin(job)
@@ -92,7 +92,7 @@ package final class CompactionRun: Sendable {
             }
         } catch {
             for output in result.outputs {
-                // What cannot be removed now is at the next start: no manifest lists it.
+                // If the removal fails, the next start removes the file, because no manifest lists it.
                 try? await job.disk.remove(output.path)
             }
             throw error

@@ -2,28 +2,28 @@ import DataModel
 import Environment
 import Primitives
 
-/// Starts the automatic compactions of one shard: several side by side, the small ones never behind the large ones.
+/// Starts the automatic compactions of one shard. Several run concurrently, so small ones never wait for large ones.
 ///
-///     flush, stream, a minute gone by ─▶ requestCompaction ─▶ queue ─▶ what is smallest and has a place ─▶ merge ─▶ queue
+///     flush, stream, periodic check ─▶ requestCompaction ─▶ queue ─▶ smallest with a free slot ─▶ compact ─▶ queue
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 package final class CompactionScheduler: @unchecked Sendable {
-    /// How many merges of at least a size may run at a time.
+    /// The maximum number of concurrent compactions of at least each size.
     private static let places: [(byteCount: Int, count: Int)] = [
         (0, 4), (16 << 20, 3), (256 << 20, 2), (4 << 30, 1),
     ]
-    /// How many merges of a shard may run at a time, by themselves.
+    /// The maximum number of concurrent automatic compactions per shard.
     package static var mergerLimit: Int { places[0].count }
-    /// How often tables are looked at of which nothing is flushed: time makes deletions droppable, and room may appear.
+    /// The interval for rechecking tables without flushes: tombstones become droppable, and disk space may free up.
     private static var lookPause: Duration { .seconds(60) }
-    /// How long nothing is flushed until more is merged than writes need.
+    /// The time without flushes after which the shard compacts more than the write load requires.
     private static var quietPause: Duration { .seconds(10) }
 
     private unowned let shard: ShardStore
     private(set) var compactionQueue: [TableStore] = []
-    /// What the shard merges by itself.
+    /// The running automatic compactions.
     private(set) var mergers: [UUID: Merger] = [:]
-    /// Looks at tables again of which nothing is flushed.
+    /// The timer that rechecks tables without flushes.
     private var lookTimer: (any LoopTimer)?
     /// Whether nothing has been flushed for a while.
     private(set) var isQuiet = false
@@ -33,7 +33,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         self.shard = shard
     }
 
-    /// Asks the strategy of a table, soon, whether files should be merged.
+    /// Queues a table, so that its strategy is soon asked for compactions.
     func requestCompaction(_ table: TableStore) {
         shard.mustBeOnLoop()
         guard shard.isOpen, shard.options.isCompactionEnabled, !shard.isClosed, table.isCompactedByItself,
@@ -57,7 +57,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
-    /// Files have come: a while after the last ones all tables are looked at again.
+    /// Restarts the idle timer after SSTables were added. When it fires, all tables are checked again.
     func waitForQuiet() {
         guard !shard.isClosed else { return }
         isQuiet = false
@@ -76,7 +76,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
-    /// Starts what may be merged beside what is being merged already.
+    /// Starts as many compactions as there are free slots.
     func startMergers() {
         while !shard.isClosed, let wish = takeWish() {
             let id: UUID = shard.maintenance.compactor.makeTaskID()
@@ -88,7 +88,7 @@ package final class CompactionScheduler: @unchecked Sendable {
                     wish.table.unclaim(wish.generations)
                     wish.table.mergeGate.endSharing()
                     mergers[id] = nil
-                    // What it has made may be worth the next merge; what could not be done waits for its next occasion.
+                    // The output may enable another compaction. A postponed one waits for the next trigger.
                     if wish.table.postponed == nil { requestCompaction(wish.table) }
                     startMergers()
                     withExtendedLifetime(shard) {}
@@ -96,15 +96,15 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
-    /// Whether another merge of this size may begin.
+    /// Whether another compaction of this size may start.
     private func hasPlace(for byteCount: Int) -> Bool {
         CompactionScheduler.places.allSatisfy { place in
             byteCount < place.byteCount || mergers.values.count { $0.byteCount >= place.byteCount } < place.count
         }
     }
 
-    /// The smallest merge that any table in the queue wants and that has a place. Its table stays in the queue, for it may
-    /// want more; tables that want nothing leave it.
+    /// Returns the smallest compaction that a queued table needs and that has a free slot. That table stays queued,
+    /// because it may need more. Tables that need nothing are dequeued.
     private func takeWish() -> MergeWish? {
         guard hasPlace(for: 0) else { return nil }
         var best: MergeWish?
@@ -129,7 +129,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         guard table.compactionBarrierCount == 0, table.isCompactedByItself, !shard.isClosed, !generations.isEmpty else {
             return
         }
-        // Since the wish was made, older rows may have arrived or tombstones may be held back.
+        // Since the request was made, older rows may have arrived or purging may have been put on hold.
         if wish.kind == .drop, table.expiredFiles(among: table.sstables(generations)).count < generations.count {
             return table.forgetPlans()
         }
@@ -145,10 +145,10 @@ package final class CompactionScheduler: @unchecked Sendable {
             }
             table.postponed = nil
         } catch .cancelled {
-            // Whoever cancelled it knows why.
+            // Cancellation is deliberate, so there is nothing to report.
         } catch {
             if case .damaged(let path, _, _) = error, table.sstables.contains(where: { $0.table.path == path }) {
-                // The file is set aside, and the others are merged without it.
+                // Quarantine the corrupt SSTable. The others are compacted without it.
                 return shard.maintenance.corruption.noteDamage(of: path, in: table, error)
             }
             guard !shard.isClosed else { return }
@@ -159,7 +159,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
-    /// Ends the merges of a table and keeps others from starting, until the caller takes its barrier away.
+    /// Cancels a table's compactions and blocks new ones until the caller removes the barrier.
     func stopCompaction(of table: TableStore) async {
         table.compactionBarrierCount += 1
         compactionQueue.removeAll { $0 === table }
@@ -169,7 +169,7 @@ package final class CompactionScheduler: @unchecked Sendable {
         }
     }
 
-    /// What the tables in the queue want to be compacted next.
+    /// The pending compactions of the queued tables.
     var backlog: MergeBacklog {
         compactionQueue.reduce(into: MergeBacklog()) { sum, table in
             let own: MergeBacklog = table.backlog
@@ -191,30 +191,30 @@ package final class CompactionScheduler: @unchecked Sendable {
         compactionQueue.removeAll()
     }
 
-    /// Waits until the compactions that it has started have ended.
+    /// Waits until the compactions started by this scheduler have finished.
     func waitUntilStopped() async {
         for merger in mergers.values { await merger.work.wait() }
     }
 }
 
-/// A merge that runs in the background.
+/// A compaction that runs in the background.
 struct Merger {
     let byteCount: Int
     let work: any BackgroundWork
 }
 
-/// Something that a table wants to be done with its files.
+/// A maintenance operation that a table needs on some of its SSTables.
 struct MergeWish {
     enum Kind {
-        /// All that is in the files is dead and may be forgotten.
+        /// The SSTables are fully expired and can be dropped.
         case drop
-        /// A part that can be done without is damaged.
+        /// A nonessential part of the SSTable is corrupt.
         case rewrite
-        /// The strategy wants them merged.
+        /// The strategy has selected the SSTables for compaction.
         case merge
-        /// The file may hold partitions that are not to be kept.
+        /// The SSTable may contain partitions that the node does not own.
         case clean
-        /// The files may hold copies of the same texts; see `TextCopies`.
+        /// The SSTables may contain copies of the same texts; see `TextCopies`.
         case findCopies
     }
 

@@ -7,12 +7,12 @@ struct CompactionSpace {
     let table: TableStore
     let shard: ShardStore
 
-    /// The pauses while SSTables that were just replaced are still being read or removed.
+    /// The backoff delays while recently replaced SSTables are still being read or removed.
     private static let pauses: [Duration] = [1, 10, 100, 400, 1_500].map { .milliseconds($0) }
 
-    /// A merge of the files for which there is room: where there is none for all of them, the largest are left out.
+    /// Returns a compaction that fits in the free disk space, omitting the largest inputs if necessary.
     ///
-    /// - Parameter mustOverlap: whether to refuse a remainder of files that have no token in common.
+    /// - Parameter mustOverlap: whether to fail if the remaining SSTables have no token in common.
     func fitting(_ inputs: [LiveSSTable], mustOverlap: Bool) async throws(StorageError) -> PiecewiseMerge {
         var sizes: [UInt64: Int] = [:]
         for file in inputs {
@@ -23,7 +23,7 @@ struct CompactionSpace {
         }
         let needed: Int = merge(inputs).neededByteCount
         let free: Int = try await freeByteCount(wanting: needed)
-        // Other merges and flushes need room meanwhile.
+        // Concurrent compactions and flushes also need space.
         let running: [ActiveCompaction] = shard.tableIDs.flatMap { shard.table($0)?.merges ?? [] }
         let promised: Int = running.reduce(0) { $0 + max(0, $1.run.inputByteCount - $1.run.doneByteCount) }
         let room: Int = Self.usable(of: free) - promised
@@ -36,7 +36,8 @@ struct CompactionSpace {
         return merge(inputs.filter { file in chosen.contains { $0.generation == file.generation } })
     }
 
-    /// A compaction counts on the space of the inputs that it has finished, but snapshots, backups and readers may keep those.
+    /// Rechecks the free space. A compaction relies on freeing finished inputs, but snapshots, backups and readers may
+    /// pin them.
     func checkRoom(for merge: PiecewiseMerge, upTo end: Token, of running: ActiveCompaction) async throws(StorageError)
     {
         guard merge.isInPieces else { return }

@@ -1,42 +1,42 @@
 internal import DataModel
 
-/// What a strategy is told beside the files.
+/// The context that a strategy receives in addition to the SSTables.
 package struct CompactionScene: Sendable, Equatable {
     /// Seconds since 1970.
     package var nowSeconds: Int64 = 0
-    /// How long the table keeps tombstones.
+    /// The table's `gc_grace_seconds`.
     package var graceSeconds: Int64 = 0
-    /// How large the files are that memtables become, about.
+    /// The approximate size of a flushed SSTable.
     package var flushByteCount: Int = 1 << 20
-    /// How many shards a node has.
+    /// The number of shards of the node.
     package var shardCount: Int = 1
-    /// Whether the shard has written nothing to files for a while, so that merges are in nobody's way.
+    /// Whether the shard has not flushed for a while, so that compactions do not compete with writes.
     package var isQuiet: Bool = false
 
     package init() {}
 }
 
-/// Decides what to merge next. A pure value: files in, plans out; no clock, no disk.
+/// Decides what to compact next. A pure value: SSTables in, plans out, with no clock and no I/O.
 ///
-/// Strategies look at nothing but where files lie on the ring, how dense they are and what their statistics say. So a table
-/// can go from one to another at any time, and a merge that was broken off is gone on with: what is left of it looks like
-/// any other files.
+/// Strategies use only the token ranges, densities and statistics of SSTables. A table can therefore switch strategies
+/// at any time, and an interrupted compaction resumes naturally, because its remaining inputs look like any other
+/// SSTables.
 package protocol CompactionStrategy: Sendable {
     var common: CompactionOptions { get }
 
-    /// The merges that are worth it now, the most useful first. No file is in two of them.
+    /// Returns the compactions that are worthwhile now, the most useful first. No SSTable is in two plans.
     ///
-    /// - Parameter files: the live files that no merge has, in any order.
+    /// - Parameter files: the live SSTables that are not being compacted, in any order.
     func plans(_ files: [CompactionCandidate], _ scene: CompactionScene) -> [CompactionPlan]
 
-    /// Into how many files, of equal runs of the shard's tokens, the result of a merge goes. A power of two.
+    /// Returns the number of equal token ranges into which a compaction's output is split. A power of two.
     ///
-    /// - Parameter density: how many bytes the result has, or would have if it were of all tokens of the shard.
+    /// - Parameter density: the size of the output, scaled to the shard's entire token range.
     func pieceCount(density: Double, _ scene: CompactionScene) -> Int
 }
 
 extension CompactionStrategy {
-    /// Files of more than about this many bytes are written in pieces.
+    /// Output larger than about this many bytes is split into pieces.
     static var standardPieceByteCount: Double { Double(1 << 30) }
 
     package func pieceCount(density: Double, _ scene: CompactionScene) -> Int {
@@ -45,18 +45,18 @@ extension CompactionStrategy {
 }
 
 enum PieceCount {
-    /// More than these are never made of one result.
+    /// The maximum number of pieces per compaction.
     private static let limit = 16_384
 
     /// The power of two that is nearest to a ratio; at least 1.
     static func nearest(_ ratio: Double) -> Int {
         guard ratio > 1, ratio.isFinite else { return 1 }
-        // From 1.41 times a power of two on the next one is nearer.
+        // From √2 times a power of two, the next power is nearer.
         let up: Int = ratio.significand > 1.414_213_56 ? 1 : 0
         return min(limit, 1 << min(62, Int(ratio.exponent) + up))
     }
 
-    /// A power of two for a ratio to the power of `exponent`, which is between 0 and 1.
+    /// Returns the power of two nearest to `ratio` raised to `exponent`, which is between 0 and 1.
     static func nearest(_ ratio: Double, exponent: Double) -> Int {
         guard ratio > 1, ratio.isFinite else { return 1 }
         let bits: Double = naturalLogarithm(ratio) / 0.693_147_180_559_945_3 * exponent
@@ -64,7 +64,7 @@ enum PieceCount {
     }
 }
 
-/// The strategies that a table can name, alone or behind their Java package.
+/// The strategy classes that a table can specify, with or without the Java package prefix.
 package enum CompactionClass: String, CaseIterable {
     case sizeTiered = "SizeTieredCompactionStrategy"
     case leveled = "LeveledCompactionStrategy"
@@ -81,7 +81,7 @@ package enum CompactionClass: String, CaseIterable {
     }
 }
 
-/// Makes the strategy that a table's options ask for.
+/// Creates the strategy that a table's options specify.
 package enum CompactionStrategies {
     /// - Throws: Cassandra's message for the first invalid option.
     package static func make(_ options: [String: String]) throws(CompactionOptionsError) -> any CompactionStrategy {
@@ -91,9 +91,9 @@ package enum CompactionStrategies {
         return strategy
     }
 
-    /// Makes the strategy of a stored table, whose options another release may have accepted.
+    /// Creates the strategy of a stored table, whose options another release may have accepted.
     ///
-    /// An option that cannot be used is left out; the class and the other options hold.
+    /// Invalid options are ignored. The class and the other options still apply.
     static func makeLeniently(_ options: [String: String]) -> any CompactionStrategy {
         var reader: OptionReader = OptionReader(options)
         return read(&reader)

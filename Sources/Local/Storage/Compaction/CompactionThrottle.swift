@@ -1,14 +1,14 @@
 package import Environment
 import Synchronization
 
-/// Limits how fast all shards of a node together do something, such as the writing of compactions
-/// (`compaction_throughput`).
+/// A rate limiter shared by all shards of a node, for example for compaction output (`compaction_throughput`).
 ///
-/// Work tells what it did and sleeps for as long as the node is ahead of the rate. Whoever works alone has all of it.
+/// Callers report the bytes they processed and sleep while the node is ahead of the rate. A single caller gets the full
+/// rate.
 package final class CompactionThrottle: Sendable {
     private struct State {
         var bytesPerSecond: Int
-        /// When what was done so far would have been done at the rate.
+        /// The time at which the work reported so far would finish at the configured rate.
         var paidUntilNanoseconds: UInt64 = 0
     }
 
@@ -26,7 +26,7 @@ package final class CompactionThrottle: Sendable {
         set { state.withLock { $0.bytesPerSecond = max(0, newValue) } }
     }
 
-    /// Counts bytes, and returns when the rate allows more.
+    /// Charges bytes to the limiter and returns when the rate allows more.
     package func spend(_ byteCount: Int) async throws(StorageError) {
         guard byteCount > 0 else { return }
         let now: UInt64 = time.monotonicNanoseconds
@@ -36,7 +36,7 @@ package final class CompactionThrottle: Sendable {
             state.paidUntilNanoseconds = max(state.paidUntilNanoseconds, now) &+ UInt64(min(cost, 3.6e12))
             return state.paidUntilNanoseconds
         }
-        // Short debts are not worth a timer; they add up to one.
+        // Skip very short sleeps. The debt accumulates until it is worth a timer.
         guard paidUntil > now &+ 5_000_000 else { return }
         do throws(CancellationError) {
             try await time.sleep(for: .nanoseconds(Int64(clamping: paidUntil - now)))

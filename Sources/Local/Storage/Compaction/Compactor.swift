@@ -4,30 +4,30 @@ import Primitives
 
 /// Compacts given SSTables of one shard and replaces them with the result.
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class Compactor: @unchecked Sendable {
     private unowned let shard: ShardStore
-    /// Which tombstones compactions keep, however old they are; nil for the grace alone.
+    /// Determines which tombstones compactions keep regardless of age. If nil, only `gc_grace_seconds` applies.
     var purgeRule: PurgeRule?
-    /// Gives the second of a better clock while this node's is known to be wrong.
+    /// Returns the current second from a better clock while this node's clock is known to be wrong.
     var agreedSeconds: @Sendable () -> Int64? = { nil }
-    /// The second by which compactions expire values. Their tombstones spread to other replicas, so it must not be ahead.
+    /// The time at which compactions expire cells. It must not be ahead, since the tombstones reach other replicas.
     var expirySeconds: Int64 { min(shard.host.time.wallSeconds, agreedSeconds() ?? .max) }
-    /// Told of every compaction that has ended well.
+    /// Called after every successful compaction.
     var whenCompacted: (@Sendable (CompactionRecord) -> Void)?
 
     init(_ shard: ShardStore) {
         self.shard = shard
     }
 
-    /// Merges all files of a table into one, or into one for each piece of the ring where it is large.
+    /// Runs a major compaction: merges all SSTables of a table into one, or one per token range if the table is large.
     func compactFully(_ table: TableStore, _ kind: CompactionKind = .compaction) async throws(StorageError) {
         try await shard.maintenance.flusher.flush(table)
         try await compact(table, kind) { $0 }
     }
 
-    /// Merges the files that are chosen among those of a table at a moment when no merge runs; none, and nothing is done.
-    /// Others may be merged beside them then.
+    /// Calls `choose` while no compaction of the table is running, then compacts the chosen SSTables, if any. Other
+    /// compactions may run concurrently from then on.
     func compact(
         _ table: TableStore, _ kind: CompactionKind, choosing choose: ([LiveSSTable]) -> [LiveSSTable]
     ) async throws(StorageError) {
@@ -41,13 +41,13 @@ final class Compactor: @unchecked Sendable {
             table.mergeGate.beginSharing()
             var failure: StorageError?
             do throws(StorageError) {
-                // Ended before its end, it goes on with what is left of the files.
+                // If the compaction stops early, the next iteration continues with the rest of its inputs.
                 if try await compact(claimed, of: table, kind, isPatient: true) { wanted = [] }
             } catch { failure = error }
             table.unclaim(claimed)
             table.mergeGate.endSharing()
             if let failure {
-                // Once more without the file that is damaged.
+                // Retry without the corrupt SSTable.
                 guard case .damaged(let path, _, _) = failure, paths.contains(path) else {
                     throw failure
                 }
@@ -56,21 +56,21 @@ final class Compactor: @unchecked Sendable {
             await table.mergeGate.enter()
         }
         table.mergeGate.leave()
-        // The scheduler says so again if it still cannot go on.
+        // The scheduler sets this again if it still cannot proceed.
         table.postponed = nil
         shard.maintenance.scheduler.requestCompaction(table)
     }
 
-    /// Puts what the inputs hold into new files, piece by piece of the ring, each in one step as everybody sees it: once a
-    /// piece is done, it is neither read from the inputs any more nor merged again, whatever happens.
+    /// Compacts the inputs into new SSTables, one token range at a time. Each piece is committed atomically: after
+    /// that, its range is never read from the inputs or compacted from them again, even after a crash.
     ///
     /// - Parameters:
-    ///   - generations: of the inputs. A caller that held the files themselves would keep them on the disk until the end.
-    ///   - avoided: tokens that are left out, with whatever is damaged of them.
-    ///   - isPatient: whether to end after a piece when somebody waits to have the files alone.
-    ///   - isAutomatic: whether the scheduler would ask again for a compaction that has gained nothing.
-    ///   - whenDone: told what came of it once all was done.
-    /// - Returns: whether all was done.
+    ///   - generations: identify the inputs. Holding the SSTables themselves would keep them on disk until the end.
+    ///   - avoided: tokens that are skipped, along with any corrupt data in their range.
+    ///   - isPatient: whether to stop after a piece if another task is waiting for exclusive access to the SSTables.
+    ///   - isAutomatic: whether the scheduler would repeat a compaction that achieved nothing.
+    ///   - whenDone: called with the result if the compaction completes.
+    /// - Returns: whether the compaction completed.
     @discardableResult
     func compact(
         _ generations: [UInt64], of table: TableStore, _ kind: CompactionKind = .compaction,
@@ -133,7 +133,7 @@ final class Compactor: @unchecked Sendable {
         return merge
     }
 
-    /// Until a compaction is among those of its table, nobody cancels it: the table may have been emptied, or the shard closed.
+    /// Detects a truncation or shutdown during planning, when the compaction is not yet registered for cancellation.
     private func checkIsWanted(_ generations: [UInt64], of table: TableStore) throws(StorageError) {
         guard table.compactionBarrierCount == 0, !shard.isClosed, !generations.isEmpty,
             Set(table.sstables.map(\.generation)).isSuperset(of: generations)
@@ -147,7 +147,7 @@ final class Compactor: @unchecked Sendable {
             .succeeding(merge.inputs)
     }
 
-    /// Makes a finished piece live, and takes its tokens away from the inputs.
+    /// Makes a finished piece live and removes its token range from the inputs.
     private func replace(
         _ merge: inout PiecewiseMerge, with output: LiveSSTable?, after part: CompactionPart
     ) async throws(StorageError) {
@@ -167,7 +167,7 @@ final class Compactor: @unchecked Sendable {
                 $0.replace(removed, with: (added + rest).map(\.entry), in: table.id)
             }
         } catch {
-            // The disk may have taken the edit even so: the output stays until it is known to have another one.
+            // The edit may have reached the disk anyway, so keep the output until a later edit succeeds.
             for index in table.indexes { shard.directory.retire(index.remove(added.map(\.generation))) }
             for file in added {
                 await file.table.close()
@@ -185,7 +185,7 @@ final class Compactor: @unchecked Sendable {
         merge.doneEnd = part.end
     }
 
-    /// Removes files that have nothing to keep.
+    /// Drops SSTables that contain nothing to keep.
     func drop(_ files: [LiveSSTable], of table: TableStore) async throws(StorageError) {
         let removed: [UInt64] = files.map(\.generation)
         try await shard.directory.editManifest { $0.replace(removed, with: [], in: table.id) }
@@ -194,7 +194,7 @@ final class Compactor: @unchecked Sendable {
         shard.directory.retire(files)
     }
 
-    /// Names a piece of background work by the time at which it began.
+    /// Creates a time-based UUID for a background task.
     func makeTaskID() -> UUID {
         let ticks: Int64 = shard.host.time.wallMicroseconds &* 10 &+ UUID.unixEpoch
         return .timeBased(timestamp: UInt64(bitPattern: ticks), low: shard.host.entropy.next() | 0x0000_0100_0000_0000)
@@ -204,7 +204,7 @@ final class Compactor: @unchecked Sendable {
         whenCompacted?(record)
     }
 
-    /// What compacts now.
+    /// The progress of the running compactions.
     var compactions: [CompactionProgress] {
         shard.tableIDs.compactMap { shard.table($0) }.flatMap { table in
             table.merges.map { running in
@@ -217,7 +217,7 @@ final class Compactor: @unchecked Sendable {
         }
     }
 
-    /// Ends compactions that run, as far as they match.
+    /// Cancels the running compactions that match, and returns their number.
     func stopCompactions(_ matches: (CompactionProgress) -> Bool) -> Int {
         let chosen: [UUID] = compactions.filter(matches).map(\.id)
         for id in shard.tableIDs {
@@ -227,9 +227,9 @@ final class Compactor: @unchecked Sendable {
     }
 }
 
-/// A merge that runs: whoever must have it gone says so and waits.
+/// A running compaction, which other tasks can cancel and wait for.
 ///
-/// `Sendable` is unchecked because every use is on the loop of the shard that merges.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class ActiveCompaction: @unchecked Sendable {
     let run: CompactionRun
     let kind: CompactionKind

@@ -1,10 +1,10 @@
 internal import DataModel
 
-/// Keeps the files of each level apart from each other, so that a read looks into about one file a level, nine tenths of
-/// the table being in the last one.
+/// Keeps the SSTables of each level disjoint, so that a read consults about one per level. About 90% of the table is in
+/// the last level.
 ///
-/// It is the unified strategy with a fan factor of `fanout_size` and a threshold of two, and files of `sstable_size_in_mb`.
-/// The lowest level, which takes what is flushed, waits for `min_threshold` files, as Cassandra's does.
+/// This is the unified strategy with a fan factor of `fanout_size`, a threshold of two, and SSTables of
+/// `sstable_size_in_mb`. The lowest level receives flushes and waits for `min_threshold` SSTables, as in Cassandra.
 package struct LeveledStrategy: CompactionStrategy, Equatable {
     package var unified = UnifiedStrategy()
 

@@ -1,27 +1,27 @@
-/// Lets merges of a table run beside each other, and somebody have its files alone.
+/// A shared/exclusive lock on a table's SSTables. Compactions share it.
 ///
-/// Whoever waits to be alone keeps new merges from beginning, and those that can be gone on with later end at their next
-/// opportunity (`isAwaited`).
+/// A waiter for exclusive access blocks new compactions, and resumable compactions stop at their next opportunity
+/// (`isAwaited`).
 ///
-/// `Sendable` is unchecked because every use is on the loop of the shard that owns the table.
+/// `Sendable` is unchecked because it is used only on the event loop of the shard that owns the table.
 final class MergeGate: @unchecked Sendable {
     private var sharerCount = 0
     private var isTaken = false
     private var waiting: [UnsafeContinuation<Void, Never>] = []
-    /// Called when merges may begin again that could not.
+    /// Called when blocked compactions may start again.
     private let whenOpen: () -> Void
 
     init(whenOpen: @escaping () -> Void) {
         self.whenOpen = whenOpen
     }
 
-    /// Whether a merge may begin.
+    /// Whether a compaction may start.
     var isOpen: Bool { !isTaken && !isAwaited }
 
-    /// Whether somebody waits until no merge runs.
+    /// Whether a task is waiting for exclusive access.
     var isAwaited: Bool { !waiting.isEmpty }
 
-    /// Begins a merge; false while somebody is alone, or waits to be.
+    /// Acquires shared access. Returns false if exclusive access is held or awaited.
     func share() -> Bool {
         if !isOpen { return false }
         sharerCount += 1
@@ -33,7 +33,7 @@ final class MergeGate: @unchecked Sendable {
         admitNext()
     }
 
-    /// Waits until no merge runs, and keeps others from beginning; `leave` or `beginSharing` must follow.
+    /// Waits for exclusive access. `leave` or `beginSharing` must follow.
     func enter() async {
         if !isTaken, sharerCount == 0, !isAwaited {
             isTaken = true
@@ -48,7 +48,7 @@ final class MergeGate: @unchecked Sendable {
         if isOpen { whenOpen() }
     }
 
-    /// Lets others merge beside the one that was alone; `endSharing` must follow.
+    /// Downgrades exclusive access to shared access. `endSharing` must follow.
     func beginSharing() {
         isTaken = false
         sharerCount += 1

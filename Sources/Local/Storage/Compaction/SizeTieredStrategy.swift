@@ -1,15 +1,15 @@
 internal import DataModel
 
-/// Compacts files of about one size into one, so that every row is rewritten about once per factor of four in size.
+/// Compacts SSTables of similar size into one, so that each row is rewritten about once per factor of four in size.
 ///
-/// The rules and defaults are Cassandra's SizeTieredCompactionStrategy: files go into buckets whose sizes lie between
-/// `bucket_low` and `bucket_high` times the bucket's average, files below `min_sstable_size` into one of their own; of
-/// the buckets with at least `min_threshold` files the fullest is compacted, at most `max_threshold` files of it,
-/// beginning with the smallest. Cassandra prefers the bucket that is read most; reads are not counted here, so the
-/// bucket with the most files is taken, and of equals the one with the smallest files, as it helps reads most per byte.
+/// The rules and defaults are those of Cassandra's SizeTieredCompactionStrategy. An SSTable joins a bucket if its size
+/// is between `bucket_low` and `bucket_high` times the bucket's average. SSTables below `min_sstable_size` share one
+/// bucket. A bucket needs `min_threshold` SSTables, and up to `max_threshold` of its smallest are compacted. Cassandra
+/// prefers the most frequently read bucket. Reads are not counted here, so the bucket with the most SSTables is chosen.
+/// Ties go to the smallest SSTables, which help reads most per byte.
 ///
-/// What counts as the size of a file is how large it would be with all tokens of the shard: a large result is written in
-/// pieces, which hold different tokens, and pieces are merged with those of the same tokens.
+/// Size here means density, the size scaled to the shard's entire token range. A large output is split into pieces by
+/// token range, and each piece is compacted with those that overlap it.
 package struct SizeTieredStrategy: CompactionStrategy, Equatable {
     package var common = CompactionOptions()
     package var minimumThreshold = 4
@@ -20,7 +20,7 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
 
     package init() {}
 
-    /// Reads the remaining options: a strategy around this one reads its own first.
+    /// Reads the remaining options. A strategy that wraps this one reads its own options first.
     init(_ common: CompactionOptions, reading reader: inout OptionReader, for owner: CompactionClass) {
         self.common = common
         if let size = reader.integer("min_sstable_size", as: Int64.self),
@@ -78,7 +78,7 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         return plans + common.tombstonePicks(rest, among: files, scene).map { CompactionPlan([$0], .tombstones) }
     }
 
-    /// Merges of files of about one size.
+    /// Returns the compactions of similarly sized SSTables.
     func sizePlans(_ files: [CompactionCandidate]) -> [CompactionPlan] {
         var plans: [CompactionPlan] = []
         for bucket in buckets(files) where bucket.count >= minimumThreshold {
@@ -97,14 +97,14 @@ package struct SizeTieredStrategy: CompactionStrategy, Equatable {
         (left.density, left.generation) < (right.density, right.generation)
     }
 
-    /// The files by size, each bucket and the list of buckets ascending.
+    /// Groups the SSTables by size. Both the buckets and their contents are in ascending order.
     func buckets(_ candidates: [CompactionCandidate]) -> [[CompactionCandidate]] {
         let sorted: [CompactionCandidate] = candidates.sorted(by: SizeTieredStrategy.isSmaller)
         var buckets: [(average: Double, files: [CompactionCandidate])] = []
         for candidate in sorted {
             let size: Double = candidate.density
             let isSmall: Bool = size < Double(minimumByteCount)
-            // Sizes ascend, so only the last bucket can still take a file.
+            // Sizes ascend, so only the last bucket can match.
             if let last = buckets.last {
                 let isNear: Bool = size > last.average * bucketLow && size < last.average * bucketHigh
                 let areBothSmall: Bool = isSmall && last.average < Double(minimumByteCount)

@@ -1,15 +1,15 @@
 internal import DataModel
 
-/// Keeps what was written in different windows of time in different files, so that what expires together goes together.
+/// Keeps data from different time windows in separate SSTables, so that data that expires together is dropped together.
 ///
-/// The rules are Cassandra's TimeWindowCompactionStrategy: a file belongs to the window of its newest timestamp; files of
-/// the newest window are merged by size, those of a window that has passed into one.
+/// The rules are those of Cassandra's TimeWindowCompactionStrategy. An SSTable belongs to the window of its newest
+/// timestamp. The newest window is size-tiered, and each past window is compacted into one SSTable.
 package struct TimeWindowStrategy: CompactionStrategy, Equatable {
     package var common: CompactionOptions { sizes.common }
-    /// How the files of the newest window are merged.
+    /// The strategy for the newest window.
     package var sizes: SizeTieredStrategy
     package var windowSeconds: Int64 = 86_400
-    /// How many of the units of timestamps a second has.
+    /// The number of timestamp units per second.
     package var unitsPerSecond: Int64 = 1_000_000
 
     init(_ common: CompactionOptions, reading reader: inout OptionReader) {
@@ -39,7 +39,7 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
         sizes = SizeTieredStrategy(common, reading: &reader, for: .timeWindow)
     }
 
-    /// The number of the window that a file belongs to.
+    /// Returns the number of the window that an SSTable belongs to.
     package func window(of file: CompactionCandidate) -> Int64 {
         let seconds: Int64 = file.statistics.maxTimestamp / unitsPerSecond
         return seconds / windowSeconds - (seconds % windowSeconds < 0 ? 1 : 0)
@@ -60,7 +60,7 @@ package struct TimeWindowStrategy: CompactionStrategy, Equatable {
         return plans + common.tombstonePicks(rest, among: files, scene).map { CompactionPlan([$0], .tombstones) }
     }
 
-    /// What is to be merged of a window that has passed: whatever is there twice.
+    /// Returns the compactions for a past window: one for each set of overlapping SSTables.
     private func passed(_ files: [CompactionCandidate]) -> [CompactionPlan] {
         OverlapSet.sets(files).filter { $0.depth > 1 }.map { set in
             let smallest: [CompactionCandidate] = set.files.sorted {

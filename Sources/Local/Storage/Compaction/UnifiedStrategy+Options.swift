@@ -24,7 +24,7 @@ extension UnifiedStrategy {
         CompactionClass.unified.refuseUnread(in: &reader)
     }
 
-    /// From `T4`, `L10`, `N` or the number that Cassandra means by them: 2, −8, 0.
+    /// Parses `T4`, `L10`, `N`, or Cassandra's equivalent numbers: 2, −8, 0.
     private static func scaling(_ text: Substring, _ reader: inout OptionReader) -> Scaling? {
         if text == "N" { return Scaling(fanFactor: 2, threshold: 2) }
         if let first = text.first, first == "T" || first == "L", let value = UInt32(text.dropFirst()) {
@@ -53,7 +53,7 @@ extension UnifiedStrategy {
         if let seconds { reader.require(seconds > 0, "Invalid configuration, \(name) should be positive: \(seconds)") }
     }
 
-    /// A statement must give at least 1 MiB, but a smaller stored size can be used.
+    /// Parses a size. A statement must specify at least 1 MiB, but a smaller stored size is still usable.
     private static func size(_ name: String, _ reader: inout OptionReader) -> Double? {
         guard let text = reader.text(name) else { return nil }
         guard let value = ByteSizeText.parse(text) else {

@@ -1,50 +1,50 @@
 internal import DataModel
 
-/// Merges files of one level once enough of them hold the same tokens. Levels are made of densities, so one rule serves
-/// tables that are written much, read much, and both.
+/// Compacts the SSTables of a level once enough of them overlap. Levels are defined by density, so one rule serves
+/// write-heavy, read-heavy and mixed tables.
 ///
-/// The rules are those of Cassandra's UnifiedCompactionStrategy (CEP-26). With a fan factor *f* a level holds what is up to
-/// *f* times as dense as the one below; the lowest begins with what a flush makes. `Tf` waits for *f* files over a token
-/// before it merges them: each row is written about once a level, and a read looks into up to *f* − 1 files of each. `Lf`
-/// merges as soon as there are two: a read looks into one file of each level, and rows are written up to *f* times in it.
-/// `N` is where both meet. While nothing is written, the smallest files are merged across levels until a read looks into few,
-/// whatever their number. Results are cut at equal runs of the ring, so that large tables are merged in parts.
+/// The rules are those of Cassandra's UnifiedCompactionStrategy (CEP-26). With fan factor *f*, each level is up to *f*
+/// times as dense as the one below, starting at the flush size. `Tf` waits for *f* overlapping SSTables: each row is
+/// written about once per level, and a read consults up to *f* − 1 SSTables per level. `Lf` compacts as soon as two
+/// overlap: a read consults one SSTable per level, and rows are written up to *f* times per level. `N` is where both
+/// coincide. While the shard is idle, the smallest SSTables are compacted across levels until reads consult only a few.
+/// Output is split into equal token ranges, so that large tables are compacted in parts.
 package struct UnifiedStrategy: CompactionStrategy, Equatable {
-    /// How one level is merged.
+    /// The compaction parameters of one level.
     struct Scaling: Equatable {
         /// How much denser the next level is.
         var fanFactor: Int
-        /// How many files over one token are merged.
+        /// The number of overlapping SSTables that triggers a compaction.
         var threshold: Int
     }
 
     package var common = CompactionOptions()
-    /// Those of the lowest levels; the last one holds for all above.
+    /// The parameters of the lowest levels. The last entry applies to all higher levels.
     var scalings: [Scaling] = [Scaling(fanFactor: 4, threshold: 4)]
     var targetByteCount: Double = 1_073_741_824
     var minimumByteCount: Double = 104_857_600
     var baseShardCount = 4
-    /// Between 0 and 1: how much of a table's growth goes into larger files instead of more.
+    /// Between 0 and 1: the share of a table's growth that goes into larger SSTables instead of more SSTables.
     var growth: Double = 1.0 / 3
     var flushByteCount: Double = 0
-    /// No merge takes more files; 0 for no limit.
+    /// The maximum number of SSTables per compaction; 0 for no limit.
     var mergeLimit = 0
 
-    /// How many files over one token are left while nothing is written.
+    /// The overlap depth to which an idle shard compacts.
     package static let quietDepth = 5
 
     package init() {}
 
     // MARK: Levels
 
-    /// How a level is merged, counted from 0.
+    /// Returns the parameters of a 0-based level.
     private func scaling(of level: Int) -> Scaling { scalings[min(level, scalings.count - 1)] }
 
-    /// The level of a density, from 0 on.
+    /// Returns the 0-based level of a density.
     package func level(density: Double, _ scene: CompactionScene) -> Int {
         let flushed: Double = flushByteCount > 0 ? flushByteCount : Double(max(1, scene.flushByteCount))
-        // A little less than as many times a flush, so that what is merged of so many, one of them smaller, is above it. One file
-        // less must not be.
+        // The boundary is slightly below *f* flushes, so that the output of *f* flushes moves up a level even if one of
+        // them was smaller. The output of *f* − 1 flushes must not.
         var end: Double = flushed * (Double(scaling(of: 0).fanFactor) - 0.9)
         var level = 0
         while density >= end, level < 63 {
@@ -71,13 +71,13 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
             plans = [plan]
             picked = Set(plan.generations)
         }
-        // Where reads suffer most first; of equals what is done soonest.
+        // Deepest overlap first, because it hurts reads most. Ties go to the smallest compaction.
         plans.sort { ($1.depth, $0.byteCount, $0.generations[0]) < ($0.depth, $1.byteCount, $1.generations[0]) }
         let rest: [CompactionCandidate] = files.filter { !picked.contains($0.generation) }
         return plans + common.tombstonePicks(rest, among: files, scene).map { CompactionPlan([$0], .tombstones) }
     }
 
-    /// Of files that have a token in common, as many of the smallest as it takes.
+    /// Picks enough of the smallest overlapping SSTables to reduce the overlap to `quietDepth`.
     private func quietPlan(_ files: [CompactionCandidate]) -> CompactionPlan? {
         let crowd: [CompactionCandidate] = OverlapSet.deepest(files)
         let excess: Int = crowd.count - UnifiedStrategy.quietDepth
@@ -88,14 +88,14 @@ package struct UnifiedStrategy: CompactionStrategy, Equatable {
         return CompactionPlan(limited(Array(smallest.prefix(excess + 1))), .quiet)
     }
 
-    /// Oldest data first, as it is in the files that were made first.
+    /// Applies `mergeLimit`, preferring the lowest generations because they hold the oldest data.
     private func limited(_ files: [CompactionCandidate]) -> [CompactionCandidate] {
         guard mergeLimit >= 2, files.count > mergeLimit else { return files }
         return Array(files.sorted { $0.generation < $1.generation }.prefix(mergeLimit))
     }
 
     package func pieceCount(density: Double, _ scene: CompactionScene) -> Int {
-        // The ring is cut for the shards of the node already.
+        // The ring is already split among the node's shards.
         let base: Int = max(1, baseShardCount / max(1, scene.shardCount))
         let most: Int = PieceCount.nearest(density / max(1, minimumByteCount * 1.414))
         let grown: Double = density / (targetByteCount * Double(base))

@@ -1,30 +1,30 @@
-/// How fast writes are taken while merges lag behind: a little slower for as long as reads have to look into more and more
-/// files, a little faster once they do not.
+/// The write rate limit while compaction is behind. It decreases while SSTable overlap grows and recovers when the
+/// overlap shrinks.
 ///
-/// A pure value: whoever has the memtables asks it ten times a second and lets no more in than it says.
+/// A pure value: the owner of the memtables updates it ten times a second and admits writes at the resulting rate.
 package struct WritePace: Sendable, Equatable {
-    /// From how many unmerged files over one token on writes are slowed down. A strategy that keeps up has a few.
+    /// The number of overlapping uncompacted SSTables at which throttling starts. Normally there are only a few.
     package static let slowDepth = 24
     /// How often `look` is called.
     package static let looksPerSecond = 10
-    /// Whatever happens, this much is taken: a node that merges nothing at all has other signs of it.
+    /// The minimum rate. A node that cannot compact at all reports that in other ways.
     private static let leastBytesPerSecond: Double = 65_536
 
-    /// Nil while writes are not slowed down.
+    /// Nil while writes are not throttled.
     package private(set) var bytesPerSecond: Double?
     private var lastDepth = 0
 
     package init() {}
 
-    /// Takes note of how things stand.
+    /// Updates the rate.
     ///
     /// - Parameters:
-    ///   - depth: how many files that wait to be merged have a token in common, at most.
-    ///   - writtenByteCount: what was written since the last look.
+    ///   - depth: the maximum number of SSTables awaiting compaction that cover one token.
+    ///   - writtenByteCount: the bytes written since the previous call.
     package mutating func look(depth: Int, writtenByteCount: Int) {
         defer { lastDepth = depth }
         guard depth >= WritePace.slowDepth else {
-            // Speed returns by and by, so that it does not come and go.
+            // Raise the rate gradually, to avoid oscillation.
             guard let pace = bytesPerSecond, depth > WritePace.slowDepth / 2 else {
                 bytesPerSecond = nil
                 return
@@ -34,7 +34,7 @@ package struct WritePace: Sendable, Equatable {
         }
         let written: Double = Double(writtenByteCount) * Double(WritePace.looksPerSecond)
         let pace: Double = bytesPerSecond ?? max(written, WritePace.leastBytesPerSecond * 16)
-        // What lies far above the limit has to go down, what is about there must not grow.
+        // A depth far above the limit must shrink. A depth near the limit only must not grow.
         let isFar: Bool = depth >= WritePace.slowDepth * 2
         let factor: Double = depth > lastDepth ? (isFar ? 0.5 : 0.8) : (isFar ? 0.95 : 1)
         bytesPerSecond = max(WritePace.leastBytesPerSecond, pace * factor)

@@ -1,21 +1,21 @@
 import DataModel
 import Primitives
 
-/// A stretch of a partition in which no row has anything alive.
+/// A clustering range of a partition in which no row has live data.
 struct DeadStretch: Sendable {
-    /// From this clustering key on, which belongs to it, to `end`, which does not.
+    /// The range, from `start` (inclusive) to `end` (exclusive).
     var start: [UInt8]
     var end: [UInt8]
-    /// The rows in it that come first and last.
+    /// The clustering keys of the first and last rows in the range.
     var first: [UInt8]
     var last: [UInt8]
-    /// How good a place to divide the partition is behind the last row.
+    /// The boundary level of the last row (`DeadRowSum.edgeLevel`).
     var edgeLevel: Int
     var hashes: DeadRowHashes
-    /// Once the log is durable up to here, all that makes it dead is.
+    /// The commit log position at which all deletions in the range are durable.
     var position: LogPosition
 
-    /// Takes in the stretch that begins where this one ends.
+    /// Merges with the range that starts where this one ends.
     mutating func join(_ next: DeadStretch) {
         end = next.end
         last = next.last
@@ -24,15 +24,15 @@ struct DeadStretch: Sendable {
         position = max(position, next.position)
     }
 
-    /// What it takes in memory, roughly.
+    /// The approximate size in memory.
     var byteCount: Int { start.count + end.count + first.count + last.count + 256 }
 }
 
-/// What a read says that is compared with others.
+/// The parameters of a read whose digest is compared with other replicas.
 package struct DeadComparison: Sendable {
-    /// Tombstones from before this second do not count.
+    /// Tombstones created before this second are ignored.
     package var graceStart: Int64
-    /// What is read of the partition, ascending.
+    /// The slices of the partition that are read, ascending.
     package var slices: [ClusteringSlice]
 
     package init(graceStart: Int64, slices: [ClusteringSlice]) {
@@ -41,33 +41,33 @@ package struct DeadComparison: Sendable {
     }
 }
 
-/// What a read passes over in one step: from where it stands to `bound`, which forwards is the first place behind it and
-/// backwards the place where it starts.
+/// Dead rows that a read skips in one step, from its current position to `bound`. In a forward read, `bound` is the
+/// exclusive end of the range. In a reversed read, it is the start.
 package struct DeadPassage {
-    /// The end that the read comes to first.
+    /// The end of the range that the read reaches first.
     var near: [UInt8]
     var bound: [UInt8]
     var position: LogPosition
-    /// What comparisons see of the rows.
+    /// The digest contribution of the skipped rows.
     package fileprivate(set) var sum = DeadRowSum()
-    /// Places that divide the rows, in the direction of the read; empty where nobody compares.
+    /// Boundaries within the skipped rows, in read order. Empty if the read is not compared with other replicas.
     package fileprivate(set) var edges: [[UInt8]] = []
 }
 
-/// Where one partition is known to have nothing alive: ascending stretches that do not overlap.
+/// The known dead ranges of one partition, ascending and disjoint.
 ///
-/// A stretch says what a search has found and holds until something is written into it. It ends where something is alive, or
-/// behind a row that is an edge: so that not too much has to be read again after a write, and that replicas can be compared in
-/// parts. Reads keep a reference while they are in the partition, so one that is forgotten is emptied first.
+/// A range is the result of a scan and stays valid until a write falls into it. It ends at live data or after a
+/// boundary row. Boundaries limit how much must be rescanned after a write, and let replicas be compared in parts.
+/// Reads hold a reference while they are in the partition, so an evicted entry is emptied first.
 final class DeadPartition {
     let key: [UInt8]
     private(set) var stretches: [DeadStretch] = []
-    /// When somebody asked for it last, counted in requests.
+    /// The request counter at the last access, for LRU eviction.
     var lastUse: UInt64 = 0
 
-    /// What its stretches may take in memory, roughly. Beyond that they become larger, and then some go.
+    /// The approximate memory limit for the ranges. Beyond it, ranges are merged and then some are dropped.
     static let byteLimit = 512 << 10
-    /// Most edges of a passage.
+    /// The maximum number of boundaries in a passage.
     private static let edgeLimit = 64
 
     init(key: [UInt8]) {
@@ -80,17 +80,17 @@ final class DeadPartition {
         stretches = []
     }
 
-    /// Takes note of a write to a row.
+    /// Invalidates the range that contains a written row.
     func wrote(_ clustering: UnsafeRawBufferPointer) {
         if let index = index(of: clustering) { stretches.remove(at: index) }
     }
 
     // MARK: Reads
 
-    /// What a read that stands on a row may pass over from there on, that row included; nil when that is not known.
+    /// Returns the dead rows that a read can skip, starting with its current row, or nil if none are known.
     ///
-    /// - Parameter comparison: for a read that is compared with others: then nothing is passed of which it is not known what
-    ///   others would see.
+    /// - Parameter comparison: set for a read that is compared with other replicas. Ranges whose digest contribution is
+    ///   unknown are then not skipped.
     func passage(
         from clustering: UnsafeRawBufferPointer, isReversed: Bool, now: Int64,
         comparison: DeadComparison?
@@ -120,9 +120,10 @@ final class DeadPartition {
         return passage
     }
 
-    /// What a read that is compared with others sees of a stretch; nil when that is not known.
+    /// Returns a range's contribution to the digest of a read, or nil if it is unknown.
     ///
-    /// - Parameter clustering: the row that it stands on, when that is inside: those before it are in the sum.
+    /// - Parameter clustering: the read's current row, if it is inside the range. The stored sum includes the rows
+    ///   before it.
     private static func sum(
         of stretch: DeadStretch, _ graceStart: Int64, _ slice: ClusteringSlice,
         enteredAt clustering: UnsafeRawBufferPointer?, isReversed: Bool
@@ -136,7 +137,7 @@ final class DeadPartition {
         return stretch.hashes.sum(since: graceStart)
     }
 
-    /// The far ends of some of the stretches from one index on, up to another, which is not among them.
+    /// Returns the far ends of a sample of the ranges from `first` up to, but excluding, `end`.
     private func edges(from first: Int, to end: Int, isReversed: Bool) -> [[UInt8]] {
         let count: Int = abs(end - first)
         let step: Int = (count + DeadPartition.edgeLimit - 1) / DeadPartition.edgeLimit
@@ -153,7 +154,7 @@ final class DeadPartition {
         return index
     }
 
-    /// The first stretch whose start is late, as all starts are from some one on.
+    /// Binary search for the first range whose start satisfies `isLate`, which must be monotonic.
     private func firstIndex(where isLate: ([UInt8]) -> Bool) -> Int {
         var low = 0
         var high: Int = stretches.count
@@ -164,9 +165,9 @@ final class DeadPartition {
         return low
     }
 
-    // MARK: What is found
+    // MARK: Scan results
 
-    /// Adds a stretch, in place of those that it overlaps.
+    /// Adds a range, replacing those that it overlaps.
     func add(_ new: DeadStretch) {
         var first: Int = firstIndex { !ByteOrder.precedes($0, new.start) }
         let end: Int = firstIndex { !ByteOrder.precedes($0, new.end) }
@@ -176,7 +177,7 @@ final class DeadPartition {
         keepLimit()
     }
 
-    /// Joins neighbours among some stretches, but where an edge of a level is between them.
+    /// Merges adjacent ranges unless a boundary of at least `edgeLevel` separates them.
     private func join(_ range: Range<Int>, below edgeLevel: Int) {
         var joined: [DeadStretch] = []
         for stretch in stretches[range] {

@@ -1,16 +1,15 @@
 import DataModel
 package import Primitives
 
-/// A sum of the hashes of dead rows: the same on replicas that have the same deletions, in however many steps each of
-/// them came to it.
+/// A sum of dead rows' hashes. Replicas with the same deletions get the same sum, however they group the rows.
 package struct DeadRowSum: Hashable, Sendable {
     package private(set) var low: UInt64 = 0
     package private(set) var high: UInt64 = 0
 
     package init() {}
 
-    /// The hash of one row of which nothing is alive, without the tombstones that were made before a second; nothing when
-    /// that is all of them.
+    /// Hashes one dead row, ignoring tombstones created before `graceStart`. The result is zero if no tombstone
+    /// remains.
     ///
     /// - Parameter scratch: overwritten.
     package init(
@@ -27,10 +26,10 @@ package struct DeadRowSum: Hashable, Sendable {
 
     package var isZero: Bool { low == 0 && high == 0 }
 
-    /// How good a place to divide a partition is behind a row with this hash. Replicas with the same row say the same, so that
-    /// they divide partitions in the same places.
+    /// The rank of the position after this row as a boundary. It depends only on the hash, so replicas with the same
+    /// rows split partitions at the same positions.
     var edgeLevel: Int { isZero ? 0 : low.trailingZeroBitCount }
-    /// Of the edges between stretches, if there are not too many: one in about a thousand rows.
+    /// The default boundary level between ranges: about one row in a thousand.
     static let standardEdgeLevel = 10
     package var isEdge: Bool { edgeLevel >= DeadRowSum.standardEdgeLevel }
 
@@ -40,20 +39,20 @@ package struct DeadRowSum: Hashable, Sendable {
     }
 }
 
-/// What is known of rows of which nothing is alive: since when, and what comparisons see of them.
+/// A summary of dead rows: since when they are dead, and their digest contribution.
 struct DeadRowHashes: Hashable, Sendable {
-    /// Of everything in them.
+    /// The sum over all their tombstones.
     private(set) var sum = DeadRowSum()
-    /// When the first and the last of their tombstones were made, and values expired, in seconds since 1970.
+    /// The earliest and latest tombstone creation or cell expiration time, in seconds since 1970.
     private var earliest: Int64 = .max
     private var latest: Int64 = .min
-    /// The second from which on nothing is alive: when the last value expired. A tombstone does not say when what it covers
-    /// died, and reads of earlier moments go by it too.
+    /// The second at which the last cell expired. Tombstones do not count, because they do not record when the shadowed
+    /// data died and also apply to reads at earlier times.
     private(set) var deadSince: Int64 = .min
 
     init() {}
 
-    /// Looks at the row that a cursor stands on; nil when something of it is alive.
+    /// Summarizes the cursor's current row. Returns nil if the row has live data.
     init?(_ cursor: ReadCursor, now: Int64, scratch: inout ByteWriter) throws(StorageError) {
         let row = unsafe RawSpan(_unsafeBytes: cursor.row)
         let clustering = unsafe RawSpan(_unsafeBytes: cursor.clustering)
@@ -79,7 +78,7 @@ struct DeadRowHashes: Hashable, Sendable {
                 note(cell.seconds)
                 if !cell.isTombstone { deadSince = max(deadSince, cell.seconds) }
             } else if cell.column != HiddenColumn.writtenValues || cell.flags.contains(.expiring) {
-                // What nobody sees would change the sum when its time is up.
+                // An expiring hidden cell also counts as live, because its expiration would change the sum.
                 return nil
             }
         }
@@ -98,10 +97,10 @@ struct DeadRowHashes: Hashable, Sendable {
         deadSince = max(deadSince, other.deadSince)
     }
 
-    /// Whether comparisons see nothing of any of the rows, once they leave out tombstones from before a second.
+    /// Whether all tombstones predate `graceStart`, so that the rows contribute nothing to a digest.
     func isForgotten(since graceStart: Int64) -> Bool { latest < graceStart }
 
-    /// The sum without the tombstones from before a second; nil when the rows have to be asked for it.
+    /// Returns the sum without tombstones created before `graceStart`, or nil if that requires reading the rows.
     func sum(since graceStart: Int64) -> DeadRowSum? {
         if earliest >= graceStart { return sum }
         return isForgotten(since: graceStart) ? DeadRowSum() : nil

@@ -2,14 +2,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// Finds, in the background, how far the dead rows around a place reach, before a read has to walk them.
+/// Scans in the background for the extent of the dead rows around a position, so that reads can skip them.
 extension TableStore {
-    /// Steps that a search takes in one turn of the loop.
+    /// The number of cursor steps between yields.
     private static let stepsInATurn = 128
-    /// A search that was cut short by writes goes on only after as many steps.
+    /// A scan that was interrupted by writes continues only if it had taken this many steps.
     private static var worthwhileStepCount: Int { internalLimit(64, small: 2) }
 
-    /// Searches around the places that were noted, unless somebody does already.
+    /// Starts scanning around the recorded positions, unless a scan is already running.
     func searchDeadRows() {
         guard !dead.isSearching, shard.isOpen, !shard.isClosed else { return }
         dead.beginSearch()
@@ -23,14 +23,14 @@ extension TableStore {
                         }
                     }
                 } catch {
-                    // Whoever reads there hears of it.
+                    // Reads of this range will report the error.
                 }
             }
             shard.maintenance.deadRowSearches[id] = nil
         }
     }
 
-    /// Follows dead rows until something is alive; returns where to go on with another cursor, if that is worth it.
+    /// Scans dead rows until it reaches live data. Returns where to resume with a new cursor, if that is worthwhile.
     private func search(_ walk: DeadWalk) async throws(StorageError) -> [UInt8]? {
         dead.watch(for: walk)
         defer { dead.watch(for: nil) }
@@ -67,14 +67,14 @@ extension TableStore {
                 note(walk)
                 return nil
             }
-            // The edge is behind the row.
+            // The boundary is after the row.
             if found.sum.isEdge, walk.isReversed { note(walk) }
             walk.take(cursor.clustering, found)
             if found.sum.isEdge, !walk.isReversed { note(walk) }
         }
     }
 
-    /// Has reads know what a search has passed since it did so last.
+    /// Publishes the rows that a scan has passed since the last call, so that reads can skip them.
     private func note(_ walk: DeadWalk, upTo edge: [UInt8]? = nil) {
         guard let stretch = walk.takeStretch(upTo: edge, position: shard.lastLogged) else { return }
         dead.add(stretch, walk.token, walk.key)

@@ -2,50 +2,50 @@ import DataModel
 import Environment
 import Primitives
 
-/// Where a table is known to have nothing alive, so that reads pass over a million deleted rows in one step.
+/// A cache of a table's dead clustering ranges, so that reads can skip a million deleted rows in one step.
 ///
 ///     a read has passed dead rows ─┐
-///     rows are being deleted ──────┴─▶ a place to search ─▶ DeadRowSearch ─▶ stretches ─▶ reads jump
-///                                                       a write into a stretch removes it ──┘
+///     rows are being deleted ──────┴─▶ a position to scan ─▶ DeadRowSearch ─▶ ranges ─▶ reads skip
+///                                                      a write into a range removes it ──┘
 ///
-/// It holds for all memtables and files together, whatever is flushed or merged, and is gone after a restart: it can
-/// always be found again. What comes into the table past its writes makes it forget everything (`forget`).
+/// It covers all memtables and SSTables together, so flushes and compactions do not affect it. It is not persisted,
+/// because it can be rebuilt. Data that bypasses the write path clears it (`forget`).
 ///
-/// Owned by a `TableStore`, on the loop of its shard.
+/// Owned by a `TableStore` and confined to its shard's event loop.
 final class DeadRows {
-    /// A row from which on both directions are to be searched.
+    /// A row from which to scan in both directions.
     struct Place: Equatable {
         let token: Token
         let key: [UInt8]
         let clustering: [UInt8]
     }
 
-    /// The partitions that were asked for last, by token: of several with the same one the last one counts.
+    /// The most recently used partitions, by token. On a token collision, the latest partition wins.
     private var partitions: [Token: DeadPartition] = [:]
     private var requestCount: UInt64 = 0
-    /// The search that is under way.
+    /// The scan in progress.
     private var walk: DeadWalk?
     private(set) var places: [Place] = []
     private(set) var isSearching = false
-    /// Reads that let the search go ahead.
+    /// Reads that are waiting for the scan.
     private var waiting: [UnsafeContinuation<Void, Never>] = []
-    /// Whether the next deletion of a row says where to search.
+    /// Whether the next row deletion should be recorded as a position to scan.
     private var wantsDeletion = false
-    /// Deletions of the memtable when the last of them was looked at.
+    /// The memtable's deletion count at the last sample.
     private var sampledDeletionCount = 0
 
-    /// Whether writes have to be shown to `wrote`.
+    /// Whether writes must be passed to `wrote`.
     private(set) var isWatching = false
 
-    /// What it may take in memory, roughly: enough for some million dead rows.
+    /// The approximate memory limit, which is enough for a few million dead rows.
     static let byteLimit = 1 << 20
     private static let placeLimit = 64
-    /// Deletions of a table after which it is looked whether they are of one place.
+    /// One in this many deletions is sampled, to check whether deletions are clustered.
     static let sampledDeletions = 4_096
 
     // MARK: Reads
 
-    /// What is known of a partition; nil for nothing.
+    /// Returns the known dead ranges of a partition, or nil if there are none.
     func partition(_ token: Token, _ key: UnsafeRawBufferPointer) -> DeadPartition? {
         guard let partition = partitions[token],
             partition.key.withUnsafeBytes({ ByteOrder.compare($0, key) }) == 0
@@ -55,14 +55,14 @@ final class DeadRows {
         return partition
     }
 
-    /// Takes note of a row that is dead, as others around it may be; false when it is of no use.
+    /// Queues a dead row for a scan of its neighbors. Returns false if it is already queued or the queue is full.
     func suspect(_ place: Place) -> Bool {
         guard places.count < DeadRows.placeLimit, !places.contains(place) else { return false }
         places.append(place)
         return true
     }
 
-    /// Returns when the search has come to an end somewhere, or at once when nobody searches.
+    /// Waits until the scan of one position has finished. Returns immediately if no scan is running.
     func wait() async {
         guard isSearching else { return }
         await withUnsafeContinuation { waiting.append($0) }
@@ -70,7 +70,7 @@ final class DeadRows {
 
     // MARK: Writes
 
-    /// Looks, now and then, how many deletions a memtable has taken.
+    /// Called periodically with the memtable's deletion count, to decide when to sample a deletion.
     func noteDeletions(_ count: Int) {
         if count < sampledDeletionCount { sampledDeletionCount = 0 }
         guard count - sampledDeletionCount >= DeadRows.sampledDeletions else { return }
@@ -79,9 +79,9 @@ final class DeadRows {
         isWatching = true
     }
 
-    /// Takes note of a write to the table, in the same step in which it is applied.
+    /// Records a write to the table. Call it in the same synchronous step that applies the write.
     ///
-    /// - Returns: whether there is a place to search.
+    /// - Returns: whether a new position needs scanning.
     func wrote(_ mutation: RawSpan) -> Bool {
         #if PLANTS
         if Plant.isOn(.overlookRevival) { return false }
@@ -106,12 +106,12 @@ final class DeadRows {
                 }
             }
             if try reader.nextRange() != nil { coversMany = true }
-            // Dead rows that a deletion covers do not say any more what they said.
+            // A partition or range deletion changes the hashes of the dead rows that it covers.
             if coversMany { forget(partition, walk) }
             noteWatching()
             return isFound
         } catch {
-            // The write was applied, so it can be read; but nothing wrong is to follow from what cannot.
+            // An applied mutation should always decode. If it does not, clear the cache to stay correct.
             forget()
             return false
         }
@@ -122,7 +122,7 @@ final class DeadRows {
         walk?.isBroken = true
     }
 
-    /// Forgets everything, and what is being searched for: rows have come or gone past the writes of the table.
+    /// Clears the cache and invalidates the running scan, after rows were added or removed outside the write path.
     func forget() {
         for partition in partitions.values { partition.forget() }
         partitions.removeAll()
@@ -134,13 +134,13 @@ final class DeadRows {
         isWatching = !partitions.isEmpty || walk != nil || wantsDeletion
     }
 
-    // MARK: Searches
+    // MARK: Scans
 
     func beginSearch() {
         isSearching = true
     }
 
-    /// Where to search next; nil ends the search.
+    /// Returns the next position to scan. Nil ends the scan.
     func nextPlace() -> Place? {
         if places.isEmpty { isSearching = false }
         for read in waiting { read.resume() }
@@ -148,13 +148,13 @@ final class DeadRows {
         return places.isEmpty ? nil : places.removeFirst()
     }
 
-    /// Has a search know of the writes from here on; nil when it has ended.
+    /// Registers the scan that is notified of writes from now on. Pass nil when it has finished.
     func watch(for walk: DeadWalk?) {
         self.walk = walk
         noteWatching()
     }
 
-    /// Adds what a search has found.
+    /// Adds a range found by a scan.
     func add(_ stretch: DeadStretch, _ token: Token, _ key: [UInt8]) {
         let known: DeadPartition? = key.withUnsafeBytes { self.partition(token, $0) }
         let partition: DeadPartition = known ?? DeadPartition(key: key)
@@ -169,7 +169,7 @@ final class DeadRows {
         keepLimit()
     }
 
-    /// Forgets the partitions that nobody has asked for lately, for as long as it is too much.
+    /// Evicts the least recently used partitions until the cache is within its limit.
     private func keepLimit() {
         var byteCount: Int = partitions.values.reduce(0) { $0 + $1.byteCount }
         while byteCount > DeadRows.byteLimit,

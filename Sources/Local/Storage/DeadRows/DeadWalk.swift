@@ -1,28 +1,28 @@
 import DataModel
 import Primitives
 
-/// A search for dead rows that is under way in one direction, and what is written meanwhile.
+/// The state of a scan for dead rows in one direction, including concurrent writes.
 ///
-///     forwards:   origin ── oldest ─ rows passed ─ newest ──── cursor ──── fence
+///     forward:   origin ── oldest ─ rows passed ─ newest ──── cursor ──── fence
 ///
-/// A cursor may not see what is written after it was made. So a search ends before the first row ahead of it that was
-/// written since, and finds nothing when one that it has passed was.
+/// A cursor may miss writes made after its creation. The scan therefore stops before the first row ahead that was
+/// written since, and is invalidated if a row that it has passed is written.
 final class DeadWalk {
     let token: Token
     let key: [UInt8]
     let isReversed: Bool
-    /// Where what was passed and not yet taken begins: forwards the first place of it, backwards the first after it.
+    /// The start of the unpublished range in scan direction: inclusive in a forward scan, exclusive in a reversed one.
     private(set) var origin: [UInt8]
-    /// The rows passed since `origin`, the first and the last in the direction of the search.
+    /// The first and last rows passed since `origin`, in scan direction.
     private var oldest: [UInt8] = []
     private var newest: [UInt8] = []
     private var isEmpty = true
     private var hashes = DeadRowHashes()
-    /// Of the row that comes last in the partition.
+    /// The boundary level of the passed row that is last in clustering order.
     private var edgeLevel = 0
     /// The nearest row ahead that was written.
     private var fence: [UInt8]?
-    /// Whether nothing of what was passed since `origin` holds any more.
+    /// Whether the rows passed since `origin` have been invalidated.
     var isBroken = false
 
     init(_ place: DeadRows.Place, from origin: [UInt8], isReversed: Bool) {
@@ -32,7 +32,7 @@ final class DeadWalk {
         self.isReversed = isReversed
     }
 
-    /// The part of the partition that lies ahead.
+    /// The part of the partition that remains to be scanned.
     var slice: ClusteringSlice {
         isReversed
             ? ClusteringSlice(start: [], end: origin)
@@ -49,19 +49,19 @@ final class DeadWalk {
         }
     }
 
-    /// Whether a place comes before another one in the direction of the search.
+    /// Whether `left` comes before `right` in scan direction.
     private func precedes(_ left: [UInt8], _ right: [UInt8]) -> Bool {
         isReversed ? ByteOrder.precedes(right, left) : ByteOrder.precedes(left, right)
     }
 
-    /// Whether a row, or something before it, was written since the search began.
+    /// Whether this row, or an earlier one in scan direction, was written since the scan started.
     func isFenced(_ clustering: UnsafeRawBufferPointer) -> Bool {
         guard let fence else { return false }
         let order: Int = fence.withUnsafeBytes { ByteOrder.compare($0, clustering) }
         return isReversed ? order >= 0 : order <= 0
     }
 
-    /// Takes a row of which nothing is alive.
+    /// Adds a dead row.
     func take(_ clustering: UnsafeRawBufferPointer, _ found: DeadRowHashes) {
         hashes.add(found)
         newest = [UInt8](clustering)
@@ -70,14 +70,14 @@ final class DeadWalk {
         isEmpty = false
     }
 
-    /// Goes on behind what is known already.
+    /// Skips an already known range.
     func pass(to bound: [UInt8]) {
         origin = bound
     }
 
-    /// What was passed since the last time; nil when that is nothing.
+    /// Removes and returns the range passed since the last call, or nil if it has no rows.
     ///
-    /// - Parameter edge: where something begins that is known already, with nothing in between.
+    /// - Parameter edge: the start of a known range that follows with no rows in between.
     func takeStretch(upTo edge: [UInt8]?, position: LogPosition) -> DeadStretch? {
         if isEmpty { return nil }
         let end: [UInt8] = edge ?? (isReversed ? newest : newest + [0])

@@ -2,13 +2,13 @@ import Environment
 
 /// Queues the writes that exceed a shard's `WriteBudget`, and lowers their rate while compaction is falling behind.
 ///
-///     write ─▶ within the pace, and nobody waits? ─▶ applied
-///                 └─▶ .overloaded ─▶ line ─▶ its turn ─▶ applied
+///     write ─▶ within the rate, and queue empty? ─▶ applied
+///                 └─▶ .overloaded ─▶ queue ─▶ admitted ─▶ applied
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 package final class Backpressure: @unchecked Sendable {
     private unowned let shard: ShardStore
-    /// Writes that were not taken at once; each is told whether it has its turn.
+    /// The callbacks of throttled writes. Each receives whether its write is admitted.
     private var line = WriteLine<(Bool) -> Void>()
     private var isLineWatched = false
     private var paceTimer: (any LoopTimer)?
@@ -20,22 +20,22 @@ package final class Backpressure: @unchecked Sendable {
 
     var waitingCount: Int { line.count }
 
-    /// Whether a write that has just arrived is within the rate; it is counted then.
+    /// Returns whether a new write is within the rate, and charges it if so.
     func admits(_ byteCount: Int, bytesPerSecond: Double) -> Bool {
         line.admits(byteCount, bytesPerSecond: bytesPerSecond, now: shard.host.time.monotonicNanoseconds)
     }
 
-    /// Puts a write that was refused with `.overloaded` in line. It may be refused again when it has its turn: by the log, or
-    /// since no memory is left at all.
+    /// Queues a write that was rejected with `.overloaded`. Once admitted, it may be rejected again by the commit log
+    /// or because memory is exhausted.
     ///
-    /// - Parameter call: is told later that it is the write's turn, or (false) that the deadline has come first.
+    /// - Parameter call: called later with true when the write is admitted, or false if the deadline passes first.
     package func waitForTurn(byteCount: Int, until deadlineNanoseconds: UInt64, _ call: @escaping (Bool) -> Void) {
         shard.mustBeOnLoop()
         line.add(call, byteCount: byteCount, deadlineNanoseconds: deadlineNanoseconds)
         watchLine()
     }
 
-    /// By a timer, because room appears in many places: a flush that ended, a log that caught up, a disk that was full.
+    /// Polls with a timer, because capacity has many sources: a flush, commit log progress, freed disk space.
     private func watchLine() {
         guard !isLineWatched, line.count > 0 else { return }
         isLineWatched = true
@@ -50,7 +50,7 @@ package final class Backpressure: @unchecked Sendable {
         }
     }
 
-    /// Looks whether merges keep up with what was just flushed.
+    /// Checks after a flush whether compaction is keeping up, and starts throttling if not.
     func watchPace() {
         guard paceTimer == nil, !shard.isClosed, case let depth = mergeDepth, depth >= WritePace.slowDepth else {
             return
@@ -60,11 +60,11 @@ package final class Backpressure: @unchecked Sendable {
         paceTimer = shard.schedule(after: .milliseconds(100)) { $0.backpressure.lookAtPace() }
     }
 
-    /// How many files that wait to be merged have a token in common, at most.
+    /// The maximum number of SSTables awaiting compaction that cover one token.
     private var mergeDepth: Int {
         guard shard.options.isCompactionEnabled else { return 0 }
         return shard.tableIDs.reduce(0) { most, id in
-            // Whoever has switched merges off for a table does not want others to wait for it.
+            // A table with automatic compaction disabled must not throttle writes.
             guard let table = shard.table(id), table.isCompactedByItself else { return most }
             return max(most, table.waitingDepth)
         }

@@ -2,14 +2,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// A file that is damaged, as a table knows it.
+/// A table's record of a corrupt SSTable.
 struct DamagedFile: Sendable {
     var entry: ShardManifest.File
     let path: String
     let reason: StorageError
-    /// Whether it is open, and what is not damaged of it is served.
+    /// Whether the SSTable is open and its intact parts are served.
     var isReadable: Bool
-    /// The tokens of which something cannot be read; nil until the whole file was looked at.
+    /// The tokens with unreadable data. Nil until the entire SSTable has been examined.
     var lost: TokenRanges?
     /// Whether rows from an incomplete replica are live in those tokens. Some of them may be deleted ones.
     var isTainted = false
@@ -18,29 +18,29 @@ struct DamagedFile: Sendable {
     var refused: [ClosedRange<Token>] { !isReadable ? [entry.tokens] : isTainted ? lost?.runs ?? [entry.tokens] : [] }
 }
 
-/// Sets the corrupt SSTables of one shard aside and finds out which tokens they have lost.
+/// Quarantines the corrupt SSTables of one shard and determines which tokens they have lost.
 ///
-///     damage ─▶ set aside: no merge has it, reads of what is damaged fail
-///            ─▶ read as a whole, without its index if need be: which tokens are lost
-///            ─▶ none: written anew at once
-///               some: mended with what other replicas have, or scrubbed: written anew without them
+///     corruption ─▶ quarantined: excluded from compaction, reads of the corrupt parts fail
+///                ─▶ read in full, without its index if necessary, to find the lost tokens
+///                ─▶ none lost: rewritten immediately
+///                   some lost: healed from other replicas, or scrubbed (rewritten without them)
 ///
-/// The manifest goes on listing the file until it is mended, so that after a restart too nobody takes what it lacks for
-/// rows that never were.
+/// The manifest lists the SSTable until it is healed, so that even after a restart its missing rows are not mistaken
+/// for rows that never existed.
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class CorruptionHandler: @unchecked Sendable {
     private static var retryPause: Duration { .seconds(10) }
 
     private unowned let shard: ShardStore
-    /// Reads all files again and again; nil before the engine is open.
+    /// The background scrubber. Nil until the engine is open.
     var patrol: FilePatrol?
 
     init(_ shard: ShardStore) {
         self.shard = shard
     }
 
-    /// Takes note of a file that could not be opened at the start.
+    /// Quarantines an SSTable that could not be opened at startup.
     func setAside(_ entry: ShardManifest.File, of table: TableStore, _ reason: StorageError) {
         table.damaged[entry.generation] = DamagedFile(
             entry: entry, path: shard.directory.folder + "/" + SSTableName.file(entry.generation), reason: reason,
@@ -48,10 +48,10 @@ final class CorruptionHandler: @unchecked Sendable {
         tellOfDamage(entry.generation, of: table)
     }
 
-    /// Takes note of that a damaged commit log may have had writes to tables that are nowhere else here: until these
-    /// have come from other replicas, reads of the tables fail.
+    /// Records that a corrupt commit log may have held this node's only copy of writes to these tables. Reads of the
+    /// tables fail until the data has been fetched from other replicas.
     ///
-    /// It is as if a file of them were missing: an entry without bytes stands in the manifest until they are there.
+    /// This is modeled as a missing SSTable: a zero-byte placeholder stays in the manifest until the tables are healed.
     func setAsideLog(of tables: [TableStore], _ reason: StorageError) async throws(StorageError) {
         let lacking: [TableStore] = tables.filter { table in
             !(shard.directory.manifest.table(table.id)?.files.contains {
@@ -81,7 +81,7 @@ final class CorruptionHandler: @unchecked Sendable {
             }
         }
         if entries.isEmpty { return }
-        // A truncation has this gate while it takes the list of SSTables.
+        // A truncation holds this gate while it reads the list of SSTables.
         await shard.maintenance.flusher.flushGate.enter()
         defer { shard.maintenance.flusher.flushGate.leave() }
         try await shard.directory.editManifest { manifest in
@@ -94,7 +94,7 @@ final class CorruptionHandler: @unchecked Sendable {
         }
     }
 
-    /// Hears of damage that reads of a live file find.
+    /// Subscribes to corruption that reads find in a live SSTable.
     func watch(_ file: LiveSSTable, of table: TableStore) {
         let (loop, id, generation): (any Loop, UUID, UInt64) = (shard.loop, table.id, file.generation)
         file.table.watch { [weak anchor = shard.anchor] reason in
@@ -104,14 +104,14 @@ final class CorruptionHandler: @unchecked Sendable {
             }
         }
         guard let flaw = file.table.flaw else { return }
-        // Everything that was written is there: the next merge writes the file anew.
+        // No data is lost, and the next compaction rewrites the SSTable.
         shard.health.setAside(
             SetAsideFile(
                 path: file.table.path, table: table.id, name: table.title, shard: shard.index, generation: generation,
                 reason: flaw, isReadable: true, lost: TokenRanges.none, tokens: file.entry.tokens))
     }
 
-    /// Takes note of damage that a read of a live file has found.
+    /// Records corruption that a read has found in a live SSTable.
     func damageFound(in generation: UInt64, of table: TableStore, _ reason: StorageError) {
         guard !shard.isClosed, table.damaged[generation] == nil,
             let file = table.sstables.first(where: { $0.generation == generation })
@@ -119,7 +119,7 @@ final class CorruptionHandler: @unchecked Sendable {
         table.damaged[generation] = DamagedFile(
             entry: file.entry, path: file.table.path, reason: reason, isReadable: true)
         tellOfDamage(generation, of: table)
-        // The others are merged without it.
+        // The other SSTables are compacted without it.
         shard.maintenance.scheduler.requestCompaction(table)
         lookAgain(at: [generation], of: table)
     }
@@ -130,7 +130,7 @@ final class CorruptionHandler: @unchecked Sendable {
         damageFound(in: file.generation, of: table, reason)
     }
 
-    /// Sets aside again the readable SSTables whose healing had taken rows from an incomplete replica when the node stopped.
+    /// Quarantines again the readable SSTables whose healing from an incomplete replica was cut short by a restart.
     func resumeInterruptedHealing(of table: TableStore) {
         for file in table.sstables where file.entry.deletions == .tainted {
             damageFound(
@@ -140,8 +140,7 @@ final class CorruptionHandler: @unchecked Sendable {
         }
     }
 
-    /// Finds out in the background what files have lost that are set aside, and writes those anew that have lost
-    /// nothing.
+    /// Examines quarantined SSTables in the background, and rewrites those that have lost no data.
     func lookAgain(at generations: [UInt64], of table: TableStore) {
         if generations.isEmpty { return }
         shard.host.background.run("look at damaged files", on: shard.loop) { [self, shard] in
@@ -156,7 +155,7 @@ final class CorruptionHandler: @unchecked Sendable {
                         }
                         break
                     } catch {
-                        // The disk fails, or has no room, or the table is being emptied.
+                        // The disk is failing or full, or the table is being truncated. Retry after a delay.
                     }
                     do { try await shard.host.time.sleep(for: CorruptionHandler.retryPause) } catch { return }
                 }
@@ -178,7 +177,7 @@ final class CorruptionHandler: @unchecked Sendable {
             gainedSeconds: file.entry.gainedSeconds)
     }
 
-    /// Finds out which tokens are lost of a damaged file.
+    /// Determines which tokens a corrupt SSTable has lost.
     @discardableResult
     func examine(_ generation: UInt64, of table: TableStore) async throws(StorageError) -> TokenRanges {
         guard let damaged = table.damaged[generation] else { return TokenRanges.none }
@@ -189,26 +188,26 @@ final class CorruptionHandler: @unchecked Sendable {
         } else {
             lost = try await recover(damaged, of: table)
         }
-        // More of it may have been unreadable when the rows were fetched.
+        // More of the SSTable may have been unreadable when the rows were fetched.
         if !lost.contains(damaged.entry.tokens), table.damaged[generation]?.isTainted == true {
             try await keepTaint(of: damaged, in: table)
         }
         guard table.damaged[generation] != nil else { return TokenRanges.none }
         if let known = table.damaged[generation]?.lost { return known }
         table.damaged[generation]?.lost = lost
-        // Cached hashes would vouch for rows that cannot be read.
+        // Cached hashes would claim rows that cannot be read.
         for run in lost.runs { table.markChanged(run) }
         tellOfDamage(generation, of: table)
         return lost
     }
 
-    /// Keeps the tokens of an SSTable that has returned incomplete: deleted rows may have been fetched in its place.
+    /// Keeps a reappeared SSTable's tokens incomplete, because deleted rows may have been fetched in its absence.
     private func keepTaint(of file: DamagedFile, in table: TableStore) async throws(StorageError) {
         try await markIncomplete(
             TokenRanges([file.entry.tokens]), of: [table], isGained: false, reason: "its healing was interrupted")
     }
 
-    /// Has an SSTable examined again if it could not be opened and now can.
+    /// Schedules an SSTable for reexamination if it could not be opened before and now can.
     func forgetLoss(ifReturned generation: UInt64, of table: TableStore) async throws(StorageError) {
         guard let damaged = table.damaged[generation], !damaged.isReadable, damaged.entry.byteCount > 0 else {
             return
@@ -224,14 +223,14 @@ final class CorruptionHandler: @unchecked Sendable {
         table.damaged[generation]?.lost = nil
     }
 
-    /// Looks once more at a file that could not be opened, and serves what is found of it.
+    /// Retries opening an SSTable, and serves whatever can be salvaged.
     ///
-    /// - Returns: the tokens of which something is lost: all that are the shard's when nothing is found.
+    /// - Returns: the tokens with lost data, which are all of the entry's tokens if nothing is salvaged.
     private func recover(_ damaged: DamagedFile, of table: TableStore) async throws(StorageError) -> TokenRanges {
         let (generation, all): (UInt64, TokenRanges) = (damaged.entry.generation, TokenRanges([damaged.entry.tokens]))
         var (file, lost): (LiveSSTable?, TokenRanges) = (nil, all)
         do throws(StorageError) {
-            // The disk may have failed for a while only.
+            // The disk failure may have been transient.
             file = try await LiveSSTable.open(
                 damaged.entry, folder: shard.directory.folder, disk: shard.host.disk, of: table.id)
             lost = TokenRanges.none
@@ -247,7 +246,7 @@ final class CorruptionHandler: @unchecked Sendable {
             }
         }
         guard let file else { return all }
-        // Somebody else may have been faster, or the table may have been emptied.
+        // Another task may have recovered it first, or the table may have been truncated.
         guard !shard.isClosed, let now = table.damaged[generation], !now.isReadable, shard.table(table.id) === table
         else {
             await file.table.close()
@@ -269,8 +268,7 @@ final class CorruptionHandler: @unchecked Sendable {
         return lost
     }
 
-    /// Has damaged files looked at once more of which something was lost: what the disk could not read may be there
-    /// again.
+    /// Reexamines the corrupt SSTables whose loss is known, because unreadable sectors may have become readable again.
     func examineAgain(_ table: TableStore) {
         let known: [UInt64] = table.damaged.filter { $0.value.lost != nil }.map(\.key).sorted()
         for generation in known { table.damaged[generation]?.lost = nil }

@@ -2,11 +2,11 @@ import DataModel
 import Environment
 package import Primitives
 
-/// The id under which this node counts in the counters of a table.
+/// The ID that this node uses in the counters of a table.
 ///
-/// A counter leader adds to its own stored count, and the result replaces that count on all replicas. If the node has
-/// lost the count, or its latest version, it would overwrite the others with a smaller one. So after any loss it counts
-/// under a new id: the old count stays where it is, and repair brings it back.
+/// A counter leader adds to its own stored count, and the result replaces that count on all replicas. A node that has
+/// lost its count, or the latest version of it, would overwrite the other replicas with a smaller value. After any loss
+/// it therefore uses a new ID. The old count stays unchanged, and repair restores it.
 extension TableStore {
     package func counterID(of node: UUID) -> UUID { UUID(high: node.high, low: node.low ^ lossSalt ^ unloggedSalt) }
 
@@ -15,7 +15,7 @@ extension TableStore {
 }
 
 extension ShardDirectory {
-    /// Gives an emptied table a new id as part of an edit. A restore may bring the counts of the former id back.
+    /// Gives a truncated table a new counter ID within an edit, since a restore may bring back the old ID's counts.
     func renewCounterID(of table: TableDefinition, in manifest: inout ShardManifest) {
         if table.isCounter { manifest.change(table.id) { $0.counterSalt = host.entropy.next() } }
     }
@@ -31,7 +31,7 @@ extension ShardDirectory {
         do throws(StorageError) {
             try await editManifest(renew)
         } catch {
-            // A full disk must not keep the node from starting. The next edit makes the new id durable.
+            // A full disk must not prevent startup. The next edit makes the new ID durable.
             guard case .outOfSpace = error else { throw error }
             await manifestGate.enter()
             renew(&manifest)

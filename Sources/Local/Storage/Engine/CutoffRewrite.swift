@@ -2,9 +2,9 @@ import DataModel
 import Environment
 import Primitives
 
-/// Copies an SSTable without the live cells up to a timestamp in some tokens.
+/// Copies an SSTable, omitting live cells up to a cutoff timestamp in given token ranges.
 ///
-/// Tombstones and expired cells stay: they may shadow rows in SSTables that are not rewritten.
+/// Tombstones and expired cells are kept, because they may shadow rows in SSTables that are not rewritten.
 struct CutoffRewrite {
     let file: LiveSSTable
     /// Ascending.
@@ -14,7 +14,7 @@ struct CutoffRewrite {
 
     private static let stepsPerTurn: Int = 64
 
-    /// Writes the copy, which no manifest lists yet; nil if nothing is left.
+    /// Writes the copy, which no manifest lists yet. Returns nil if it would be empty.
     func run(for table: TableStore, in shard: ShardStore) async throws(StorageError) -> LiveSSTable? {
         let options = SSTableWriter.Options(
             table: table.definition, form: shard.directory.fileForm, generation: shard.directory.takeGeneration(),
@@ -46,7 +46,7 @@ struct CutoffRewrite {
         var shadow: Deletion = .none
         var scratch = ByteWriter(capacity: 256)
         var isInPartition = false
-        // A partition of which nothing is left is not written.
+        // Start the partition lazily, so that an empty one is not written.
         func beginPartition() {
             if isInPartition { return }
             writer.beginPartition(token: cursor.token, key: cursor.key, deletion: cursor.partitionDeletion)
@@ -83,7 +83,7 @@ struct CutoffRewrite {
         }
     }
 
-    /// Puts what is left of a row into `scratch`; false if nothing is.
+    /// Writes the remainder of a row to `scratch`. Returns false if nothing remains.
     private static func keep(
         _ row: UnsafeRawBufferPointer, above shadow: Deletion, at nowSeconds: Int64, in scratch: inout ByteWriter
     ) throws(StorageError) -> Bool {

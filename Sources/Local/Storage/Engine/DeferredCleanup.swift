@@ -2,15 +2,15 @@ import DataModel
 import Environment
 import Primitives
 
-/// Cleans up SSTables that cannot be opened, by recording what they must lose if they return.
+/// Defers the cleanup of SSTables that cannot be opened, by recording which tokens to discard if they reappear.
 ///
-/// Their foreign rows miss deletions, and the node may own those tokens again by then. Failing the cleanup instead would block
-/// the ring changes that self-healing may be waiting for.
+/// Their unowned rows miss later deletions, and the node may own those tokens again by then. Failing the cleanup
+/// instead would block the ring changes that self-healing may be waiting for.
 struct DeferredCleanup {
     let table: TableStore
     let shard: ShardStore
 
-    /// Records the foreign tokens of all such SSTables, durably.
+    /// Durably records the unowned tokens of all such SSTables.
     func record(keeping owned: TokenRanges) async throws(StorageError) {
         guard shard.directory.defersCleanup, table.lostFiles.contains(where: { $0.entry.byteCount > 0 }) else { return }
         await shard.maintenance.flusher.flushGate.enter()
@@ -31,7 +31,7 @@ struct DeferredCleanup {
         }
     }
 
-    /// Replaces an SSTable that has returned with a copy without its discarded tokens, and closes it.
+    /// Replaces a reappeared SSTable with a copy that omits its discarded tokens, and closes it.
     ///
     /// - Parameter lost: the tokens that cannot be read from it. They stay incomplete.
     func finish(_ file: LiveSSTable, lost: TokenRanges) async throws(StorageError) {
@@ -54,7 +54,7 @@ struct DeferredCleanup {
         defer { table.mergeGate.leave() }
         let rewrite: CutoffRewrite = CutoffRewrite(file: file, cutoffs: [], unreadable: discarded.union(unreadable))
         let copies: [LiveSSTable] = try await rewrite.run(for: table, in: shard).map { [$0] } ?? []
-        // A truncation has this gate while it takes the list of SSTables.
+        // A truncation holds this gate while it reads the list of SSTables.
         await shard.maintenance.flusher.flushGate.enter()
         defer { shard.maintenance.flusher.flushGate.leave() }
         guard !shard.isClosed, let damaged = table.damaged[file.generation], damaged.entry.discarded == discarded else {

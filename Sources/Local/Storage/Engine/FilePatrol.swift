@@ -2,17 +2,17 @@ import DataModel
 import Environment
 import Primitives
 
-/// Reads all files of a shard from the disk, again and again, each within a stated time, so that damage is found while
-/// other replicas still have what it hit.
+/// Continuously verifies all SSTables of a shard, each once per configured window, so that corruption is found while
+/// other replicas still have the data.
 ///
-/// It reads a little, sleeps, and goes on at an even pace; after a restart where it was. What it reads goes past the
-/// caches. Damage is treated as that which a read of a client finds.
+/// It reads in small steps at an even rate, bypasses the caches, and resumes its position after a restart. Corruption
+/// is handled as if a client read had found it.
 ///
-/// `Sendable` is unchecked because everything in it is used on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class FilePatrol: @unchecked Sendable {
-    /// Bytes between two looks at the pace.
+    /// The number of bytes read per step.
     private static let stepByteCount: Int = 1 << 20
-    /// How long it sleeps at most: what is to be read may have become more.
+    /// The maximum sleep, because the amount of data to read may grow meanwhile.
     private static let longestPauseMicroseconds: Int64 = 600_000_000
     private static let savePeriodMicroseconds: Int64 = 300_000_000
     private static let retryPause: Duration = .seconds(60)
@@ -20,7 +20,7 @@ final class FilePatrol: @unchecked Sendable {
     private unowned let shard: ShardStore
     private(set) var round: PatrolRound
     private(set) var damageCount = 0
-    /// Within which every file is read; 0 for never.
+    /// The period within which every SSTable is read; 0 disables scrubbing.
     private(set) var windowSeconds: Int64
     private var work: (any BackgroundWork)?
     private var savedMicroseconds: Int64 = 0
@@ -42,7 +42,7 @@ final class FilePatrol: @unchecked Sendable {
         begin()
     }
 
-    /// Begins anew with the present window; without one it only ends.
+    /// Restarts the background task with the current window. If the window is 0, only stops it.
     func begin() {
         work?.cancel()
         guard windowSeconds > 0, !shard.isClosed else {
@@ -64,7 +64,7 @@ final class FilePatrol: @unchecked Sendable {
         }
     }
 
-    /// Ends it, and remembers where it was.
+    /// Stops the background task and saves its position.
     func stop() async {
         guard let work else { return }
         work.cancel()
@@ -72,11 +72,11 @@ final class FilePatrol: @unchecked Sendable {
         await save()
     }
 
-    // MARK: Rounds
+    // MARK: Cycles
 
     private var now: Int64 { shard.host.time.wallMicroseconds }
 
-    /// What the round has not read yet: the oldest file of it, and all its bytes.
+    /// The oldest SSTable that this cycle has not finished, and the total bytes still to read.
     private var left: (next: (table: TableStore, file: LiveSSTable)?, byteCount: Int) {
         var next: (table: TableStore, file: LiveSSTable)?
         var byteCount = 0
@@ -91,7 +91,7 @@ final class FilePatrol: @unchecked Sendable {
 
     var leftByteCount: Int { left.byteCount }
 
-    /// Waits until something is due, and reads it.
+    /// Waits until the next read is due, and performs it.
     private func step() async throws(StorageError) {
         let due: Int64 = round.dueMicroseconds(
             windowMicroseconds: windowSeconds * 1_000_000, leftByteCount: leftByteCount)
@@ -100,7 +100,7 @@ final class FilePatrol: @unchecked Sendable {
             do { try await shard.host.time.sleep(for: .microseconds(pause)) } catch { return }
             return
         }
-        // Asked for only now: whoever holds a file keeps it on the disk.
+        // Look up the SSTable only now, because holding a reference keeps it on disk.
         guard let next = left.next else {
             round.end(at: now)
             for id in shard.tableIDs {
@@ -113,14 +113,14 @@ final class FilePatrol: @unchecked Sendable {
         if now - savedMicroseconds >= FilePatrol.savePeriodMicroseconds { await save() }
     }
 
-    /// Reads some of a file from where the round is.
+    /// Verifies one step of an SSTable, starting at the cycle's current offset.
     private func read(_ file: LiveSSTable, of table: TableStore) async throws(StorageError) {
         let (generation, start): (UInt64, Int) = (file.generation, round.offset)
         let medium: any DiskFile
         do throws(DiskError) {
             medium = try await shard.host.disk.open(file.table.path, .readFromMedium)
         } catch {
-            // It was merged meanwhile, or it has vanished, which whoever opens it next is told.
+            // It was compacted meanwhile, or it has vanished, which the next attempt to open it will report.
             guard case .notFound = error else { throw StorageError(error) }
             return pass(generation, file.byteCount - start)
         }
@@ -151,9 +151,10 @@ final class FilePatrol: @unchecked Sendable {
         round.noteRead(byteCount, at: now)
     }
 
-    /// Looks at every byte of a part of a file.
+    /// Verifies every byte of one part of an SSTable.
     ///
-    /// - Returns: where to go on, nil at the end of the file; and the first damage, with which the look at a file ends.
+    /// - Returns: the offset to resume at, or nil at the end of the file; and the first corruption, which ends the
+    ///   file's scan.
     private func look(
         through medium: any DiskFile, from start: Int, of table: SSTable
     ) async throws(StorageError) -> (end: Int?, damage: StorageError?) {
@@ -185,7 +186,7 @@ final class FilePatrol: @unchecked Sendable {
             do throws(DecodingError) { known = try PatrolRound(decoding: bytes, at: now) } catch { return }
             round = known
         } catch {
-            // Without the file the round begins anew.
+            // If the file is unreadable, the cycle starts over.
         }
     }
 
@@ -194,33 +195,33 @@ final class FilePatrol: @unchecked Sendable {
         do throws(StorageError) {
             try await file.write(round.encoded())
         } catch {
-            // The next one is written in a while.
+            // The next periodic save retries.
         }
     }
 }
 
-/// How far the patrol of a node is.
+/// The progress of a node's background scrubbing.
 package struct PatrolReport: Sendable, Equatable {
-    /// Within which every file is read; 0 while there is no patrol.
+    /// The period within which every SSTable is read; 0 while scrubbing is disabled.
     package var windowSeconds: Int64 = 0
-    /// Bytes that the present round has read, and that it will have read in the end.
+    /// The bytes that the current cycle has read, and its expected total.
     package var doneByteCount = 0
     package var byteCount = 0
-    /// Since when every file has been read as a whole; nil before the first round has ended.
+    /// Every SSTable has been fully read since this time. Nil until the first cycle has finished.
     package var readSinceMicroseconds: Int64?
-    /// Damaged files that patrols have found since the start.
+    /// The number of corrupt SSTables found since startup.
     package var damageCount = 0
 }
 
 extension StorageEngine {
-    /// Changes within which time every file is read once; 0 for never (`sstable_verify_window`).
+    /// Sets the period within which every SSTable is verified (`sstable_verify_window`); 0 disables scrubbing.
     package func setPatrol(windowSeconds: Int64) async throws(StorageError) {
         try await onEachShard("set the patrol") { (shard) throws(StorageError) in
             shard.maintenance.corruption.patrol?.setWindow(seconds: windowSeconds)
         }
     }
 
-    /// How far the patrols of all shards are together.
+    /// Returns the combined scrubbing progress of all shards.
     package func patrol() async throws(StorageError) -> PatrolReport {
         let parts: [PatrolReport] = try await fromEachShard("look at the patrol") { (shard: ShardStore) in
             shard.maintenance.corruption.patrol?.report ?? PatrolReport()

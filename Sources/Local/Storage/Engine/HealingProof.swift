@@ -11,7 +11,7 @@ package struct HealingProof: Sendable {
         package var tokens: ClosedRange<Token>
         /// At most the watermark: other replicas may have purged tombstones from before this second.
         package var purgedBeforeSeconds: Int64
-        /// How much later the repair compared the replicas: it covers the writes that had arrived by then.
+        /// How much later the repair compared the replicas. It covers the writes that had arrived by then.
         package var delaySeconds: Int64
 
         package init(tokens: ClosedRange<Token>, purgedBeforeSeconds: Int64, delaySeconds: Int64 = 0) {
@@ -21,7 +21,7 @@ package struct HealingProof: Sendable {
         }
     }
 
-    /// Which replicas a fetch takes data from.
+    /// The replicas from which a fetch accepts data.
     package enum Sources: Sendable {
         case allReplicas
         case completeReplicas
@@ -37,10 +37,10 @@ package struct HealingProof: Sendable {
         self.hadIncompleteSource = hadIncompleteSource
     }
 
-    /// Tokens, and the timestamp up to which their cells are removed.
+    /// A token range and the timestamp up to which its cells are removed.
     typealias Cutoff = (tokens: ClosedRange<Token>, timestamp: Int64)
 
-    /// What is removed from an SSTable, in ascending order of token; empty if it stays as it is.
+    /// Returns what to remove from an SSTable, in ascending token order. Empty if the SSTable stays unchanged.
     ///
     /// - Parameters:
     ///   - firstWriteSeconds: nothing in the SSTable reached this node earlier.
@@ -51,7 +51,7 @@ package struct HealingProof: Sendable {
         runs.compactMap { run -> Cutoff? in
             let seconds: Int64 = run.purgedBeforeSeconds
             guard seconds > 0, run.tokens.overlaps(tokens), lost.firstDeletionSeconds < seconds else { return nil }
-            // Whatever their timestamps say, writes that arrived after the repair are not covered by it.
+            // The repair does not cover writes that arrived after it, regardless of their timestamps.
             guard firstWriteSeconds < seconds || firstWriteSeconds - seconds < run.delaySeconds else { return nil }
             let timestamp: Int64 = min(lost.maxTimestamp, min(seconds, .max / 1_000_000) * 1_000_000 - 1)
             return minTimestamp <= timestamp ? (run.tokens, timestamp) : nil

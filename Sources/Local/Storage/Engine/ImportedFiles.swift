@@ -1,17 +1,17 @@
 import DataModel
 import Environment
 
-/// The files of an import where they can be linked from.
+/// The SSTables of an import, at paths from which they can be hard-linked.
 ///
-/// A link costs nothing and leaves the file where it is, but ends at the file system: what stands on another one, as a
-/// mounted backup does, or belongs to somebody else is copied into a folder beside the data first, once for all shards.
+/// A hard link is free and leaves the source in place, but cannot cross file systems. A file on another file system
+/// (such as a mounted backup) or owned by another user is first copied into the data directory, once for all shards.
 struct ImportedFiles {
     static let folderName: String = "/import"
     private static let partByteCount = 1 << 20
 
     struct File: Sendable {
         let path: String
-        /// Those that count of it.
+        /// The token range to import from the file.
         let tokens: ClosedRange<Token>
     }
 
@@ -25,7 +25,7 @@ struct ImportedFiles {
         self.disk = disk
     }
 
-    /// - Throws: when there is no room for what has to be copied; then nothing is left of it.
+    /// - Throws: if there is no space for the copies. No partial copies remain in that case.
     static func gather(
         _ paths: [String], for name: String, in dataDirectory: String, on disk: any Disk
     ) async throws(StorageError) -> ImportedFiles {
@@ -48,14 +48,14 @@ struct ImportedFiles {
         await ImportedFiles.remove(folder, disk)
     }
 
-    /// Removes what the end of a process has left of imports.
+    /// Removes the files of imports that an earlier process left behind.
     static func removeAll(in dataDirectory: String, on disk: any Disk) async {
         let folder: String = dataDirectory + folderName
         for name in (try? await disk.list(folder)) ?? [] { await remove(folder + "/" + name, disk) }
     }
 
     private static func remove(_ folder: String, _ disk: any Disk) async {
-        // What cannot be removed now is at the next start.
+        // If a removal fails, the next start retries it.
         for name in (try? await disk.list(folder)) ?? [] { try? await disk.remove(folder + "/" + name) }
         try? await disk.remove(folder)
     }

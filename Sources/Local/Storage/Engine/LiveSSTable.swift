@@ -2,10 +2,10 @@ import DataModel
 import Environment
 import Primitives
 
-/// An SSTable that a shard reads, under the number that the shard's manifest gives it.
+/// An SSTable that a shard serves, under the generation in the shard's manifest.
 ///
-/// The number inside the file may be another: a file that shards share after their number changed is linked under a new
-/// one in each.
+/// The generation stored inside the file may differ. After the shard count changes, an SSTable shared by several shards
+/// is linked under a new generation in each.
 struct LiveSSTable: Sendable {
     let table: SSTable
     let entry: ShardManifest.File
@@ -13,7 +13,7 @@ struct LiveSSTable: Sendable {
 
     init(_ table: SSTable, entry: ShardManifest.File) {
         var entry: ShardManifest.File = entry
-        // The statistics of a salvaged file describe only what is left of it.
+        // The statistics of a salvaged SSTable describe only what remains of it.
         if table.flaw == nil, entry.deletions != .tainted {
             entry.deletions = DeletionSummary(table.statistics).merged(with: entry.deletions.measured)
         }
@@ -25,29 +25,29 @@ struct LiveSSTable: Sendable {
     var generation: UInt64 { entry.generation }
     var byteCount: Int { table.byteCount }
 
-    /// The same SSTable, of which nothing reached this node before a second.
+    /// Returns the same SSTable, recording that none of its data reached this node before `seconds`.
     func arriving(at seconds: Int64) -> LiveSSTable {
         var entry: ShardManifest.File = entry
         entry.firstWriteSeconds = seconds
         return LiveSSTable(table, entry: entry)
     }
 
-    /// The same SSTable as the successor of others. A newer write in it may have replaced one of their tombstones, and then
-    /// shadows what that one did.
+    /// Returns the same SSTable with the tombstone summaries of its inputs. A newer write in it may have replaced one
+    /// of their tombstones, and then shadows the same data.
     func succeeding(_ inputs: [LiveSSTable]) -> LiveSSTable {
         inputs.reduce(self) { $0.inheriting($1.entry.deletions) }
     }
 
-    /// The same SSTable, made of data that had these tombstones.
+    /// Returns the same SSTable, recording that its source data had these tombstones.
     func inheriting(_ deletions: DeletionSummary) -> LiveSSTable {
         var entry: ShardManifest.File = entry
         entry.deletions = entry.deletions.merged(with: deletions.measured)
         return LiveSSTable(table, entry: entry)
     }
 
-    /// Opens a file that was just written.
+    /// Opens a newly written SSTable.
     ///
-    /// - Parameter tokens: those that it stands for.
+    /// - Parameter tokens: the token range that it covers.
     static func open(
         _ description: SSTableDescription, tokens: ClosedRange<Token>, firstWriteSeconds: Int64, folder: String,
         disk: any Disk
@@ -59,10 +59,10 @@ struct LiveSSTable: Sendable {
         return try await open(entry, folder: folder, disk: disk)
     }
 
-    /// Opens a file of a manifest.
+    /// Opens an SSTable listed in a manifest.
     ///
-    /// - Parameter owner: the table that it is of. Given, the file opens without the parts that it can do without.
-    /// - Throws: `.damaged` when it is missing, has another size, or does not hold together.
+    /// - Parameter owner: the table's ID. If given, the SSTable opens even when nonessential parts are corrupt.
+    /// - Throws: `.damaged` if the file is missing, has the wrong size, or is corrupt.
     static func open(
         _ entry: ShardManifest.File, folder: String, disk: any Disk, of owner: UUID? = nil
     ) async throws(StorageError) -> LiveSSTable {
@@ -88,10 +88,10 @@ struct LiveSSTable: Sendable {
         return LiveSSTable(table, entry: entry)
     }
 
-    /// Whether the file can have something that a read wants.
+    /// Whether the SSTable may contain data for a read.
     func canHold(_ command: ReadCommand, _ cache: BlockCache) -> Bool { absence(command, cache) == nil }
 
-    /// Why the file has nothing that a read wants; nil when it may have something.
+    /// Returns why a read can skip the SSTable, or nil if it may contain data for the read.
     func absence(_ command: ReadCommand, _ cache: BlockCache) -> FileAbsence? {
         switch command.partitions {
         case .range:
@@ -107,13 +107,13 @@ struct LiveSSTable: Sendable {
     }
 }
 
-/// Why a read does without a file.
+/// The reason that a read skips an SSTable.
 package enum FileAbsence: CaseIterable, Sendable {
     case otherTokens, noPartition, otherRows
 }
 
 extension TableStore {
-    /// The names of the files in which reads look, and of those that all of them skip, for people.
+    /// Returns, for display, the names of the SSTables that the reads consult and of those that all of them skip.
     package func files(for commands: [ReadCommand]) -> (read: [String], skipped: [FileAbsence: [String]]) {
         var files: (read: [String], skipped: [FileAbsence: [String]]) = ([], [:])
         for file in sstables {

@@ -1,6 +1,6 @@
 import Environment
 
-/// Work on a shard's loop that fails as storage does.
+/// Work on a shard's event loop that throws `StorageError`.
 typealias LoopCall<Value> = LoopWork<Value, StorageError>
 
 extension LoopWork where Failure == StorageError {

@@ -1,6 +1,6 @@
 import DataModel
 
-/// Stands for a file that cannot be opened: whoever needs what was in it fails.
+/// A cursor for an SSTable that cannot be opened. Every read that needs its data fails.
 final class LostSource: SourceCursor {
     private let reason: StorageError
     let token: Token = .minimum

@@ -1,20 +1,20 @@
-/// How fast writes are taken while memory for memtables runs short: so that it never runs out.
+/// The write rate limit while memtable memory is low, designed so that memory never runs out.
 ///
 ///     0 ──────────── calm ──────────────── limit
-///       any speed      twice as fast as flushes, falling with the square of what is free
+///       unlimited      twice the flush rate, falling with the square of free memory
 ///
-/// Memory comes back only when a whole memtable is on the disk. Writes that went on at full speed until there is none would
-/// then all wait for the rest of that flush; this way each waits a little. What is free falls as 1/t, so there is still some
-/// when a flush takes many times as long as those before it.
+/// Memory is freed only when an entire memtable has been flushed. If writes ran at full speed until memory was
+/// exhausted, all of them would stall for the rest of that flush. Instead, each waits a little. Free memory falls as
+/// 1/t, so some remains even if a flush takes many times longer than earlier ones.
 ///
 /// A pure value.
 package struct MemoryPace: Sendable {
-    /// Where the largest memtable is flushed.
+    /// The memory usage at which the largest memtable is flushed.
     package let flushByteCount: Int
-    /// Up to where writes are taken as they come, and from where none is.
+    /// Writes are unthrottled below `calmByteCount` and rejected from `limitByteCount`.
     package let calmByteCount: Int
     package let limitByteCount: Int
-    /// Memory that flushes free, while they run; a guess before the first.
+    /// The rate at which a running flush frees memory. The initial value is a guess.
     private var flushedBytesPerSecond: Double = 64e6
 
     private static let leastBytesPerSecond: Double = 65_536
@@ -27,12 +27,12 @@ package struct MemoryPace: Sendable {
     }
 
     package mutating func memtableWritten(byteCount: Int, nanoseconds: UInt64) {
-        // A small one takes as long as its syncs do, which says nothing of a large one.
+        // The duration of a small flush is dominated by its syncs, so it does not predict that of a large one.
         guard byteCount >= min(1 << 20, flushByteCount / 4), nanoseconds > 0 else { return }
         flushedBytesPerSecond = (flushedBytesPerSecond + Double(byteCount) * 1e9 / Double(nanoseconds)) / 2
     }
 
-    /// Bytes of mutations that are let in; nil for all that come.
+    /// Returns the admitted rate in mutation bytes per second, or nil if it is unlimited.
     package func bytesPerSecond(takenByteCount taken: Int) -> Double? {
         guard taken >= calmByteCount else { return nil }
         let free: Double = Double(max(0, limitByteCount - taken)) / Double(max(1, limitByteCount - calmByteCount))

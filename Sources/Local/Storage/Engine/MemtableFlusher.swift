@@ -4,25 +4,25 @@ import Primitives
 
 /// Writes the frozen memtables of one shard to SSTables.
 ///
-/// Memtables are written oldest first, so that the position up to which the log is no longer needed only grows. Small ones
-/// share an edit of the manifest, which has an entry for every file of the shard.
+/// Memtables are flushed oldest first, so that the flushed commit log position only increases. Small memtables share
+/// one manifest edit, because the manifest lists every SSTable of the shard.
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class MemtableFlusher: @unchecked Sendable {
-    /// How many rows are written before other work of the loop gets its turn.
+    /// The number of rows written between yields.
     private static var rowsPerTurn: Int { 64 }
-    /// How long a flush that failed waits for its next attempt.
+    /// The delay before a failed flush is retried.
     private static var retryDelay: Duration { .seconds(1) }
-    /// How many bytes of memory, and how many memtables, go into files between two edits of the manifest.
+    /// The maximum memory size and number of memtables that share one manifest edit.
     private static var batchLimit: (byteCount: Int, count: Int) { (4 << 20, 256) }
 
     private unowned let shard: ShardStore
-    /// Held while a memtable is written, and by whoever needs that none is.
+    /// Held during a flush, and by tasks that must exclude flushes.
     let flushGate = SerialGate()
     /// Memtables waiting to be written, oldest first, with their tables.
     private(set) var flushQueue: [(table: TableStore, memtable: FrozenMemtable)] = []
     private(set) var isFlushing = false
-    /// Why the last attempt to write a memtable failed; nil when it did not.
+    /// The error of the last flush attempt, or nil if it succeeded.
     private(set) var flushFailure: StorageError?
     private var work: (any BackgroundWork)?
 
@@ -30,19 +30,19 @@ final class MemtableFlusher: @unchecked Sendable {
         self.shard = shard
     }
 
-    /// Ends the writing into a table's memtable and sends it to the disk. Does nothing when it is empty.
+    /// Freezes a table's memtable and starts flushing it, unless it is empty.
     func requestFlush(_ table: TableStore) {
         if freeze(table) {
             startFlusher()
         } else if table.frozen.isEmpty {
-            // A record that the memtable refused may be all that the log keeps of the table.
+            // The commit log may hold only records of this table that the memtable rejected. Release them.
             shard.logFlushed(table.id, upTo: shard.lastLogged)
         }
     }
 
-    /// Writes everything that a table has in memory now to files.
+    /// Flushes everything that a table currently has in memory.
     ///
-    /// - Throws: why the first attempt failed. Attempts go on in the background; nothing is lost.
+    /// - Throws: the error of the first attempt. Retries continue in the background, so no data is lost.
     func flush(_ table: TableStore) async throws(StorageError) {
         if freeze(table) { startFlusher() }
         guard let last = table.frozen.last else { return }
@@ -51,7 +51,7 @@ final class MemtableFlusher: @unchecked Sendable {
         if let failure { throw failure }
     }
 
-    /// Writes everything that all tables have in memory now to files; the tables are written even when one fails.
+    /// Flushes all tables. A failure in one table does not stop the others.
     func flushAll() async throws(StorageError) {
         for id in shard.tableIDs {
             if let table = shard.table(id) { _ = freeze(table) }
@@ -68,7 +68,7 @@ final class MemtableFlusher: @unchecked Sendable {
         if let failure { throw failure }
     }
 
-    /// Makes the memtable a frozen one, last in the queue; false when there is nothing in it.
+    /// Freezes the memtable and appends it to the flush queue. Returns false if it is empty.
     func freeze(_ table: TableStore) -> Bool {
         shard.mustBeOnLoop()
         guard let memtable = table.memtable, !memtable.isEmpty else { return false }
@@ -95,7 +95,7 @@ final class MemtableFlusher: @unchecked Sendable {
         while !flushQueue.isEmpty {
             await flushGate.enter()
             let batch: [(table: TableStore, memtable: FrozenMemtable)] = nextBatch()
-            // A truncation may have taken all away meanwhile.
+            // A truncation may have emptied the queue meanwhile.
             guard var last: TableStore = batch.first?.table else {
                 flushGate.leave()
                 continue
@@ -118,7 +118,7 @@ final class MemtableFlusher: @unchecked Sendable {
             flushGate.leave()
             flushEnded(last, failure)
             for entry in batch { entry.memtable.tellWaiting(failure) }
-            // Those behind it wait for a disk that does not take this one: they hear of it now, not some day.
+            // Later memtables are blocked by the same disk failure, so fail their waiters now.
             if failure != nil { for entry in flushQueue { entry.memtable.tellWaiting(failure) } }
             if failure == nil { await checkSpace() }
             if case .outOfSpace? = failure { await shard.backups.makeRoom() }
@@ -128,9 +128,9 @@ final class MemtableFlusher: @unchecked Sendable {
         for entry in flushQueue { entry.memtable.tellWaiting(flushFailure ?? .closed) }
     }
 
-    /// Says so when there is less room than what is in memory may need.
+    /// Reports low disk space if the memtables may not fit.
     private func checkSpace() async {
-        // What was given back on a full disk is set aside again once there is room.
+        // Recreate the reserve that was released on a full disk, once there is space.
         if shard.index == 0 { await SpaceReserve(in: shard.options.dataDirectory, disk: shard.host.disk).fill() }
         do throws(DiskError) {
             let free: Int = try await shard.host.disk.freeByteCount(shard.directory.folder)
@@ -138,13 +138,13 @@ final class MemtableFlusher: @unchecked Sendable {
             shard.health.report(.spaceIsLow(path: shard.directory.folder, freeByteCount: free))
             await shard.backups.makeRoom()
         } catch {
-            // The next flush finds out what is wrong with the disk.
+            // The next flush will detect the disk problem.
         }
     }
 
-    /// False when there will be no further attempt. Who came during the pause gets one, whatever happened meanwhile.
+    /// Returns false if there will be no retry. Waiters that arrive during the delay always get an attempt.
     private func pauseBeforeRetry() async -> Bool {
-        // While the log is replayed nothing may happen beside that.
+        // No background retries may run during commit log replay.
         if shard.isClosed || !shard.hasLog { return false }
         do {
             try await shard.host.time.sleep(for: MemtableFlusher.retryDelay)
@@ -154,7 +154,7 @@ final class MemtableFlusher: @unchecked Sendable {
         return true
     }
 
-    /// What is written next: the oldest memtable, and what is behind it as long as it is little.
+    /// Returns the oldest memtable, plus those after it that fit within `batchLimit`.
     private func nextBatch() -> [(table: TableStore, memtable: FrozenMemtable)] {
         var byteCount = 0
         let more = flushQueue.prefix(MemtableFlusher.batchLimit.count).prefix { entry in
@@ -164,10 +164,9 @@ final class MemtableFlusher: @unchecked Sendable {
         return more.isEmpty ? Array(flushQueue.prefix(1)) : Array(more)
     }
 
-    /// Says in the manifest that memtables are in files, and lets readers see these.
+    /// Records the flushed memtables in the manifest and makes their SSTables visible to reads.
     private func enter(_ batch: [(table: TableStore, memtable: FrozenMemtable)]) async throws(StorageError) {
-        // The files stay when the edit fails: the disk may have taken the edit all the same. The next attempt is only for
-        // the edit.
+        // Keep the SSTables if the edit fails, since it may have reached the disk. The retry repeats only the edit.
         try await shard.directory.editManifest { manifest in
             for (table, frozen) in batch {
                 manifest.add(frozen.file.map { [$0.entry] } ?? [], to: table.id, flushed: frozen.flushed)
@@ -176,7 +175,7 @@ final class MemtableFlusher: @unchecked Sendable {
         for (table, frozen) in batch {
             table.replaceSSTables(removing: [], adding: frozen.file.map { [$0] } ?? [])
             shard.suspect(frozen.file.map { [$0] } ?? [], of: table)
-            // Which leaves it was has been marked while the file was written.
+            // The affected hash tree leaves were marked while the SSTable was written.
             table.contentChangeCount &+= 1
             forget(frozen, of: table)
             table.flushCount += 1
@@ -188,14 +187,14 @@ final class MemtableFlusher: @unchecked Sendable {
         shard.maintenance.scheduler.waitForQuiet()
     }
 
-    /// Takes a frozen memtable out of everything: its contents are in a file, or were truncated.
+    /// Releases a frozen memtable after it was flushed or truncated.
     func forget(_ frozen: FrozenMemtable, of table: TableStore) {
         table.frozen.removeAll { $0 === frozen }
         flushQueue.removeAll { $0.memtable === frozen }
         shard.budget.memtableVanished(frozen.byteCount)
     }
 
-    /// Nil when the memtable held nothing that is worth a file.
+    /// Returns nil if the memtable held nothing to write.
     private func writeFile(
         _ frozen: FrozenMemtable, of table: TableStore
     ) async throws(StorageError) -> LiveSSTable? {
@@ -255,7 +254,7 @@ final class MemtableFlusher: @unchecked Sendable {
         }
     }
 
-    /// Takes note of how an attempt to write a memtable has ended.
+    /// Records the outcome of a flush attempt.
     private func flushEnded(_ table: TableStore, _ failure: StorageError?) {
         flushFailure = failure
         if let failure {
@@ -265,14 +264,14 @@ final class MemtableFlusher: @unchecked Sendable {
         }
     }
 
-    /// Waits until the background task has ended.
+    /// Waits until the background task has finished.
     func waitUntilStopped() async {
         await work?.wait()
     }
 }
 
 extension FrozenMemtable {
-    /// Wakes everybody who waits for an attempt.
+    /// Resumes all tasks that are waiting for a flush attempt.
     func tellWaiting(_ failure: StorageError?) {
         let told: [UnsafeContinuation<StorageError?, Never>] = waiting
         waiting.removeAll()

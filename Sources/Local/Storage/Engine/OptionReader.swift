@@ -1,7 +1,7 @@
-/// Reads the `compaction` or `compression` map of a table, for validation and for use.
+/// Parses and validates the `compaction` or `compression` map of a table.
 ///
-/// It records the first problem, in Cassandra's words, and goes on. A statement is refused with that problem. A stored
-/// table, whose options another release may have accepted, uses the default in place of each value that cannot be used.
+/// It records the first problem, with Cassandra's message, and continues. A statement is rejected with that problem. A
+/// stored table, whose options another release may have accepted, uses the default for each invalid value.
 struct OptionReader {
     private(set) var unread: [String: String]
     private(set) var problem: String?

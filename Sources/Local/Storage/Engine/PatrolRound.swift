@@ -1,40 +1,40 @@
 import Primitives
 
-/// How far a shard's patrol is: a value, so that its pace can be tested without a disk.
+/// The progress of a shard's scrub cycle. It is a value, so that its pacing can be tested without a disk.
 ///
-/// A round goes through the files of a shard from the oldest to the newest, so that those come last that were just
-/// written.
+/// A cycle reads the shard's SSTables from oldest to newest, so that newly written ones come last.
 struct PatrolRound: Equatable, Sendable {
-    /// Where the next read begins: the generation of a file, and an offset in it. What is before that is done.
+    /// The SSTable generation and offset of the next read. Everything before it is done.
     var generation: UInt64 = 0
     var offset = 0
-    /// When the round began. Here and below: microseconds since 1970.
+    /// The start of the cycle. All times are in microseconds since 1970.
     var startedMicroseconds: Int64
-    /// Of the round before: everything has been read since it began. 0 for never.
+    /// The start of the previous cycle, since which everything has been read. 0 if there was none.
     var lastStartedMicroseconds: Int64 = 0
     var lastEndedMicroseconds: Int64 = 0
-    /// Bytes that the round has read.
+    /// The bytes read in this cycle.
     var doneByteCount = 0
-    /// When the last read was, and how much it took.
+    /// The time and size of the last read.
     private(set) var readMicroseconds: Int64
     private(set) var readByteCount: Int
 
-    /// - Parameter stepByteCount: what is read at a time.
+    /// - Parameter stepByteCount: the size of one read.
     init(startedMicroseconds: Int64, stepByteCount: Int) {
         self.startedMicroseconds = startedMicroseconds
         self.readMicroseconds = startedMicroseconds
         self.readByteCount = stepByteCount
     }
 
-    /// When the next read is due.
+    /// Returns when the next read is due.
     ///
-    /// What is left is spread over the time that is left. No round is faster than one that takes a twentieth of the
-    /// window, so that a node which was down for days, or has been given much data, does not read it all at once.
+    /// The remaining bytes are spread over the remaining time. The rate is capped so that a full cycle takes at least
+    /// 1/20 of the window. A node that was down for days or has gained much data therefore does not read it all at
+    /// once.
     ///
-    /// - Parameter leftByteCount: what the round has not read yet.
+    /// - Parameter leftByteCount: the bytes that the cycle has not read yet.
     func dueMicroseconds(windowMicroseconds window: Int64, leftByteCount: Int) -> Int64 {
         guard leftByteCount > 0 else { return doneByteCount > 0 ? readMicroseconds : readMicroseconds + window }
-        // Some of the time is for what restarts and busy disks delay.
+        // Leave slack for delays from restarts and busy disks.
         let end: Double = Double(startedMicroseconds) + 0.9 * Double(window)
         let pause: Double = (end - Double(readMicroseconds)) * min(1, Double(readByteCount) / Double(leftByteCount))
         let whole: Double = Double(doneByteCount) + Double(leftByteCount)
@@ -48,7 +48,7 @@ struct PatrolRound: Equatable, Sendable {
         readMicroseconds = now
     }
 
-    /// Ends the round and begins the next.
+    /// Finishes the cycle and starts the next.
     mutating func end(at now: Int64) {
         (lastStartedMicroseconds, lastEndedMicroseconds) = (startedMicroseconds, now)
         (startedMicroseconds, readMicroseconds) = (now, now)
@@ -75,7 +75,7 @@ extension PatrolRound {
         return writer.array()
     }
 
-    /// - Parameter now: a clock that was wrong before must not keep the patrol from reading.
+    /// - Parameter now: caps the stored times, so that a clock that was wrong earlier cannot stall scrubbing.
     init(decoding bytes: [UInt8], at now: Int64) throws(DecodingError) {
         var reader = ByteReader(bytes.span.bytes)
         generation = try reader.readUInt64()

@@ -2,17 +2,17 @@ import DataModel
 import Environment
 import Primitives
 
-/// The files that a merge goes through, and how far it has come.
+/// The inputs and progress of a compaction that commits its output in pieces.
 ///
-///     inputs   ├────────────────────────────────────┤          a large result is cut at equal runs of the ring:
-///              ├────────────────────────────────────┤          when a piece is whole, it becomes live, and the inputs
-///     pieces   ├── done ──┼── done ──┼── next ──┼───┤          are only seen from its end on
+///     inputs   ├────────────────────────────────────┤          A large output is split into equal token ranges.
+///              ├────────────────────────────────────┤          A finished piece becomes live, and the inputs
+///     pieces   ├── done ──┼── done ──┼── next ──┼───┤          are then visible only after its end.
 struct PiecewiseMerge {
     private struct Piece {
         let end: Token
-        /// The share of the inputs that it has, if their partitions are spread evenly.
+        /// The piece's share of the inputs, assuming evenly distributed partitions.
         let byteCount: Int
-        /// The size of the inputs that end in it, and that no other shard has.
+        /// The size of the inputs that end in this piece and are not shared with another shard.
         let freedByteCount: Int
 
         init(_ tokens: ClosedRange<Token>, of inputs: [LiveSSTable], _ sizes: [UInt64: Int], _ shared: Set<UInt64>) {
@@ -27,18 +27,18 @@ struct PiecewiseMerge {
     }
 
     let table: TableStore
-    /// As they are live now: of each what is not merged yet.
+    /// The inputs as they are live now, each restricted to its uncompacted range.
     var inputs: [LiveSSTable]
-    /// Up to which token everything is merged; nil at the beginning.
+    /// The token up to which the compaction is done. Nil at the start.
     var doneEnd: Token?
     private let shard: ShardStore
-    /// The tokens that the inputs stand for together.
+    /// The token range that the inputs cover together.
     private let span: ClosedRange<Token>
     private let pieces: [Piece]
-    /// What other shards write of files that they share with this one. Those free no space until all shards are done.
+    /// The output of other shards for SSTables shared with this one. Those free no space until all shards are done.
     private let sharedByteCount: Int
 
-    /// - Parameter sizes: by generation, the bytes that are live of each input. An earlier merge may have taken a part.
+    /// - Parameter sizes: the live bytes of each input, by generation. An earlier compaction may have consumed a part.
     init(_ inputs: [LiveSSTable], sizes: [UInt64: Int], of table: TableStore, in shard: ShardStore) {
         self.table = table
         self.inputs = inputs
@@ -49,7 +49,7 @@ struct PiecewiseMerge {
         let byteCount: Int = inputs.reduce(0) { $0 + (sizes[$1.generation] ?? $1.byteCount) }
         let width: Double = TokenRanges(inputs.map(\.entry.tokens)).runs.reduce(0) { $0 + $1.width }
         let density: Double = Double(byteCount) / max(0x1p-40, width / shard.tokens.width)
-        // What is damaged at its end cannot be opened anew after each piece.
+        // Do not split if an input is corrupt: one with a corrupt tail cannot be reopened after each piece.
         let isWhole: Bool = inputs.allSatisfy { $0.table.flaw == nil && table.damaged[$0.generation] == nil }
         let count: Int = isWhole ? table.strategy.pieceCount(density: density, table.scene) : 1
         let ends: [Token] = PiecewiseMerge.ends(of: count, in: shard.tokens, within: span)
@@ -62,10 +62,10 @@ struct PiecewiseMerge {
         self.sharedByteCount = shared.reduce(0) { $0 + $1.byteCount - (sizes[$1.generation] ?? $1.byteCount) }
     }
 
-    /// The last tokens of those of `count` equal runs that have something of `span`.
+    /// Splits `tokens` into `count` equal ranges and returns the last token of each range that overlaps `span`.
     static func ends(of count: Int, in tokens: ClosedRange<Token>, within span: ClosedRange<Token>) -> [Token] {
         let (first, last): (UInt64, UInt64) = (tokens.lowerBound.ordinal, tokens.upperBound.ordinal)
-        // The count is a power of two; a run has this many tokens, but for rounding.
+        // The count is a power of two. Each range has this many tokens, apart from rounding.
         let width: UInt64 = (last - first) / UInt64(max(1, count))
         guard count > 1, width > 0 else { return [span.upperBound] }
         var ends: [Token] = []
@@ -89,14 +89,14 @@ struct PiecewiseMerge {
         return job
     }
 
-    /// The tokens that a finished piece stands for.
+    /// Returns the token range that a finished piece covers.
     func tokens(of part: CompactionPart) -> ClosedRange<Token> {
         let first: Token = doneEnd.map { Token(ordinal: $0.ordinal + 1) } ?? span.lowerBound
         return first...max(first, part.isLast ? span.upperBound : part.end)
     }
 
-    /// What is live of the inputs once everything up to a token is merged: those that have partitions
-    /// behind it are opened anew, for whoever reads them now still needs all of them.
+    /// Returns the inputs that remain live once everything up to `end` is compacted. Partly compacted inputs are
+    /// reopened with a narrower range, because running reads still need the full range.
     func rest(after end: Token, in shard: ShardStore) async throws(StorageError) -> [LiveSSTable] {
         var rest: [LiveSSTable] = []
         do throws(StorageError) {
@@ -118,8 +118,8 @@ struct PiecewiseMerge {
 
     var isInPieces: Bool { pieces.count > 1 }
 
-    /// How much room the merge needs at the worst moment: results are there before the files that they replace are gone, and
-    /// those go once all their pieces are done.
+    /// The peak disk space that the compaction needs. Outputs exist before their inputs are deleted, and an input is
+    /// deleted only when all its pieces are done.
     var neededByteCount: Int {
         var (most, present): (Int, Int) = (0, 0)
         for piece in pieces {

@@ -2,22 +2,22 @@ import DataModel
 import Environment
 import Primitives
 
-/// Brings shards to where the process before this one was: opens their files, then replays the log into memtables and
-/// flushes these.
+/// Restores the shards to their state in the previous process: opens their SSTables, replays the commit log into
+/// memtables, and flushes them.
 ///
-/// Used by one task, before the shards are handed to their loops.
+/// Used by one task, before the shards are handed to their event loops.
 ///
-/// `Sendable` is unchecked because the log's replay calls it from that one task only.
+/// `Sendable` is unchecked because replay calls it only from that task.
 final class Recovery: @unchecked Sendable {
     let shards: [ShardStore]
     private let slices: ShardSlices
     private let host: Host
-    /// Up to where the shards of earlier layouts have flushed a table.
+    /// The positions up to which the shards of earlier layouts flushed each table.
     private var inherited: [DirtyTable: LogPosition] = [:]
     private(set) var replayedCount = 0
-    /// Records that no table took when they were written either.
+    /// The number of records that were also rejected when they were first written.
     private(set) var refusedCount = 0
-    /// No record of the log was written before this second.
+    /// No commit log record was written before this second.
     var logStartSeconds: Int64 = .min
 
     init(shards: [ShardStore], layout: ShardLayout, host: Host) {
@@ -29,8 +29,8 @@ final class Recovery: @unchecked Sendable {
         }
     }
 
-    /// Opens the files of all manifests. Tables that nobody named get a store too, so that nothing of them is lost
-    /// before they are created or dropped. Files that are damaged are set aside.
+    /// Opens the SSTables of all manifests and quarantines the corrupt ones. Unknown tables also get a store, so that
+    /// their data is kept until they are created or dropped.
     func openFiles() async throws(StorageError) {
         for shard in shards {
             for table in shard.directory.manifest.tables where !table.isDropped {
@@ -53,13 +53,13 @@ final class Recovery: @unchecked Sendable {
                     }
                 }
                 store.replaceSSTables(removing: [], adding: files)
-                // Manifests of earlier formats lack the summaries of tombstones; the next edit records them.
+                // Manifests in earlier formats lack tombstone summaries. The next edit records them.
                 shard.directory.manifest.replace(files.map(\.generation), with: files.map(\.entry), in: table.id)
             }
         }
     }
 
-    /// The greatest position that anybody has recorded as flushed: the new log must begin after it.
+    /// The highest position recorded as flushed anywhere. The new commit log must start after it.
     var lastFlushed: LogPosition {
         var last: LogPosition = inherited.values.max() ?? .start
         for shard in shards {
@@ -68,7 +68,7 @@ final class Recovery: @unchecked Sendable {
         return last
     }
 
-    /// Takes one record of the log that shard `writer` wrote.
+    /// Replays one commit log record that shard `writer` wrote.
     func replay(writer: Int, position: LogPosition, _ mutation: RawSpan) throws(StorageError) {
         let table: UUID
         let token: Token
@@ -77,7 +77,7 @@ final class Recovery: @unchecked Sendable {
             table = head.table
             token = head.token
         } catch {
-            // The record is whole, so these are the bytes that were written: nobody took them then either.
+            // The checksum matched, so these are the original bytes, which were also rejected when they were written.
             refusedCount += 1
             return
         }
@@ -97,15 +97,14 @@ final class Recovery: @unchecked Sendable {
         shard.budget.memtableReplayed(memtable.byteCount - before)
     }
 
-    /// Whether memtables hold so much that `flush` is due.
+    /// Whether the memtables are large enough that `flush` is due.
     var isFull: Bool { !isHeldUp && shards.contains { $0.budget.needsFlush } }
 
-    /// Whether a flush found no room. What was replayed stays in memory, and the old log on the disk, until there is some.
+    /// Whether a flush ran out of disk space. Replayed data then stays in memory, and the old commit log stays on disk.
     private(set) var isHeldUp = false
 
-    /// Writes what was replayed to files, as far as there is room. No flushed positions are recorded: until the old log is
-    /// gone, a record is replayed again after another crash, into whatever shard then owns it, and merging it twice changes
-    /// nothing.
+    /// Flushes the replayed data, as far as disk space allows. No flushed positions are recorded. After another crash,
+    /// the old commit log is replayed again into whichever shard then owns each record, which is idempotent.
     func flush() async throws(StorageError) {
         let calls: [LoopCall<Void>] = shards.map { shard in
             LoopCall<Void>("flush what was replayed", on: shard.loop, of: host) { () throws(StorageError) in
@@ -126,15 +125,15 @@ final class Recovery: @unchecked Sendable {
             isHeldUp = true
             return
         }
-        // The start has failed: nobody is to try again in the background.
+        // Startup has failed, so prevent background retries.
         for shard in shards { shard.loop.execute { shard.markClosed() } }
         throw failure
     }
 
-    /// All tables that there are.
+    /// The IDs of all tables.
     var tables: Set<UUID> { Set(shards.flatMap(\.tableIDs)) }
 
-    /// Takes note of that the log may have had more of some tables than was replayed.
+    /// Records that the commit log may have held more writes to these tables than were replayed.
     func setAsideLog(of tables: Set<UUID>, _ damage: StorageError) async throws(StorageError) {
         for shard in shards {
             let stores: [TableStore] = shard.tableIDs.filter { tables.contains($0) }.compactMap { shard.table($0) }

@@ -1,10 +1,10 @@
-/// What the fast path of a single-row read came to.
+/// The result of the fast path for single-row reads.
 public enum RowAnswer {
-    /// There is no such row, dead or alive.
+    /// The row does not exist, not even as a tombstone.
     case none
-    /// The row, merged, with what was deleted left out; valid until the next write to the table or the next such read
-    /// on the shard. It may hold tombstones and cells whose time is up.
+    /// The merged row without shadowed data. It may contain tombstones and expired cells. Valid until the next write to
+    /// the table or the next single-row read on the shard.
     case row(UnsafeRawBufferPointer)
-    /// More than memory is needed, or more sources than the fast path takes: read with a cursor.
+    /// The read needs disk I/O or more sources than the fast path supports. Use a cursor.
     case needsCursor
 }

@@ -1,28 +1,28 @@
-/// What becomes of what a damaged file has lost.
+/// The outcome for the data that a corrupt SSTable has lost.
 package enum LossFate: Sendable, Equatable {
-    /// Everything that was written can still be read.
+    /// All data is still readable.
     case nothingLost
-    /// Other replicas had it, and it is here again.
+    /// The data was restored from other replicas.
     case mended
-    /// Other replicas have it and cannot be asked now: the file stays as it is. With the reason.
+    /// Other replicas have the data but are unavailable for the given reason. The SSTable stays unchanged.
     case waits(String)
-    /// An operator has chosen to go on with what the reachable replicas had.
+    /// An operator has chosen to continue with what the reachable replicas had.
     case accepted
-    /// Nobody has it.
+    /// No replica has the data.
     case lost
-    /// Nobody has it, and there may have been deletions among it: older rows of the same tokens in other files, which
-    /// these hid, are seen again.
+    /// No replica has the data, and it may have included tombstones. Older rows that they shadowed in other SSTables
+    /// are resurrected.
     case lostWithDeletions
 }
 
-/// What a scrub made of the files of a table.
+/// The result of scrubbing the SSTables of a table.
 package struct ScrubOutcome: Sendable {
-    /// A file that was damaged.
+    /// A corrupt SSTable.
     package struct Finding: Sendable {
-        /// With the tokens of which something was lost.
+        /// Includes the tokens with lost data.
         package var file: SetAsideFile
         package var fate: LossFate
-        /// What was written anew of it: nothing when others had what was lost, or may have it.
+        /// What was salvaged by rewriting it. Zero if other replicas had, or may have, the lost data.
         package var savedPartitionCount = 0
         package var savedRowCount = 0
     }
@@ -31,12 +31,12 @@ package struct ScrubOutcome: Sendable {
     package var damaged: [Finding] = []
 }
 
-/// What it means for a table that writes to it are lost with a damaged commit log.
+/// The consequence for a table of losing writes with a corrupt commit log.
 package enum LogLoss: Sendable, Equatable {
-    /// Other nodes have them: they come back, and until then reads of the table fail here.
+    /// Other replicas have the writes. Reads of the table fail on this node until it is healed.
     case mended
-    /// The node can do without them.
+    /// The node can tolerate the loss.
     case bearable
-    /// Nobody else has them: an operator has to say that they are given up.
+    /// No other replica has the writes. An operator must accept the loss.
     case final
 }

@@ -1,9 +1,9 @@
 import Environment
 
-/// Keeps a shard for as long as its engine lives.
+/// Keeps a shard alive for the lifetime of its engine.
 ///
-/// What may outlive a shard refers to this weakly, and not to the shard: an object that was ever referred to weakly counts all
-/// its references in a slower way from then on, and every request uses its shard.
+/// Objects that may outlive a shard hold a weak reference to the anchor, not to the shard. A weak reference permanently
+/// moves an object to slower reference counting, and every request uses its shard.
 final class ShardAnchor: Sendable {
     let shard: ShardStore
 
@@ -14,7 +14,7 @@ final class ShardAnchor: Sendable {
 }
 
 extension ShardStore {
-    /// Runs a job on the loop after a while, unless the shard has gone by then.
+    /// Runs a job on the event loop after a delay, unless the shard has been deallocated by then.
     func schedule(after delay: Duration, _ job: @escaping @Sendable (ShardStore) -> Void) -> any LoopTimer {
         loop.schedule(after: delay) { [weak anchor] in
             if let anchor { job(anchor.shard) }

@@ -4,32 +4,31 @@ import Primitives
 
 /// The data directory of one shard: its manifest, the generations of its SSTables, and the removal of obsolete files.
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class ShardDirectory: @unchecked Sendable {
     let host: Host
     private let loop: any Loop
     private let cache: BlockCache
-    /// The tokens of the shard.
     private let tokens: ClosedRange<Token>
-    /// Where the shard's files are.
+    /// The path of the shard's directory.
     let folder: String
-    /// What is on the disk, as the last edit left it.
+    /// The manifest as of the last successful edit.
     var manifest: ShardManifest
     private let manifestFile: ManifestFile
-    /// One edit of the manifest at a time.
+    /// Serializes manifest edits.
     let manifestGate = SerialGate()
-    /// Whether the manifest is known to be on the disk.
+    /// Whether the manifest is known to exist on disk.
     private var hasManifest = false
     private var nextGeneration: UInt64
-    /// Whether the manifest may have what formats 5 add.
+    /// Whether the manifest may use the additions of format 5.
     private(set) var writesRecords: Bool
-    /// Whether the manifest may list discarded tokens, which formats 7 add.
+    /// Whether the manifest may list discarded tokens, which requires format 7.
     var defersCleanup: Bool = false
-    /// The form in which files are written from now on.
+    /// The format of newly written SSTables.
     var fileForm: SSTableForm
-    /// Output of merges of which the disk may or may not have the manifest that lists it.
+    /// Compaction outputs whose manifest edit may or may not have reached the disk.
     private var strays: [UInt64] = []
-    /// By path, the opened SSTables that are no longer live and may still be read. A file can have been opened several times.
+    /// By path, the open SSTables that are no longer live but may still be read. A file can be open several times.
     private var lingeringIDs: [String: Set<UInt64>] = [:]
     /// The paths of the SSTables that are no longer live and not removed yet.
     private var retired: Set<String> = []
@@ -55,14 +54,14 @@ final class ShardDirectory: @unchecked Sendable {
 
     // MARK: Manifest
 
-    /// Changes the manifest, durably. When it throws, the shard goes on with the old one, and the disk has either.
+    /// Edits the manifest durably. If it throws, the shard keeps the old version, and the disk may have either.
     func editManifest(_ edit: (inout ShardManifest) -> Void) async throws(StorageError) {
         await manifestGate.enter()
         defer { manifestGate.leave() }
         var next: ShardManifest = manifest
         edit(&next)
         next.nextGeneration = nextGeneration
-        // Which leaves have changed is durable with what has changed them.
+        // Persist the changed hash tree leaves atomically with the edit that changed them.
         next.hashSave = savedHashes()
         if next == manifest { return }
         try await manifestFile.write(next.encoded(withRecords: writesRecords))
@@ -71,7 +70,7 @@ final class ShardDirectory: @unchecked Sendable {
         await removeStrays()
     }
 
-    /// Makes the manifest before the first file of the shard, so that files without one are a sign of damage.
+    /// Creates the manifest before the shard's first SSTable, so that SSTables without a manifest indicate corruption.
     func ensureManifest() async throws(StorageError) {
         if hasManifest { return }
         await manifestGate.enter()
@@ -81,7 +80,7 @@ final class ShardDirectory: @unchecked Sendable {
         hasManifest = true
     }
 
-    /// Says whether the manifest may have what formats 5 add, and writes what was only in memory so far.
+    /// Sets whether the manifest may use the additions of format 5, and persists those that were only in memory so far.
     func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
         await manifestGate.enter()
         defer { manifestGate.leave() }
@@ -89,7 +88,7 @@ final class ShardDirectory: @unchecked Sendable {
         writesRecords = isAllowed
     }
 
-    /// The generation of the next file.
+    /// Allocates the generation of the next SSTable.
     func takeGeneration() -> UInt64 {
         nextGeneration += 1
         return nextGeneration - 1
@@ -97,7 +96,7 @@ final class ShardDirectory: @unchecked Sendable {
 
     // MARK: SSTables
 
-    /// Opens a file that was just written, which no manifest lists yet.
+    /// Opens a newly written SSTable that no manifest lists yet.
     func open(
         _ description: SSTableDescription, tokens: ClosedRange<Token>? = nil, firstWriteSeconds: Int64 = .min
     ) async throws(StorageError) -> LiveSSTable {
@@ -106,7 +105,7 @@ final class ShardDirectory: @unchecked Sendable {
                 description, tokens: tokens ?? self.tokens, firstWriteSeconds: firstWriteSeconds, folder: folder,
                 disk: host.disk)
         } catch {
-            // A disk that cannot open it does not remove it now either.
+            // Remove it later, because a disk that cannot open it probably cannot remove it now either.
             strays.append(description.generation)
             throw error
         }
@@ -125,7 +124,7 @@ final class ShardDirectory: @unchecked Sendable {
         }
     }
 
-    /// Gives up files that were never live.
+    /// Closes and removes SSTables that were never live.
     func discardIngested(_ files: [LiveSSTable]) async {
         for file in files {
             await file.table.close()
@@ -133,7 +132,7 @@ final class ShardDirectory: @unchecked Sendable {
         }
     }
 
-    /// Closes files that go on under the same names but were opened anew, once nobody reads them as they were.
+    /// Closes SSTables once their readers finish. The files stay, because they have been reopened under the same names.
     func release(_ files: [LiveSSTable]) {
         for file in files {
             let (id, handle): (UInt64, any DiskFile) = (file.table.id, file.table.file)
@@ -161,18 +160,18 @@ final class ShardDirectory: @unchecked Sendable {
         }
     }
 
-    /// Whether disk space is about to return.
+    /// Whether disk space is about to be freed.
     var hasRetiredFiles: Bool { !retired.isEmpty }
 
-    /// Removes files that are no longer live, once nobody reads them any more, also as they were opened earlier.
+    /// Removes obsolete SSTables once all readers have finished, including those that opened the files earlier.
     func retire(_ files: [LiveSSTable]) {
         retired.formUnion(files.map(\.table.path))
         release(files)
     }
 
-    /// Removes files of indexes once nobody reads them any more.
+    /// Removes index files once their readers have finished.
     ///
-    /// - Parameter isReplaced: whether another takes its name, or will.
+    /// - Parameter isReplaced: whether another file takes, or will take, the same name. The file is then only closed.
     func retire(_ files: [SSTable], isReplaced: Bool = false) {
         let (host, loop): (Host, any Loop) = (self.host, self.loop)
         for file in files {
@@ -192,16 +191,16 @@ final class ShardDirectory: @unchecked Sendable {
         }
     }
 
-    /// Removes a file that no manifest lists and that nobody has opened.
+    /// Removes an SSTable that is not in the manifest and not open.
     func removeUnlisted(_ generation: UInt64) async {
         do throws(DiskError) {
             try await host.disk.remove(folder + "/" + SSTableName.file(generation))
         } catch {
-            // Mostly it does not exist. One that stays is removed at the next start.
+            // Usually the file does not exist. Otherwise the next start removes it.
         }
     }
 
-    /// Removes the output of merges that no manifest can list any more. The caller has just written the present one.
+    /// Removes compaction outputs that no manifest can list anymore. The caller has just written the current manifest.
     private func removeStrays() async {
         let gone: [UInt64] = strays
         strays = []

@@ -2,25 +2,25 @@ import DataModel
 import Environment
 import Primitives
 
-/// The folders of a node's shards: made at the first start, cut anew when the number of shards changed, and cleared of
-/// what crashes left behind.
+/// The directories of a node's shards. They are created at the first start, resharded when the shard count changes, and
+/// cleared of files left by crashes.
 ///
-///     data/layout                      which folders are current
+///     data/layout                      which directories are current
 ///     data/shards-1/0/manifest         what is live in shard 0
 ///     data/shards-1/0/17.sst
 struct ShardFolders {
     let disk: any Disk
     let dataDirectory: String
-    /// Is told of files that were damaged and are whole again.
+    /// Is notified of corrupt files that were restored from their backup copy.
     let health: StorageHealth
-    /// Whether manifests may have what formats 5 add.
+    /// Whether manifests may use the additions of format 5.
     var writesRecords = false
-    /// If there is one, every shard has had a manifest.
+    /// If non-nil, every shard has had a manifest.
     var origin: DataOrigin?
-    /// Corrects the manifest of a shard that has lost its folder.
+    /// Corrects the manifest of a shard that has lost its directory.
     var loss: ShardLoss?
 
-    /// Called before a data directory that holds nothing gets its layout.
+    /// Called before the layout of an empty data directory is created.
     var willCreate: () async throws(StorageError) -> Void = {}
 
     private var layoutFile: ManifestFile {
@@ -38,7 +38,7 @@ struct ShardFolders {
 
     // MARK: Opening
 
-    /// Brings the folders into a state for `shardCount` shards and reads their manifests.
+    /// Prepares the directories for `shardCount` shards and reads their manifests.
     func open(shardCount: Int) async throws(StorageError) -> (layout: ShardLayout, manifests: [ShardManifest]) {
         var layout: ShardLayout
         if let known = try await readLayout() {
@@ -104,7 +104,7 @@ struct ShardFolders {
         let folder: String = folder(of: shard, in: layout)
         let isMissing: Bool
         do throws(DiskError) {
-            // The folders are durable before the layout names them.
+            // Directories are made durable before the layout lists them, so a missing one was lost.
             isMissing = try await disk.kind(of: folder) == nil
             if isMissing { try await makeFolder(folder, of: layout) }
         } catch {
@@ -141,7 +141,7 @@ struct ShardFolders {
         _ manifest: ShardManifest, in layout: ShardLayout
     ) async throws(StorageError) -> ShardManifest {
         var marked: ShardManifest = manifest
-        // Far beyond any generation of the folder that was here, so that it is recognized if it comes back.
+        // Skip far beyond any generation of the lost directory, so that it is recognized if it reappears.
         marked.nextGeneration = max(marked.nextGeneration, origin?.nextGenerations.max() ?? 0) + 1 << 32
         if let loss {
             marked = try await loss.mark(
@@ -152,7 +152,7 @@ struct ShardFolders {
         return marked
     }
 
-    /// Nil when the shard has never had a file: its manifest is made before the first one.
+    /// Returns nil if the shard has never had an SSTable. The manifest is created before the first one.
     private func readManifest(_ folder: String) async throws(StorageError) -> ShardManifest? {
         guard let bytes = try await manifestFile(folder).read({ health.report(.copyTaken($0)) }) else { return nil }
         do throws(DecodingError) {
@@ -162,12 +162,12 @@ struct ShardFolders {
         }
     }
 
-    // MARK: Another number of shards
+    // MARK: Resharding
 
-    /// Fills the folders of a new layout with links to the files of the old one, and makes it the current one.
+    /// Hard-links the SSTables of the old layout into the directories of a new one, and makes it current.
     ///
-    /// A file goes to every shard that owns some of its tokens, and each sees its own only. Until the layout file is
-    /// replaced nothing that counts has changed, so a crash before that is harmless, and one after it too.
+    /// An SSTable is linked into every shard that owns some of its tokens, and each shard sees only its own. Replacing
+    /// the layout file is the commit point, so a crash before or after it is harmless.
     private func reslice(
         _ old: ShardLayout, _ manifests: [ShardManifest], shardCount: Int
     ) async throws(StorageError) -> (layout: ShardLayout, manifests: [ShardManifest]) {
@@ -176,7 +176,7 @@ struct ShardFolders {
         try await makeFolders(of: layout)
         let slices = ShardSlices(count: shardCount)
         var next: [ShardManifest] = (0..<shardCount).map { ShardManifest(shard: $0) }
-        // Incremental backups are named by shard and generation, so no generation is used again.
+        // Incremental backups are named by shard and generation, so generations must not be reused.
         for shard in next.indices { next[shard].nextGeneration = manifests.map(\.nextGeneration).max() ?? 1 }
         for manifest in manifests {
             let source: String = folder(of: manifest.shard, in: old)
@@ -186,7 +186,7 @@ struct ShardFolders {
                         entry.isDropped = entry.isDropped || table.isDropped
                         // A shard that has not recorded the incarnation yet may hold the rows of a predecessor.
                         entry.incarnation = manifests.map { $0.table(table.id)?.incarnation ?? 0 }.min() ?? 0
-                        // Some of the new shard's tokens have stale counts under each of the old ids.
+                        // Each old counter ID has stale counts for some of the new shard's tokens.
                         if table.counterSalt != 0 {
                             entry.counterSalt = max(entry.counterSalt, table.counterSalt &+ 1)
                         }
@@ -198,7 +198,7 @@ struct ShardFolders {
             }
         }
         for shard in next.indices {
-            // Writing the manifest makes the names in its folder durable, those of the links too.
+            // Writing the manifest syncs its directory, which also makes the links durable.
             try await manifestFile(folder(of: shard, in: layout)).write(next[shard].encoded(withRecords: writesRecords))
         }
         try await layoutFile.write(layout.encoded())
@@ -223,7 +223,7 @@ struct ShardFolders {
                     source + "/" + SSTableName.file(file.generation),
                     to: folder(of: shard, in: layout) + "/" + SSTableName.file(generation))
             } catch .notFound {
-                // The next shards have to know that it is missing.
+                // Keep the manifest entry, so that the new shards know that the file is missing.
             } catch {
                 throw StorageError(error)
             }
@@ -231,7 +231,7 @@ struct ShardFolders {
         }
     }
 
-    /// The tokens of which a file has something; all that are its shard's when it cannot be opened, nil for none.
+    /// Returns the token range of an SSTable's data, nil if it has none, or the manifest's if it cannot be opened.
     private func tokens(
         of file: ShardManifest.File, of table: UUID, in folder: String
     ) async throws(StorageError) -> ClosedRange<Token>? {
@@ -244,7 +244,7 @@ struct ShardFolders {
         }
     }
 
-    // MARK: What crashes left behind
+    // MARK: Crash leftovers
 
     private func removeOtherLayouts(than layout: ShardLayout) async throws(StorageError) {
         for name in try await layoutFolders() where name != layout.folderName {
@@ -260,7 +260,7 @@ struct ShardFolders {
         }
     }
 
-    /// Whether a finished SSTable is in a folder or below.
+    /// Whether a directory or one of its subdirectories contains a finished SSTable.
     private func holdsTables(_ path: String) async throws(StorageError) -> Bool {
         do throws(DiskError) {
             for name in try await disk.list(path) {

@@ -2,9 +2,9 @@ import DataModel
 import Environment
 import Primitives
 
-/// Corrects the manifest of a shard whose folder is missing, or has been replaced by an older copy of itself.
+/// Corrects the manifest of a shard whose directory is missing or has been replaced by an older copy.
 ///
-/// Everything is decided in the one manifest that records the loss, so a crash during the start changes nothing.
+/// All changes go into the one manifest that records the loss, so a crash during startup is harmless.
 struct ShardLoss {
     let options: StorageOptions
     let host: Host
@@ -18,7 +18,7 @@ struct ShardLoss {
     ) async throws(StorageError) -> ShardManifest {
         var marked: ShardManifest = manifest
         for table in tables { try await removeOutdatedFiles(of: table, from: &marked, in: folder) }
-        // Only the lost manifest said up to where their records were truncated, so none of them is replayed.
+        // Only the lost manifest recorded their truncation positions, so none of their records is replayed.
         let emptied: [TableDefinition] = tables.filter(wasEmptiedSinceLastStart)
         let end: LogPosition = emptied.isEmpty ? .start : try await endOfLog()
         for table in emptied { marked.add([], to: table.id, flushed: end) }
@@ -31,8 +31,8 @@ struct ShardLoss {
         return marked
     }
 
-    /// Removes the SSTables of a table if they are a predecessor's, or are all older than its last truncation. A folder
-    /// that took part in the truncation has only newer ones.
+    /// Removes a table's SSTables if they belong to a predecessor or all predate its last truncation. A directory that
+    /// took part in the truncation has only newer ones.
     private func removeOutdatedFiles(
         of table: TableDefinition, from manifest: inout ShardManifest, in folder: String
     ) async throws(StorageError) {
@@ -72,20 +72,20 @@ struct ShardLoss {
         } catch { throw StorageError(error) }
     }
 
-    /// Whether a table was truncated or recreated since the last start; ever, if that is not known.
+    /// Whether a table was truncated or recreated since the last start, or at any time if that start is unknown.
     private func wasEmptiedSinceLastStart(_ table: TableDefinition) -> Bool {
         let microseconds: Int64 = max(options.truncationTimes[table.id] ?? .min, table.recreatedAtMicroseconds)
         return microseconds > .min && microseconds / 1_000_000 >= origin?.openedSeconds ?? .min
     }
 
-    /// The greatest position in the commit log.
+    /// Returns the highest position in the commit log.
     ///
-    /// - Throws: if the start is going to refuse this log, since the right one may end later.
+    /// - Throws: if startup is going to reject this commit log, because the correct one may end later.
     private func endOfLog() async throws(StorageError) -> LogPosition {
         try await OrphanedLog(options, host: host).requireOwnLog()
         var passing: CommitLogOptions = options.commitLog
         passing.failurePolicy = .ignore
-        // The replay reports it if this cannot be read.
+        // If this file is unreadable, the replay reports it.
         let known: LogLocation? = try? await LogLocationFile(in: options.dataDirectory, disk: host.disk).read()
         let outcome: LogReplay.Outcome = try await LogReplay.run(passing, host: host, known: known) {
             (_: LogReplay.Batch) async throws(StorageError) in

@@ -12,7 +12,7 @@ final class ShardMaintenance {
     let indexBuilder: SecondaryIndexBuilder
     let hashSaver: HashTreeSaver
     let corruption: CorruptionHandler
-    /// Searches for rows that are dead, by table.
+    /// The running scans for dead rows, by table.
     var deadRowSearches: [UUID: any BackgroundWork] = [:]
 
     init(_ shard: ShardStore) {
@@ -24,13 +24,13 @@ final class ShardMaintenance {
         self.corruption = CorruptionHandler(shard)
     }
 
-    /// Flushes all memtables, as far as the disk allows, and waits for the background tasks. The shard is closed already.
+    /// Flushes all memtables, as far as the disk allows, and waits for the background tasks. The shard must be closed.
     func stop() async {
         scheduler.cancelAll()
         do throws(StorageError) {
             try await flusher.flushAll()
         } catch {
-            // What did not reach a file is in the log.
+            // Unflushed data is still in the commit log.
         }
         await flusher.waitUntilStopped()
         await scheduler.waitUntilStopped()

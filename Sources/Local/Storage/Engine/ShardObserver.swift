@@ -1,6 +1,6 @@
-/// Is told of the changes to a shard's data, in their order and on the shard's loop. It must not wait or write.
+/// Receives the changes to a shard's data, in order and on the shard's event loop. It must not block or write.
 ///
-/// Streamed SSTables are not reported: they hold what other replicas have applied before.
+/// Streamed SSTables are not reported, because other replicas have already applied their data.
 package protocol ShardObserver: AnyObject, Sendable {
     /// Hot: once per write.
     func applied(_ mutation: RawSpan, to table: TableStore)

@@ -2,10 +2,10 @@ import DataModel
 import Environment
 import Primitives
 
-/// Removing what the node is not to keep any more. It is done file by file between other compactions, each at the pace
-/// of the compactions' throttle.
+/// Cleanup: removes data that the node no longer owns. It runs one SSTable at a time between other compactions, subject
+/// to the compaction throttle.
 extension ShardStore {
-    /// Says which tokens of a table are to be kept. No compaction is under way when this returns that thinks otherwise.
+    /// Sets the tokens of a table that the node owns. On return, no running compaction uses the previous ranges.
     func setOwned(_ wanted: TokenRanges?, of table: TableStore) async {
         // No key has the smallest token.
         let keyed: ClosedRange<Token> = max(tokens.lowerBound, Token(ordinal: 1))...tokens.upperBound
@@ -17,7 +17,7 @@ extension ShardStore {
         table.hasDroppedForeignRows = false
         suspectFiles(of: table)
         await maintenance.scheduler.stopCompaction(of: table)
-        // Compactions may have taken away what was not owned, and take away what is not owned any more.
+        // Compactions may have removed data outside the old ranges, and will remove data outside the new ones.
         for tokens in [before, ranges].compactMap({ $0?.missing(in: .minimum ... .maximum) }).joined() {
             table.markChanged(tokens)
         }
@@ -28,23 +28,23 @@ extension ShardStore {
         maintenance.scheduler.requestCompaction(table)
     }
 
-    /// Puts every file that may hold other tokens on the list of those to be looked at.
+    /// Marks every SSTable that may contain unowned tokens as a cleanup candidate.
     func suspectFiles(of table: TableStore) {
         table.foreignSuspects = []
         suspect(table.sstables, of: table)
     }
 
-    /// Adds those of some files to that list that may hold other tokens.
+    /// Marks those of `files` that may contain unowned tokens as cleanup candidates.
     func suspect(_ files: [LiveSSTable], of table: TableStore) {
         guard let owned = table.owned else { return }
         let mixed: [LiveSSTable] = files.filter { file in file.table.tokens.map { !owned.contains($0) } ?? false }
         table.foreignSuspects.formUnion(mixed.map(\.generation))
     }
 
-    /// Removes everything that a table has of other tokens, now.
+    /// Removes all of a table's data for unowned tokens immediately.
     ///
-    /// - Returns: how many files were rewritten or removed.
-    /// - Throws: also `.cancelled`, when a truncation or another owned set has kept it from finishing.
+    /// - Returns: the number of SSTables that were rewritten or removed.
+    /// - Throws: also `.cancelled`, if a truncation or an ownership change prevented it from finishing.
     func clean(_ table: TableStore) async throws(StorageError) -> Int {
         guard let owned = table.owned else { return 0 }
         let before: Int = table.cleanedCount
@@ -52,11 +52,11 @@ extension ShardStore {
         if owned.missing(in: tokens).contains(where: { table.hasUnflushed($0) }) {
             try await maintenance.flusher.flush(table)
         }
-        // With nothing to remove, it does not wait for compactions.
+        // If there is nothing to remove, do not wait for compactions.
         if try await mixed(table.sstables, owned).isEmpty { return table.cleanedCount - before }
         await table.mergeGate.enter()
         defer { table.mergeGate.leave() }
-        // Holding the files would keep each on the disk until all are done.
+        // Keep only the generations, because holding the SSTables would keep each on disk until all are done.
         let generations: [UInt64] = try await mixed(table.sstables, owned).map(\.generation)
         for generation in generations {
             try table.checkIsNotHealing(generation)
@@ -67,7 +67,7 @@ extension ShardStore {
         return table.cleanedCount - before
     }
 
-    /// Those of some files that have partitions of other tokens.
+    /// Returns those of `files` that contain partitions with unowned tokens.
     private func mixed(_ files: [LiveSSTable], _ owned: TokenRanges) async throws(StorageError) -> [LiveSSTable] {
         var found: [LiveSSTable] = []
         for file in files {
@@ -77,7 +77,7 @@ extension ShardStore {
         return found
     }
 
-    /// Takes what is not to be kept out of files. The caller sees to it that no merge has them.
+    /// Removes unowned data from SSTables. The caller ensures that they are not being compacted.
     func clean(_ files: [LiveSSTable], of table: TableStore) async throws(StorageError) {
         guard let owned = table.owned else { return }
         for file in files {
@@ -86,7 +86,7 @@ extension ShardStore {
                 continue
             }
             if try await hasPartitions(file, in: owned.missing(in: tokens)) {
-                // A compaction does this by itself.
+                // A compaction does this itself, but a drop does not.
                 if !owned.intersects(tokens) { try await keepForeignRows(of: [file], in: table) }
                 guard table.compactionBarrierCount == 0, table.owned == owned else { return }
                 if owned.intersects(tokens) {
@@ -101,11 +101,11 @@ extension ShardStore {
         }
     }
 
-    /// Keeps recoverable what a compaction of some files is about to leave out because the node does not own it.
+    /// Keeps a recoverable copy of the unowned data that a compaction of `files` is about to remove.
     func keepForeignRows(of files: [LiveSSTable], in table: TableStore) async throws(StorageError) {
         var covered: TokenRanges?
         while let owned = table.owned, owned != covered {
-            // A corrupt file is not searched: the caller has kept it.
+            // Skip corrupt SSTables, which the caller has already preserved.
             let mixed: [LiveSSTable] = try await mixed(files.filter { table.damaged[$0.generation] == nil }, owned)
             try await backups.keepRecoverable(mixed, of: table, for: .cleanup)
             if !mixed.isEmpty, !table.hasDroppedForeignRows {
@@ -116,7 +116,7 @@ extension ShardStore {
         }
     }
 
-    /// Whether a file has a partition in any of some runs of tokens: one look at its index for each.
+    /// Whether an SSTable has a partition in any of the token ranges. Costs one index lookup per range.
     private func hasPartitions(
         _ file: LiveSSTable, in runs: [ClosedRange<Token>]
     ) async throws(StorageError) -> Bool {
@@ -137,7 +137,7 @@ extension ShardStore {
 }
 
 extension TableStore {
-    /// Throws why an SSTable cannot be rewritten now: self-healing needs it as it is.
+    /// Throws if an SSTable cannot be rewritten now because self-healing needs it unchanged.
     fileprivate func checkIsNotHealing(_ generation: UInt64) throws(StorageError) {
         if let own = damaged[generation] { throw own.reason }
         guard held.contains(generation) else { return }

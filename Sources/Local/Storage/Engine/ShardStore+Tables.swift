@@ -4,19 +4,19 @@ import Primitives
 
 /// Creating, truncating and dropping tables.
 extension ShardStore {
-    /// Removes everything that a table has. What is written from this call on stays.
+    /// Removes all data of a table. Writes made after this call starts are kept.
     ///
-    /// - Parameter isDropped: the table is not to come back: what the log has of it is not replayed either.
+    /// - Parameter isDropped: whether the table is being dropped. Its commit log records are then never replayed.
     func truncate(_ table: TableStore, isDropped: Bool) async throws(StorageError) {
-        // From here on nothing is logged for it: nobody would ever mark such a record as flushed.
+        // Stop logging writes to the table, because such records would never be marked as flushed.
         if isDropped { table.isDropped = true }
         await maintenance.scheduler.stopCompaction(of: table)
         defer { table.compactionBarrierCount -= 1 }
         await maintenance.flusher.flushGate.enter()
         defer { maintenance.flusher.flushGate.leave() }
-        // A drop that has waited for another one must not touch a new table with the same id.
+        // A drop that waited for another drop must not touch a new table with the same ID.
         guard self.table(table.id) === table else { return }
-        // Counted even when the edit fails: the disk may have taken it.
+        // Count it even if the edit fails, because the edit may have reached the disk.
         table.truncationCount += 1
         if !isDropped { observer?.truncated(table) }
         _ = maintenance.flusher.freeze(table)
@@ -50,18 +50,18 @@ extension ShardStore {
         if isDropped { removeTable(table.id) }
     }
 
-    /// Whether what this shard has under a table's id belongs to a table that was dropped.
+    /// Whether this shard's data under a table's ID belongs to a dropped table.
     func holdsPredecessor(of definition: TableDefinition) -> Bool {
         guard let table = table(definition.id) else { return false }
         return table.isDropped || directory.manifest.table(definition.id)?.incarnation ?? 0 < definition.incarnation
     }
 
-    /// Takes in a table, or a new definition of it. The data of a predecessor with the same id is removed first.
+    /// Adds a table or updates its definition. The data of a predecessor with the same ID is removed first.
     func create(_ definition: TableDefinition, isLogged: Bool) async throws(StorageError) {
         let id: UUID = definition.id
         if holdsPredecessor(of: definition), let old = table(id) { try await truncate(old, isDropped: true) }
         let entry: ShardManifest.Table? = directory.manifest.table(id)
-        // Durable before the first write, so that no write of this incarnation is ever taken for a predecessor's.
+        // Durable before the first write, so that no write of this incarnation is mistaken for a predecessor's.
         if entry?.isDropped == true || entry?.incarnation ?? 0 < definition.incarnation {
             try await directory.editManifest { manifest in
                 manifest.change(id) { table in

@@ -2,61 +2,61 @@ public import DataModel
 package import Environment
 public import Primitives
 
-/// The storage of one shard: its tables, its place in the commit log, and the entry points for writes and reads.
+/// The storage of one shard: its tables, its part of the commit log, and the entry points for writes and reads.
 ///
 ///     apply ─▶ commit log ─▶ memtable ─▶ (budget, age, command) ─▶ frozen ─▶ SSTable ─▶ manifest ─▶ log released
 ///                                                                              └────▶ compaction ─▶ manifest
 ///
-/// Everything else belongs to its parts: `WriteBudget` and `Backpressure` limit writes, `ShardDirectory` has the manifest and
-/// the files, `ShardBackups` links them, and `ShardMaintenance` runs the background work.
+/// Components do the rest: `WriteBudget` and `Backpressure` limit writes, `ShardDirectory` owns the manifest and the
+/// files, `ShardBackups` links them, and `ShardMaintenance` runs the background work.
 ///
-/// `Sendable` is unchecked because everything in it is used on its loop only. The engine runs its `async` work there
-/// (`LoopCall`, `Background`), and the callers of `apply`, `table` and the reads are on that loop already; `index`
-/// and `loop` never change.
+/// `Sendable` is unchecked because all state is used only on the shard's event loop. The engine runs its `async` work
+/// there (`LoopCall`, `Background`), and callers of `apply`, `table` and the reads are already on that loop. `index`
+/// and `loop` are immutable.
 public final class ShardStore: @unchecked Sendable {
     public let index: Int
     package let loop: any Loop
     let host: Host
-    /// That of the host, which all shards share: whoever goes through it retains it.
+    /// The host's time source, cached because each access through `host` would retain an object that all shards share.
     let time: any TimeSource
     let options: StorageOptions
-    /// Nil only while the engine opens: what an earlier process logged is flushed before there is a new log.
+    /// Nil only while the engine opens. The old commit log is replayed and flushed before the new one exists.
     private var attachedLog: CommitLogShard?
     let cache: BlockCache
-    /// Counts requests by partition, while somebody wants to know.
+    /// Counts requests by partition. Non-nil only while sampling is requested.
     var sampler: PartitionSampler?
     /// Set while continuous archiving is on.
     package var observer: (any ShardObserver)?
 
-    /// For reads of single rows.
+    /// Scratch buffers for single-row reads.
     var rows = RowScratch()
-    /// The strongest deletion of the partition or of a range that the last single-row read met over its row, whether
-    /// anything of the row was left or not: what other replicas' versions of the row have to be held against.
+    /// The newest partition or range deletion that covered the row of the last single-row read, whether or not any of
+    /// the row survived. It must be applied to other replicas' versions of the row.
     public internal(set) var lastShadow: Deletion = .none
-    /// How many files the last single-row read looked into.
+    /// The number of SSTables that the last single-row read consulted.
     var lastFileCount = 0
-    /// The last place in the log of what the last single-row read has found.
+    /// The highest commit log position of the data that the last single-row read found.
     public internal(set) var lastReadPosition: LogPosition = .start
     /// The tokens of this shard's partitions.
     let tokens: ClosedRange<Token>
-    /// How many shards the node has.
+    /// The number of shards of the node.
     let shardCount: Int
 
     private(set) var tables: [UUID: TableStore] = [:]
-    /// The one that was asked for last: hashing an id takes a twentieth of a replica's write.
+    /// Caches the last table lookup, because hashing an ID costs about 5% of a replica write.
     private var lastTableID: UUID?
     private var lastTable: TableStore?
-    /// Ids of all tables, ascending.
+    /// The IDs of all tables, ascending.
     private(set) var tableIDs: [UUID] = []
 
-    /// Limits how fast compactions write, those of all shards together.
+    /// Limits the combined compaction output rate of all shards.
     let throttle: CompactionThrottle
-    /// Limits how fast data is hashed, by all shards together.
+    /// Limits the combined hashing rate of all shards.
     package let hashThrottle: CompactionThrottle
     /// Set by the anchor itself.
     weak var anchor: ShardAnchor?
     private(set) var isClosed = false
-    /// Is told what no request hears of.
+    /// Receives background failures that no request would report.
     let health: StorageHealth
 
     /// Inline, because every write uses it.
@@ -67,7 +67,7 @@ public final class ShardStore: @unchecked Sendable {
     let backups: ShardBackups
     private(set) lazy var maintenance: ShardMaintenance = ShardMaintenance(self)
 
-    /// What limits all shards together.
+    /// The rate limiters shared by all shards.
     struct Throttles {
         let compaction: CompactionThrottle
         let hashes: CompactionThrottle
@@ -112,35 +112,36 @@ public final class ShardStore: @unchecked Sendable {
         return attachedLog
     }
 
-    /// Whether nothing is left of earlier logs. Before that nothing but the replay and flushes may change files.
+    /// Whether recovery from earlier commit logs is complete. Until then, only replay and flushes may change files.
     var isOpen: Bool { attachedLog != nil && !keepsReplayed }
 
-    /// Whether there is a new log: before that an earlier one is replayed.
+    /// Whether the new commit log is attached. It is not while an earlier one is being replayed.
     var hasLog: Bool { attachedLog != nil }
 
-    /// Whether an earlier process's log is still needed, since what was replayed could not be written to files. Flushes
-    /// record no position then, and nothing is merged: what a merge purges could come back from that log.
+    /// Whether an earlier process's commit log is still needed because the replayed data could not be flushed. Flushes
+    /// then record no position. Compaction is suspended, because a replay could resurrect purged data.
     var keepsReplayed = false
 
-    /// Where the log is; its start while there is none.
+    /// The last commit log position, or `.start` while there is no commit log.
     var lastLogged: LogPosition { attachedLog?.lastPosition ?? .start }
 
-    /// Whether what the last single-row read has found may be shown: it is as durable as what is acknowledged.
+    /// Whether the result of the last single-row read may be returned, because it is as durable as an acknowledged
+    /// write.
     ///
-    /// Hot: once per such read.
+    /// Hot: once per single-row read.
     public var isLastReadDurable: Bool { isDurable(lastReadPosition) }
 
-    /// Whether what is at a place of the log may be acknowledged, and shown.
+    /// Whether the write at a commit log position may be acknowledged and returned by reads.
     public func isDurable(_ position: LogPosition) -> Bool {
         guard let attachedLog else { return true }
         return position <= attachedLog.acknowledgeable
     }
 
-    /// Whether it never will be, as far as the log goes: that has failed before it had it.
+    /// Whether the last single-row read found data that the commit log will never make durable, because it has failed.
     public var isLastReadDoubtful: Bool { !isLastReadDurable && log.failure != nil }
 
-    /// Checks, in debug builds and in the simulator, that the caller is on the shard's loop. While the engine opens, one
-    /// task has all shards.
+    /// Asserts, in debug builds and the simulator, that the caller is on the shard's event loop. The check is off while
+    /// the engine opens, when one task owns all shards.
     @inline(__always)
     func mustBeOnLoop(file: StaticString = #fileID, line: UInt = #line) {
         expensively { if attachedLog != nil { loop.mustBeCurrent(file: file, line: line) } }
@@ -150,19 +151,19 @@ public final class ShardStore: @unchecked Sendable {
         attachedLog = log
     }
 
-    /// Tells the log what it need not keep.
+    /// Notifies the commit log that a table is flushed up to `position`.
     func logFlushed(_ table: UUID, upTo position: LogPosition) {
         attachedLog?.markFlushed(table, upTo: position)
     }
 
-    /// The store of a table; nil when the engine does not have it.
+    /// Returns the store of a table, or nil if the table is unknown.
     public func table(_ id: UUID) -> TableStore? {
         mustBeOnLoop()
         if lastTableID != id { (lastTableID, lastTable) = (id, tables[id]) }
         return lastTable
     }
 
-    /// Says that a partition will be written or read a few requests later, which is faster then. Hot.
+    /// Prefetches for a partition that will be written or read a few requests later. Hot.
     public func expect(_ token: Token, in id: UUID) {
         table(id)?.memtable?.expect(token)
     }
@@ -172,13 +173,14 @@ public final class ShardStore: @unchecked Sendable {
     /// Called when a table has gained rows that were not applied as mutations.
     package var onFilesAdded: ((TableStore) -> Void)?
 
-    /// Logs a mutation and applies it: from then on reads find it. It may be acknowledged, and what reads have found
-    /// may be shown, once `log.acknowledgeable` has reached the returned position.
+    /// Logs a mutation and applies it, which makes it visible to reads. The write may be acknowledged, and reads may
+    /// return it, once `log.acknowledgeable` has reached the returned position.
     ///
     /// Hot: once per write.
     ///
-    /// - Throws: `.overloaded` when it has to wait for its turn, or why memory cannot be freed; `.tooLarge`,
-    ///   `.decoding`, `.closed` for a dropped table, or what the log throws; the mutation was then not applied.
+    /// - Throws: `.overloaded` if the write must wait for admission; the flush error if memory cannot be freed;
+    ///   `.tooLarge`; `.decoding`; `.closed` for a dropped table; or the commit log's error. The mutation is then not
+    ///   applied.
     public func apply(_ mutation: RawSpan, to table: TableStore) throws(StorageError) -> LogPosition {
         mustBeOnLoop()
         if budget.isLimited { try admit(mutation.byteCount) }
@@ -188,10 +190,10 @@ public final class ShardStore: @unchecked Sendable {
         return try put(mutation, into: table)
     }
 
-    /// Logs mutations of this shard's tokens as one record and applies them in one step. Reads and the replay after a
-    /// crash find all of them or none, except in tables that are not logged. The cluster must write formats 5.
+    /// Logs mutations of this shard's tokens as one record and applies them atomically. Reads and replay see all of
+    /// them or none, except in tables that are not logged. The cluster must be writing format 5.
     ///
-    /// - Throws: as `apply`; none of them was applied then.
+    /// - Throws: the same errors as `apply`. No mutation is applied in that case.
     package func apply(together writes: [(mutation: [UInt8], table: TableStore)]) throws(StorageError) -> LogPosition {
         mustBeOnLoop()
         require(directory.writesRecords, "a record has several mutations only from formats 5 on")
@@ -208,7 +210,7 @@ public final class ShardStore: @unchecked Sendable {
             sampler != nil || writes.contains { TableMeters.weight(of: $0.table.writeCount &+ 1) != 0 }
         let start: UInt64 = isMeasured ? host.time.monotonicNanoseconds : 0
         let position: LogPosition = try log.append(group: writes, byteCount: byteCount)
-        // No flush begins in between: it would mark the record as flushed before all of it is in memtables.
+        // Defer the flush check: a flush in between would mark the record as flushed before all of it is in memtables.
         var grown = 0
         defer { memoryGrew(by: grown) }
         for (mutation, table) in writes {
@@ -223,7 +225,7 @@ public final class ShardStore: @unchecked Sendable {
         return position
     }
 
-    /// Makes the attempt of a write that has been called, or of one that has not.
+    /// Runs a write attempt. `hasTurn` specifies whether the backpressure queue has already admitted the write.
     package func attempt<Value, Failure>(
         hasTurn: Bool, _ write: () throws(Failure) -> Value
     ) throws(Failure) -> Value {
@@ -232,11 +234,11 @@ public final class ShardStore: @unchecked Sendable {
         return try write()
     }
 
-    /// Lets a write in while not all are. While the disk takes nothing that is why it is refused.
+    /// Admission control while writes are limited. If flushes are failing, the write is rejected with the flush error.
     @inline(never)
     private func admit(_ byteCount: Int) throws(StorageError) {
         if budget.takenByteCount >= budget.memory.calmByteCount {
-            // A memtable that is being written will make room: more small files would not help.
+            // A flush in progress will free memory, so more small SSTables would not help.
             if maintenance.flusher.flushQueue.isEmpty || budget.takenByteCount >= budget.memory.limitByteCount {
                 flushLargest()
             }
@@ -250,7 +252,7 @@ public final class ShardStore: @unchecked Sendable {
         guard backpressure.admits(byteCount, bytesPerSecond: bytesPerSecond) else { throw .overloaded }
     }
 
-    /// A write that stands for others in the statistics.
+    /// Applies a sampled write, which represents `weight` writes in the statistics.
     @inline(never)
     private func measure(
         _ mutation: RawSpan, to table: TableStore, _ weight: UInt64
@@ -295,8 +297,8 @@ public final class ShardStore: @unchecked Sendable {
         if budget.needsFlush { flushLargest() }
     }
 
-    /// Sends the table with the most memory to the disk. Where all are small it takes many, for a file of each costs an edit
-    /// of the manifest and a look at every table.
+    /// Flushes the largest memtable. If all are small, flushes several together, because each separate flush costs a
+    /// manifest edit and a scan of all tables.
     @inline(never)
     private func flushLargest() {
         var sizes: [(byteCount: Int, table: TableStore)] = []
@@ -318,7 +320,7 @@ public final class ShardStore: @unchecked Sendable {
 
     // MARK: Tables
 
-    /// Takes in a table; the engine has checked that it is not there.
+    /// Adds a table. The engine has checked that it does not exist yet.
     func addTable(_ table: TableStore) {
         lastTableID = nil
         if tables.updateValue(table, forKey: table.id) != nil { return }
@@ -330,7 +332,7 @@ public final class ShardStore: @unchecked Sendable {
         if tables.removeValue(forKey: id) != nil { tableIDs.remove(at: place(of: id)) }
     }
 
-    /// Where an id stands among those of the tables, or would.
+    /// Returns the index or insertion point of an ID in `tableIDs`.
     private func place(of id: UUID) -> Int {
         var range: Range<Int> = 0..<tableIDs.count
         while !range.isEmpty {
@@ -343,12 +345,12 @@ public final class ShardStore: @unchecked Sendable {
         return range.lowerBound
     }
 
-    /// Ends the writing. Background work ends at its next look.
+    /// Rejects further writes. Background work stops at its next check.
     func markClosed() {
         isClosed = true
     }
 
-    /// Ends the shard: what is in memory goes to files as far as the disk lets it, and background work ends.
+    /// Shuts the shard down: flushes the memtables as far as the disk allows, and stops background work.
     func close() async {
         markClosed()
         maintenance.scheduler.cancelTimers()

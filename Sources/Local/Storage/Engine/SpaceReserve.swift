@@ -1,12 +1,12 @@
 package import Environment
 
-/// A file that takes room on the disk while there is enough, so that it can be given back when there is none: a node can
-/// then still start, and tables can be emptied.
+/// A file that reserves disk space and is deleted when the disk is full, so that the node can still start and tables
+/// can be truncated.
 package struct SpaceReserve: Sendable {
     private static let byteCount: Int = 8 << 20
-    /// With less than this the disk counts as full.
+    /// The disk counts as full below this much free space.
     private static let leastByteCount: Int = 4 << 20
-    /// Only with more than this is room set aside.
+    /// The reserve is created only above this much free space.
     private static let plentyByteCount: Int = 256 << 20
 
     private let disk: any Disk
@@ -18,17 +18,17 @@ package struct SpaceReserve: Sendable {
         self.directory = directory
     }
 
-    /// Gives the room back when the disk is full.
+    /// Deletes the reserve if the disk is full.
     package func release() async {
         do throws(DiskError) {
             guard try await disk.kind(of: path) != nil else { return }
             if try await disk.freeByteCount(directory) < SpaceReserve.leastByteCount { try await disk.remove(path) }
         } catch {
-            // Whoever needs the room finds out that there is none.
+            // The operation that needs the space will report the error.
         }
     }
 
-    /// Sets room aside when there is plenty.
+    /// Creates the reserve if there is plenty of free space.
     package func fill() async {
         do throws(DiskError) {
             guard try await disk.kind(of: path) == nil,
@@ -37,7 +37,7 @@ package struct SpaceReserve: Sendable {
             let file: any LogFile = try await disk.openLog(path, byteCount: SpaceReserve.byteCount, access: .stored)
             await file.close()
         } catch {
-            // There is another occasion.
+            // A later call retries.
         }
     }
 }

@@ -2,17 +2,17 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// What operators do with files, and ask of them.
+/// Operator commands and queries on SSTables.
 extension StorageEngine {
     // MARK: Compaction
 
-    /// What compacts now, by shard.
+    /// Returns the running compactions, ordered by shard.
     package func compactions() async throws(StorageError) -> [CompactionProgress] {
         try await fromEachShard("list compactions") { (shard: ShardStore) in shard.maintenance.compactor.compactions }
             .flatMap { $0 }
     }
 
-    /// Compactions that are waiting, by table.
+    /// Returns the number of pending compactions by table.
     package func pendingCompactions() async throws(StorageError) -> [UUID: Int] {
         let parts: [[UUID: Int]] = try await fromEachShard("count compactions") { (shard: ShardStore) in
             var counts: [UUID: Int] = [:]
@@ -24,11 +24,11 @@ extension StorageEngine {
         return parts.reduce(into: [:]) { sum, part in sum.merge(part, uniquingKeysWith: +) }
     }
 
-    /// Ends compactions that run. Of each the piece is lost that is not finished.
+    /// Cancels running compactions. Each loses only its unfinished piece.
     ///
     /// - Parameters:
-    ///   - kind: of which kind; of all when nil.
-    ///   - id: the one with this name; all when nil.
+    ///   - kind: the kind to cancel, or nil for all kinds.
+    ///   - id: the compaction to cancel, or nil for all.
     package func stopCompactions(kind: CompactionKind?, id: UUID?) async throws(StorageError) -> Int {
         let counts: [Int] = try await fromEachShard("stop compactions") { (shard: ShardStore) in
             shard.maintenance.compactor.stopCompactions { (kind ?? $0.kind) == $0.kind && (id ?? $0.id) == $0.id }
@@ -36,7 +36,7 @@ extension StorageEngine {
         return counts.reduce(0, +)
     }
 
-    /// Merges the files of a table that have something within a range of tokens into one on each shard.
+    /// On each shard, compacts together the table's SSTables that overlap a token range.
     package func compact(table id: UUID, tokens: ClosedRange<Token>) async throws(StorageError) {
         try await onEachShard("compact a range") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
@@ -47,9 +47,9 @@ extension StorageEngine {
         }
     }
 
-    /// Merges the files that are named by their paths, those of a table and shard with each other.
+    /// Compacts the SSTables at the given paths, grouped by table and shard.
     ///
-    /// - Returns: the paths that are of no live file.
+    /// - Returns: the paths that are not live SSTables. If there are any, nothing is compacted.
     package func compact(files paths: [String]) async throws(StorageError) -> [String] {
         let known: [[String]] = try await fromEachShard("find files") { (shard: ShardStore) in
             shard.tableIDs.flatMap { shard.table($0)?.sstables.map(\.table.path) ?? [] }.filter { paths.contains($0) }
@@ -68,7 +68,7 @@ extension StorageEngine {
         return []
     }
 
-    /// Merges all files of a table and leaves out what was overwritten or deleted.
+    /// Compacts all SSTables of a table, removing overwritten and deleted data.
     package func collectGarbage(table id: UUID) async throws(StorageError) {
         try await onEachShard("collect garbage") { (shard) throws(StorageError) in
             if let table = shard.table(id) {
@@ -77,12 +77,12 @@ extension StorageEngine {
         }
     }
 
-    /// Writes files of a table anew, each for itself.
+    /// Rewrites the SSTables of a table individually.
     ///
     /// - Parameters:
-    ///   - onlyOld: whether files in the present form are left as they are.
-    ///   - kind: what the work is called.
-    /// - Returns: how many were written.
+    ///   - onlyOld: whether to skip SSTables that are in the current format.
+    ///   - kind: how the compactions are reported.
+    /// - Returns: the number of SSTables rewritten.
     package func rewrite(
         table id: UUID, onlyOld: Bool, as kind: CompactionKind
     ) async throws(StorageError) -> Int {
@@ -100,17 +100,17 @@ extension StorageEngine {
         return counts.reduce(0, +)
     }
 
-    /// Has SSTables written in another form from now on.
+    /// Sets the format of newly written SSTables.
     package func setFileForm(_ form: SSTableForm) async throws(StorageError) {
         try await onEachShard("change the form of files") { (shard) throws(StorageError) in
             shard.directory.fileForm = form
         }
     }
 
-    /// Reads all files of a table and holds them against themselves.
+    /// Reads all SSTables of a table and verifies their integrity.
     ///
-    /// - Parameter path: of the one SSTable to read; nil for all.
-    /// - Returns: how many there are, and the damage that was found, one entry for each file.
+    /// - Parameter path: the single SSTable to verify, or nil for all.
+    /// - Returns: the number of SSTables, and one error for each corrupt one.
     package func verify(
         table id: UUID, only path: String? = nil
     ) async throws(StorageError) -> (fileCount: Int, damages: [StorageError]) {
@@ -119,7 +119,7 @@ extension StorageEngine {
             for file in shard.table(id)?.lostFiles ?? [] { outcomes.append(file.reason) }
             for file in shard.table(id)?.sstables ?? [] where path == nil || file.table.path == path {
                 do throws(StorageError) {
-                    // What was read when it was opened may have been damaged since.
+                    // Reopen it, because the parts that are read at open may have been corrupted since.
                     await (try await SSTable.open(path: file.table.path, disk: shard.host.disk)).close()
                     try await file.table.verify()
                     outcomes.append(nil)
@@ -144,12 +144,12 @@ extension StorageEngine {
         return (all.count, all.compactMap { $0 })
     }
 
-    /// Bytes a second that compactions write; 0 for no limit.
+    /// Sets the compaction throughput in bytes written per second; 0 for no limit.
     package func setCompactionThroughput(_ bytesPerSecond: Int) {
         shards.first?.throttle.bytesPerSecond = bytesPerSecond
     }
 
-    /// Says whether files of tables are merged in the background.
+    /// Enables or disables automatic compaction for tables.
     package func setCompactedByItself(_ isWanted: Bool, tables: [UUID]) async throws(StorageError) {
         try await onEachShard("switch compaction") { (shard) throws(StorageError) in
             for id in tables {
@@ -160,7 +160,7 @@ extension StorageEngine {
         }
     }
 
-    /// The tables among these whose files are merged in the background.
+    /// Returns those of `tables` that have automatic compaction enabled.
     package func compactedByThemselves(_ tables: [UUID]) async throws(StorageError) -> [UUID] {
         let shard: ShardStore = shards[0]
         return try await LoopCall("look at compaction", on: shard.loop, of: host) {
@@ -168,7 +168,7 @@ extension StorageEngine {
         }.value()
     }
 
-    /// Has every compaction that ends well told to `hear`, on the loop of its shard.
+    /// Registers `hear` to be called after every successful compaction, on the shard's event loop.
     package func watchCompactions(
         _ hear: @escaping @Sendable (CompactionRecord) -> Void
     ) async throws(StorageError) {
@@ -179,7 +179,7 @@ extension StorageEngine {
 
     // MARK: Files
 
-    /// The paths of a table's files that may hold a partition.
+    /// Returns the paths of a table's SSTables that may contain a partition.
     package func files(of id: UUID, holding token: Token) async throws(StorageError) -> [String] {
         let shard: ShardStore = shard(of: token)
         return try await LoopCall("find files", on: shard.loop, of: host) {
@@ -187,13 +187,13 @@ extension StorageEngine {
         }.value()
     }
 
-    /// Takes files of a table in, such as those of a snapshot; they stay where they are.
+    /// Imports SSTables into a table, for example from a snapshot. The source files stay in place.
     ///
     /// - Parameters:
-    ///   - tokens: for each file those that count; by default what its name says.
-    ///   - verifies: whether each is read as a whole first.
-    /// - Returns: `.live`, or why the files were refused: the table was truncated or dropped during the import.
-    /// - Throws: `.damaged` for a file that does not hold together or is of another table; then none is taken in.
+    ///   - tokens: the token range to import from each file. By default it is derived from the file name.
+    ///   - verifies: whether to verify each file in full first.
+    /// - Returns: `.live`, or why the files were rejected: the table was truncated or dropped during the import.
+    /// - Throws: `.damaged` if a file is corrupt or belongs to another table. Nothing is imported in that case.
     @discardableResult
     package func importFiles(
         _ paths: [String], tokens: [ClosedRange<Token>]? = nil, into id: UUID, verifies: Bool
@@ -239,8 +239,8 @@ extension StorageEngine {
         if let failure { throw failure }
     }
 
-    /// Makes everything that a table holds in some tokens survive a power loss, whatever the commit log's sync mode and
-    /// the keyspace's `durable_writes` are.
+    /// Makes a table's data in a token range survive a power failure, regardless of the commit log's sync mode and the
+    /// keyspace's `durable_writes`.
     package func makeDurable(table id: UUID, tokens: ClosedRange<Token>) async throws(StorageError) {
         try await onEachShard("flush unlogged writes") { (shard) throws(StorageError) in
             guard let table = shard.table(id), !table.wasAlwaysLogged, table.hasUnflushed(tokens) else { return }
@@ -249,9 +249,9 @@ extension StorageEngine {
         try await commitLog.sync()
     }
 
-    // MARK: Numbers
+    // MARK: Statistics
 
-    /// How reads and writes of a table were, over all shards.
+    /// Returns the read and write metrics of a table, summed over all shards.
     package func meters(of id: UUID) async throws(StorageError) -> TableMeters {
         let parts: [TableMeters] = try await fromEachShard("measure a table") { (shard: ShardStore) in
             shard.table(id)?.meters ?? TableMeters()
@@ -259,9 +259,9 @@ extension StorageEngine {
         return parts.reduce(into: TableMeters()) { $0.add($1) }
     }
 
-    /// What tables hold and how reads and writes of them were, in the order of `ids`: with one visit to each shard.
+    /// Returns the statistics and metrics of tables, in the order of `ids`, visiting each shard once.
     ///
-    /// - Parameter withPartitions: whether it is to be known how large partitions are.
+    /// - Parameter withPartitions: whether to include the partition size statistics.
     package func figures(
         of ids: [UUID], withPartitions: Bool = true
     ) async throws(StorageError) -> (statistics: [TableStatistics], meters: [TableMeters]) {
@@ -287,7 +287,7 @@ extension StorageEngine {
         return sums
     }
 
-    /// The first and the last tokens of the files of tables, ascending.
+    /// Returns the first and last tokens of the tables' SSTables, ascending.
     package func edgeTokens(of ids: [UUID]) async throws(StorageError) -> [Int64] {
         let parts: [[Int64]] = try await fromEachShard("sample tokens") { (shard: ShardStore) in
             ids.flatMap { shard.table($0)?.sstables ?? [] }.compactMap(\.table.tokens).flatMap {
@@ -297,14 +297,14 @@ extension StorageEngine {
         return Set(parts.flatMap { $0 }).sorted()
     }
 
-    /// Begins to count requests by partition, on all shards.
+    /// Starts counting requests by partition on all shards.
     package func beginSampling(tables: Set<UUID>, capacity: Int) async throws(StorageError) {
         try await onEachShard("begin to sample") { (shard) throws(StorageError) in
             shard.sampler = PartitionSampler(tables: tables, capacity: capacity)
         }
     }
 
-    /// Ends it; what was counted, by kind.
+    /// Stops sampling and returns the counts by kind.
     package func endSampling() async throws(StorageError) -> [PartitionSampler.Counts] {
         let parts: [[PartitionSampler.Counts]] = try await fromEachShard("end sampling") { (shard: ShardStore) in
             defer { shard.sampler = nil }
@@ -317,7 +317,7 @@ extension StorageEngine {
         return sums
     }
 
-    /// What each shard has to do in the background.
+    /// Returns the background work of each shard.
     package func work() async throws(StorageError) -> [ShardWork] {
         try await fromEachShard("count work") { (shard: ShardStore) in
             ShardWork(
@@ -337,7 +337,7 @@ extension StorageEngine {
 
     // MARK: Each shard
 
-    /// What each shard says, in their order.
+    /// Runs `body` on every shard and returns the results in shard order.
     package func fromEachShard<Value: Sendable>(
         _ name: StaticString, _ body: @escaping @Sendable (ShardStore) -> Value
     ) async throws(StorageError) -> [Value] {
@@ -364,19 +364,19 @@ extension StorageEngine {
     }
 }
 
-/// What a shard has to do in the background, and the memory that it has in use.
+/// A shard's background work and memory usage.
 package struct ShardWork: Sendable {
     package let isFlushing: Bool
     package let flushQueueCount: Int
     package let compactionCount: Int
     package let compactionQueueCount: Int
-    /// What the tables in the queue want to be merged next.
+    /// The pending compactions of the queued tables.
     package let compactionBacklog: MergeBacklog
-    /// Writes that wait for room.
+    /// The number of writes in the backpressure queue.
     package let waitingWrites: Int
-    /// Whether writes are taken more slowly, since merges lag.
+    /// Whether writes are throttled because compaction is behind.
     package let areWritesSlowed: Bool
-    /// Memory of memtables that take writes, and of those on their way to the disk.
+    /// The memory of active memtables, and of memtables that are being flushed.
     package let activeByteCount: Int
     package let frozenByteCount: Int
     package let cacheByteLimit: Int
@@ -385,7 +385,7 @@ package struct ShardWork: Sendable {
     package let cache: BlockCacheStatistics
 }
 
-/// Files that wait to be merged.
+/// Pending compactions, with their SSTable count and size.
 package struct MergeBacklog: Sendable {
     package var mergeCount = 0
     package var fileCount = 0

@@ -2,19 +2,19 @@ package import DataModel
 package import Environment
 package import Primitives
 
-/// Opening an engine.
 extension StorageEngine {
-    /// Opens the folders, replays the log, and starts.
+    /// Opens the directories, replays the commit log, and starts the engine.
     ///
     /// - Parameters:
-    ///   - tables: the tables whose definitions are known. Data of others is kept until `createTable` or `dropTable` says
-    ///     what it is (`orphanTables`).
-    ///   - logLoss: what it means for a table that the commit log is damaged. Unless something is lost for good, what is
-    ///     damaged of the log is passed over.
-    ///   - isLocked: whether the caller has locked the folder, and unlocks it.
-    ///   - events: hears of what no request hears of, from now on; on any thread.
-    /// - Throws: `.damaged` naming the file when the log, a manifest or the layout is not as it was written,
-    ///   `.disk(.locked)` when another process has the folder. Damaged SSTables are set aside (`setAsideFiles`).
+    ///   - tables: the known table definitions. Data of other tables is kept until `createTable` or `dropTable` is
+    ///     called for them (`orphanTables`).
+    ///   - logLoss: the consequence of commit log corruption for a table. The corruption is skipped unless data would
+    ///     be lost permanently.
+    ///   - isLocked: whether the caller has locked the data directory and will unlock it.
+    ///   - events: receives background events from now on, on any thread.
+    /// - Throws: `.damaged` with the file's path if the commit log, a manifest or the layout is corrupt;
+    ///   `.disk(.locked)` if another process has locked the directory. Corrupt SSTables are quarantined instead
+    ///   (`setAsideFiles`).
     package static func open(
         _ options: StorageOptions, host: Host, tables: [TableDefinition], purgeRule: PurgeRule? = nil,
         logLoss: @escaping @Sendable (UUID) -> LogLoss = { _ in .final }, isLocked: Bool = false,
@@ -92,7 +92,7 @@ extension StorageEngine {
         let notes: [String]
     }
 
-    /// Opens the shards' folders, marks what has been lost of them, and makes sure that the commit log is theirs.
+    /// Opens the shard directories, records any losses, and checks that the commit log belongs to them.
     private static func openFolders(
         _ options: StorageOptions, _ host: Host, _ tables: [TableDefinition], _ origin: DataOrigin?,
         _ logLoss: @escaping @Sendable (UUID) -> LogLoss, _ health: StorageHealth
@@ -109,7 +109,7 @@ extension StorageEngine {
         return OpenedFolders(folders: folders, layout: layout, manifests: manifests, notes: note.map { [$0] } ?? [])
     }
 
-    /// Replaces the tables that were recreated while the node was down, and starts the work in the background.
+    /// Replaces the tables that were recreated while the node was down, and starts background work.
     private func begin(_ tables: [TableDefinition], isHeldUp: Bool) async throws(StorageError) {
         let recreated: [TableDefinition] = tables.filter { $0.incarnation > 0 }
         let outdated: [[UUID]] = try await fromEachShard("find predecessors") { shard in
@@ -128,8 +128,8 @@ extension StorageEngine {
         finishReplay(tables.filter { table in lacking.contains { $0.contains(table.id) } })
     }
 
-    /// Makes the name of a folder durable, as far up as the process may. At every start, because one that was killed
-    /// right after making the folder has left it without.
+    /// Makes a directory's entry durable by syncing its ancestors, as far up as permitted. This runs at every start,
+    /// because an earlier process may have been killed between creating and syncing the directory.
     private static func syncAncestors(of path: String, _ disk: any Disk) async {
         var path: Substring = path[...]
         while let slash = path.lastIndex(of: "/") {
@@ -137,13 +137,13 @@ extension StorageEngine {
             do throws(DiskError) {
                 try await disk.syncDirectory(path.isEmpty ? "/" : String(path))
             } catch {
-                // Folders above that the process may not open were there before it came.
+                // Ancestors that the process may not open were not created by it.
                 return
             }
         }
     }
 
-    /// Replays the log into files, and opens a new one in its place.
+    /// Replays the commit log into SSTables and opens a new commit log.
     private static func replay(
         _ options: StorageOptions, _ host: Host, _ recovery: Recovery, _ logLoss: @Sendable (UUID) -> LogLoss,
         _ health: StorageHealth
@@ -170,7 +170,7 @@ extension StorageEngine {
             try await recovery.setAsideLog(of: recovery.tables.filter { logLoss($0) == .mended }, damage)
             if isRecoverable { notes.append("the data lost from the commit log will be restored from other replicas") }
         }
-        // A periodic log acknowledges writes that a power failure takes back, after other replicas have them.
+        // In periodic mode, a power failure can lose acknowledged writes that other replicas already have.
         if !outcome.damages.isEmpty || (known != nil && logOptions.isPeriodic) {
             for shard in recovery.shards {
                 try await shard.directory.renewLossSalts(of: shard.tableIDs.compactMap { shard.table($0) })
@@ -196,9 +196,9 @@ extension StorageEngine {
         return (log, notes, known != nil)
     }
 
-    /// After a start on a full disk: once there is room, writes what was replayed to files and lets the old log go.
+    /// After a start on a full disk, retries flushing the replayed data and then discards the old commit log.
     ///
-    /// - Parameter tables: those that were dropped before and are given again: they begin only then.
+    /// - Parameter tables: tables that were dropped and are defined again. They are created only after that.
     private func finishReplay(_ tables: [TableDefinition]) {
         host.background.run("finish the replay", on: host.loops[0]) { [self] in
             while true {
@@ -216,13 +216,13 @@ extension StorageEngine {
         }
     }
 
-    /// What can begin once the old log is gone.
+    /// Starts the work that must wait until the old commit log is gone.
     private func startWork(_ tables: [TableDefinition]) async throws(StorageError) {
         try await onEachShard("start a shard") { (shard) throws(StorageError) in
             if shard.directory.manifest.tables.contains(where: \.isDropped) {
                 try await shard.directory.editManifest { $0.forgetDropped() }
             }
-            // A definition that was dropped before and is given again starts empty.
+            // A table that was dropped and is defined again starts empty.
             for table in tables where shard.table(table.id) == nil {
                 try await shard.create(table, isLogged: true)
             }
@@ -248,7 +248,7 @@ extension ShardStore {
                 addTable(TableStore(table, isLogged: true, shard: self))
                 continue
             }
-            // Whatever is here belongs to a predecessor, whose columns are not known.
+            // Any data here belongs to a predecessor, whose columns are unknown.
             let predecessor = TableDefinition(
                 keyspace: table.keyspace, name: table.name, id: table.id, columns: [], nextColumnID: 0)
             addTable(TableStore(predecessor, isLogged: true, isOrphan: true, shard: self))
@@ -257,7 +257,7 @@ extension ShardStore {
 }
 
 extension StorageOptions {
-    /// What the commit log is told of this.
+    /// The commit log's subset of these options.
     var commitLog: CommitLogOptions {
         CommitLogOptions(
             directory: commitLogDirectory, sync: sync, segmentByteCount: segmentByteCount,

@@ -5,11 +5,11 @@ import Synchronization
 
 /// Data of tables that were dropped while the node was down.
 extension StorageEngine {
-    /// Drops the tables that have data here and are not in the schema that the engine was opened with.
+    /// Drops the tables that have data on this node but are not in the schema that the engine was opened with.
     ///
-    /// If the data directory is recorded as this cluster's, they were dropped, and get the usual automatic snapshot.
-    /// Otherwise the schema may have been lost instead, so they always get a snapshot, which does not expire. Nothing is
-    /// dropped by a schema that is older than the data.
+    /// If the data directory is recorded as this cluster's, the tables were dropped and get the usual automatic
+    /// snapshot. Otherwise the schema may have been lost instead, so they always get a snapshot that does not expire.
+    /// Nothing is dropped if the schema is older than the data.
     ///
     /// - Returns: the tables, and whether they are known to have been dropped.
     package func dropOrphans(

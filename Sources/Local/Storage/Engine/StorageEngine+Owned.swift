@@ -2,14 +2,14 @@ import DataModel
 import Environment
 package import Primitives
 
-/// What this node is to keep of tables, which the ring says.
+/// The token ranges that this node owns according to the ring.
 extension StorageEngine {
-    /// Says which tokens of some tables, or of all when nil, are to be kept; nil for all tokens. Compactions leave
-    /// partitions of other tokens out from now on, and a background pass removes those that SSTables and memtables have. What is removed
-    /// stays in a snapshot for a day.
+    /// Sets the owned token ranges (nil for all tokens) of the given tables (nil for all tables). From now on,
+    /// compactions omit partitions outside them, and a background cleanup removes those from SSTables and memtables.
+    /// Removed data stays in a snapshot for a day.
     ///
-    /// Nothing of it is on the disk: it is said again after each start, and until then everything is kept. It must not
-    /// be said while anybody may still need what it takes away.
+    /// The setting is not persisted. After a restart, all data is kept until it is set again. Do not set it while any
+    /// node may still need the data that it removes.
     package func setOwnedRanges(_ ranges: TokenRanges?, tables: [UUID]?) async throws(StorageError) {
         try await onEachShard("set owned ranges") { (shard) throws(StorageError) in
             for id in tables ?? shard.tableIDs {
@@ -23,9 +23,9 @@ extension StorageEngine {
         try await onEachShard("allow deferred cleanup") { (shard) in shard.directory.defersCleanup = true }
     }
 
-    /// Removes at once what tables have of tokens that are not to be kept; of all tables when nil.
+    /// Immediately removes unowned data from the given tables, or from all tables if nil.
     ///
-    /// - Returns: how many files were rewritten or removed.
+    /// - Returns: the number of SSTables that were rewritten or removed.
     @discardableResult
     package func cleanup(tables: [UUID]? = nil) async throws(StorageError) -> Int {
         let calls: [LoopCall<Int>] = shards.map { shard in

@@ -2,18 +2,18 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// Copies of a table's files by hard links: made in no time, and kept until somebody removes them.
+/// Snapshots: hard links to a table's SSTables, which are instant to create and are kept until removed.
 ///
-///     snapshots/<name>/<keyspace>.<table>-<id>/     below the data directory
-///         <shard>-<generation>.sst …                the files (`CopyName`)
-///         manifest.json                             their names, when they were linked, when they go
-///         schema.cql                                the statement that makes the table again
+///     snapshots/<name>/<keyspace>.<table>-<id>/     in the data directory
+///         <shard>-<generation>.sst …                the SSTables (`CopyName`)
+///         manifest.json                             their names, the creation time, the expiration time
+///         schema.cql                                the statement that recreates the table
 extension StorageEngine {
-    /// Makes a snapshot of tables, of all when nil.
+    /// Takes a snapshot of the given tables, or of all tables if nil.
     ///
     /// - Parameters:
-    ///   - flushes: whether what is in memory is to be in it.
-    ///   - milliseconds: after how long it is to be removed; nil for never.
+    ///   - flushes: whether to flush first, so that the snapshot includes the memtables.
+    ///   - milliseconds: the snapshot's TTL, or nil if it does not expire.
     package func snapshot(
         named name: String, tables: [UUID]? = nil, flushes: Bool = true, lasting milliseconds: Int64? = nil
     ) async throws(StorageError) {
@@ -22,7 +22,7 @@ extension StorageEngine {
         for id in ids { try await link(id, into: "\(snapshotsFolder)/\(name)", lasting: milliseconds) }
     }
 
-    /// Makes the snapshot that protects from a mistaken drop or truncate, when the options want it.
+    /// Takes the automatic snapshot before a drop or truncation, if enabled.
     func snapshotBefore(_ event: String, _ id: UUID) async throws(StorageError) {
         guard options.isAutoSnapshotEnabled else { return }
         guard let definition = try await definition(of: id), definition.options.allowAutoSnapshot else { return }
@@ -30,7 +30,7 @@ extension StorageEngine {
         do throws(StorageError) {
             try await flush(tables: [id])
         } catch {
-            // Emptying a table is what helps a full disk: the snapshot is then of what is in files.
+            // Proceed without the memtables, because a drop or truncation is how an operator frees a full disk.
             guard case .outOfSpace = error else { throw error }
             health.report(.backupFailed(table: "\(definition.keyspace).\(definition.name)", error))
         }
@@ -39,7 +39,7 @@ extension StorageEngine {
         do throws(StorageError) {
             try await link(id, into: folder, lasting: options.autoSnapshotMilliseconds)
         } catch {
-            // The next attempt makes its own folder; half a snapshot helps nobody and holds on to space.
+            // A partial snapshot is useless and pins disk space. The next attempt creates its own directory.
             await removeSnapshot(folder)
             throw error
         }
@@ -54,16 +54,16 @@ extension StorageEngine {
             }
             try await host.disk.remove(folder)
         } catch {
-            // The caller tells what went wrong first.
+            // The caller reports the original error.
         }
     }
 
-    /// Says how tables are written as statements, for what snapshots keep of the schema.
+    /// Sets the function that renders a table as CQL for a snapshot's `schema.cql`.
     package func describeTables(_ describe: @escaping @Sendable (TableDefinition) -> String) {
         for shard in shards { shard.backups.tableText.set(describe) }
     }
 
-    /// All snapshots, by name, keyspace and table.
+    /// Returns all snapshots, sorted by name, keyspace and table.
     package func snapshots() async throws(StorageError) -> [Snapshot] {
         let live: Set<String> = Set(
             try await fromEachShard("list files") { (shard: ShardStore) in
@@ -86,7 +86,7 @@ extension StorageEngine {
         return found.sorted { ($0.name, $0.keyspace, $0.table) < ($1.name, $1.keyspace, $1.table) }
     }
 
-    /// Removes snapshots, and their folders once nothing is left in them.
+    /// Removes snapshots, and their parent directories once empty.
     package func remove(_ snapshots: [Snapshot]) async throws(StorageError) {
         do throws(DiskError) {
             for snapshot in snapshots {
@@ -103,7 +103,7 @@ extension StorageEngine {
         }
     }
 
-    // MARK: Parts
+    // MARK: Private methods
 
     private var snapshotsFolder: String { options.dataDirectory + "/snapshots" }
 
@@ -153,7 +153,7 @@ extension StorageEngine {
     }
 
     private func definition(of id: UUID) async throws(StorageError) -> TableDefinition? {
-        // An orphan has a store only on the shards that have data of it.
+        // An orphan table has a store only on the shards that have data for it.
         try await fromEachShard("find a table") { $0.table(id)?.definition }.compactMap(\.self).first
     }
 

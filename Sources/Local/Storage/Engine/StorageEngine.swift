@@ -3,31 +3,32 @@ import Environment
 package import Primitives
 import Synchronization
 
-/// The storage of one node: a shard for each loop, one commit log, and the folders on the disk.
+/// The storage engine of a node: one shard per event loop, one commit log, and the data directories.
 ///
-/// Requests go to the shard that owns their token, on its loop (`slices`, `shards`). What is here is what concerns all
-/// shards: opening, tables coming and going, flushing, compacting, snapshots, closing. All of it is cold.
+/// Requests go to the shard that owns their token, on its event loop (`slices`, `shards`). This type handles what
+/// concerns all shards: opening, creating and dropping tables, flushes, compactions, snapshots and closing. All of it
+/// is cold.
 public final class StorageEngine: Sendable {
     public let shards: [ShardStore]
     private let anchors: [ShardAnchor]
-    /// Which shard owns which tokens.
+    /// Maps tokens to shards.
     public let slices: ShardSlices
     package let options: StorageOptions
     let host: Host
     let commitLog: CommitLog
-    /// What the start had to say about the log, for the operator's log.
+    /// Messages about the commit log from startup, to be logged for the operator.
     package let openingNotes: [String]
-    /// How the engine is; asked at any time, from any thread.
+    /// The engine's health, readable at any time from any thread.
     package let health: StorageHealth
-    /// Tables whose last snapshot has been made and whose drop has not been finished.
+    /// Tables whose final snapshot has been taken but whose drop has not finished.
     private let halfDropped = Mutex<Set<UUID>>([])
-    /// How many files of snapshots are linked each second; 0 for no limit.
+    /// The maximum number of snapshot links created per second; 0 for no limit.
     private let linksPerSecond = Atomic<Int>(0)
-    /// What the data directory says of itself.
+    /// The origin recorded in the data directory.
     let origin: Mutex<DataOrigin?>
     let openedSeconds: Int64
     let layoutNumber: UInt32
-    /// Whether the last process ended without flushing, so that writes outside the commit log are lost.
+    /// Whether the previous process exited without flushing, so that unlogged writes are lost.
     package let wasInterrupted: Bool
 
     init(
@@ -48,21 +49,21 @@ public final class StorageEngine: Sendable {
         self.health = health
     }
 
-    /// The shard that owns a token. Hot: once per request.
+    /// Returns the shard that owns a token. Hot: once per request.
     @inlinable
     public func shard(of token: Token) -> ShardStore {
         shards[slices.shard(of: token)]
     }
 
-    /// Room for when there is none.
+    /// The disk space reserved for recovering from a full disk.
     package var reserve: SpaceReserve { SpaceReserve(in: options.dataDirectory, disk: host.disk) }
 
     // MARK: Tables
 
-    /// Takes in a table; data that the folders have of it becomes visible, unless it is of an earlier incarnation. Does
-    /// nothing but change the definition when it is known.
+    /// Adds a table. Its existing data on disk becomes visible, unless it belongs to an earlier incarnation. If the
+    /// table is already known, only its definition is updated.
     ///
-    /// - Parameter isLogged: whether writes go into the commit log (`durable_writes` of the keyspace).
+    /// - Parameter isLogged: whether writes go to the commit log (the keyspace's `durable_writes`).
     package func createTable(_ definition: TableDefinition, isLogged: Bool = true) async throws(StorageError) {
         try await snapshotPredecessor(of: definition)
         try await onEachShard("create a table") { (shard) throws(StorageError) in
@@ -71,11 +72,11 @@ public final class StorageEngine: Sendable {
         halfDropped.withLock { _ = $0.remove(definition.id) }
     }
 
-    /// Changes the definition of a table. One of a later incarnation replaces the table.
+    /// Updates the definition of a table. A definition with a later incarnation replaces the table.
     package func alterTable(_ definition: TableDefinition) async throws(StorageError) {
         try await snapshotPredecessor(of: definition)
         try await onEachShard("alter a table") { (shard) throws(StorageError) in
-            // Without a store, an earlier attempt has dropped the predecessor and failed then.
+            // A missing store means that an earlier attempt dropped the predecessor and then failed.
             guard shard.table(definition.id) != nil || definition.incarnation > 0 else { return }
             try await shard.create(definition, isLogged: shard.table(definition.id)?.isLogged ?? true)
         }
@@ -95,21 +96,21 @@ public final class StorageEngine: Sendable {
         halfDropped.withLock { _ = $0.insert(id) }
     }
 
-    /// Says whether manifests may have what formats 5 add.
+    /// Sets whether manifests may use the additions of format 5.
     package func setWritesRecords(_ isAllowed: Bool) async throws(StorageError) {
         try await onEachShard("change the form of manifests") { (shard) throws(StorageError) in
             try await shard.directory.setWritesRecords(isAllowed)
         }
     }
 
-    /// Says whether writes of a table go into the commit log from now on.
+    /// Sets whether a table's writes go to the commit log.
     package func setLogged(_ isLogged: Bool, table id: UUID) async throws(StorageError) {
         try await onEachShard("change durable writes") { (shard) throws(StorageError) in
             shard.table(id)?.isLogged = isLogged
         }
     }
 
-    /// Removes a table and all its data, here and in the log. What fails halfway is finished by the next call.
+    /// Drops a table and all its data, including its commit log records. A retry completes a drop that failed halfway.
     package func dropTable(id: UUID) async throws(StorageError) {
         try await drop(id, snapshots: true)
     }
@@ -135,7 +136,7 @@ public final class StorageEngine: Sendable {
         }
     }
 
-    /// Ids of tables that have data here and that no schema named, ascending: to be created or dropped.
+    /// Returns the IDs of tables with data here but no schema, ascending. The caller must create or drop them.
     package func orphanTables() async throws(StorageError) -> [UUID] {
         var result: Set<UUID> = []
         for shard in shards {
@@ -147,7 +148,7 @@ public final class StorageEngine: Sendable {
         return result.sorted { ($0.high, $0.low) < ($1.high, $1.low) }
     }
 
-    /// What a table holds, over all shards.
+    /// Returns the statistics of a table, summed over all shards.
     package func statistics(of id: UUID) async throws(StorageError) -> TableStatistics {
         var result = TableStatistics()
         for shard in shards {
@@ -161,7 +162,7 @@ public final class StorageEngine: Sendable {
 
     // MARK: Files
 
-    /// Writes what tables have in memory to files; all tables when nil.
+    /// Flushes the given tables, or all tables if nil.
     package func flush(tables: [UUID]? = nil) async throws(StorageError) {
         try await onEachShard("flush tables") { (shard) throws(StorageError) in
             guard let tables else { return try await shard.maintenance.flusher.flushAll() }
@@ -171,21 +172,21 @@ public final class StorageEngine: Sendable {
         }
     }
 
-    /// Merges all files of a table on each shard into one, and drops what may be dropped.
+    /// Runs a major compaction of a table on each shard.
     package func compact(table id: UUID) async throws(StorageError) {
         try await onEachShard("compact a table") { (shard) throws(StorageError) in
             if let table = shard.table(id) { try await shard.maintenance.compactor.compactFully(table) }
         }
     }
 
-    /// Links no more files of snapshots each second than this (`nodetool setsnapshotthrottle`); 0 for no limit.
+    /// Limits the number of snapshot links created per second (`nodetool setsnapshotthrottle`); 0 for no limit.
     package func setSnapshotPace(linksPerSecond: Int) {
         self.linksPerSecond.store(max(0, linksPerSecond), ordering: .relaxed)
     }
 
     var snapshotPace: Int { linksPerSecond.load(ordering: .relaxed) }
 
-    /// Says whether files that flushes write are linked into the folder `backups` too (`nodetool enablebackup`).
+    /// Sets whether flushed SSTables are also linked into the `backups` directory (`nodetool enablebackup`).
     package func setBackups(_ isWanted: Bool) async throws(StorageError) {
         let folder: String? = isWanted ? options.dataDirectory + "/backups" : nil
         try await onEachShard("switch backups") { (shard) throws(StorageError) in
@@ -200,9 +201,9 @@ public final class StorageEngine: Sendable {
         }
     }
 
-    // MARK: The end
+    // MARK: Shutdown
 
-    /// Writes everything to files and ends. Writes and background work after this fail with `.closed`.
+    /// Flushes all tables and shuts down. Later writes and background work fail with `.closed`.
     package func close() async {
         for shard in shards {
             let call = LoopCall<Void>("close a shard", on: shard.loop, of: host) { () throws(StorageError) in
@@ -212,7 +213,7 @@ public final class StorageEngine: Sendable {
             do throws(StorageError) {
                 try await call.value()
             } catch {
-                // What could not be flushed is in the log.
+                // Unflushed data is still in the commit log.
             }
         }
         do throws(StorageError) {
@@ -230,7 +231,7 @@ public final class StorageEngine: Sendable {
         try? await onEachShard("free a block cache") { $0.cache.resize(byteLimit: 0) }
     }
 
-    /// Runs work on all shards at once and waits for all; the first failure is thrown then.
+    /// Runs `body` on all shards concurrently, waits for all of them, and then throws the first failure.
     func onEachShard(
         _ name: StaticString, _ body: @escaping @Sendable (ShardStore) async throws(StorageError) -> Void
     ) async throws(StorageError) {

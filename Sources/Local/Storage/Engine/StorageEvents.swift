@@ -2,50 +2,49 @@ package import DataModel
 package import Primitives
 import Synchronization
 
-/// What happens in an engine behind its owner's back: no request hears of it. Tables are named as `keyspace.table`.
+/// A background event of the engine that no request reports. Tables are named as `keyspace.table`.
 package enum StorageEvent: Sendable, Equatable {
-    /// What a table has in memory could not be written to a file. It is tried again until it succeeds.
+    /// A flush failed. It is retried until it succeeds.
     case flushFailed(table: String, StorageError)
-    /// Files could not be merged, or have no room to be. They stay as they are.
+    /// A compaction failed or lacked disk space. Its inputs are unchanged.
     case mergeFailed(table: String, StorageError)
-    /// The file of an index could not be made. Searches read the table's file instead, and it is tried again.
+    /// An index file could not be built. Searches scan the SSTable instead, and the build is retried.
     case indexFailed(table: String, index: String, StorageError)
-    /// This node cannot make the analyzers of a full-text index.
+    /// This node cannot create the analyzers of a full-text index.
     case analyzerUnusable(table: String, index: String, reason: String)
-    /// What was in memory is in no backup, or not in the snapshot that is made before a table is emptied.
+    /// Memtable data is missing from an incremental backup, or from the snapshot before a drop or truncation.
     case backupFailed(table: String, StorageError)
-    /// The commit log could not be written or synced; when that is final it takes no more writes until the next start.
+    /// A commit log write or sync failed. If the failure is final, writes are rejected until the next start.
     case logFailed(StorageError, isFinal: Bool)
-    /// A file is damaged or missing: no merge has it any more, and reads of what cannot be read of it fail.
+    /// An SSTable is corrupt or missing. It is excluded from compaction, and reads of its unreadable parts fail.
     case fileSetAside(SetAsideFile)
-    /// It is known which tokens cannot be read of a file that was set aside.
+    /// The unreadable tokens of a quarantined SSTable have been determined.
     case tokensLost(SetAsideFile)
-    /// A damaged file was written anew: nothing of it was lost.
+    /// A corrupt SSTable was rewritten without data loss.
     case fileRenewed(SetAsideFile)
-    /// The reader of all files cannot go on; it tries again.
+    /// The background scrubber failed and will retry.
     case patrolFailed(shard: Int, StorageError)
-    /// A file without which there would be no start was damaged; its copy has taken its place.
+    /// A file required for startup was corrupt and has been replaced with its backup copy.
     case copyTaken(StorageError)
-    /// An SSTable that was set aside has been replaced or removed.
+    /// A quarantined SSTable has been replaced or removed.
     case damageResolved
-    /// Snapshots of cleanup or self-healing were removed early, because the disk is short of space.
+    /// Snapshots from cleanup or self-healing were removed early because disk space is low.
     case snapshotsGaveWay([String])
-    /// The disk has little room left.
     case spaceIsLow(path: String, freeByteCount: Int)
-    /// Writes are refused from now on, and why.
+    /// Writes are rejected from now on, for the given reason.
     case writesRefused(StorageError)
-    /// Writes are taken again.
+    /// Writes are accepted again.
     case writesTaken
-    /// A shard takes writes more slowly, since merges lag: so many files that wait for them have a token in common.
+    /// A shard throttles writes because compaction is behind: `fileCount` SSTables awaiting compaction overlap.
     case writesSlowed(shard: Int, fileCount: Int)
-    /// It takes them at full speed again.
+    /// The shard no longer throttles writes.
     case writesAtFullSpeed(shard: Int)
 
     package enum Kind: String, Sendable, CaseIterable {
         case flush, merge, index, backup, log, damage, space, refusal, slowdown, patrol
     }
 
-    /// What it counts as; nil for good news.
+    /// The counter that the event increments. Nil for events that report no new problem.
     package var kind: Kind? {
         switch self {
         case .flushFailed: .flush
@@ -63,9 +62,9 @@ package enum StorageEvent: Sendable, Equatable {
     }
 }
 
-/// How an engine is: what its owner is told, and what can be asked at any time from any thread.
+/// The health of an engine. It forwards events to the engine's owner, and can be queried from any thread.
 package final class StorageHealth: Sendable {
-    /// Who refuses writes.
+    /// A component that can reject writes.
     enum Part: Hashable, Sendable {
         case log
         case shard(Int)
@@ -73,7 +72,7 @@ package final class StorageHealth: Sendable {
 
     private struct State: Sendable {
         var counts: [StorageEvent.Kind: Int] = [:]
-        /// In the order in which they came.
+        /// In order of occurrence.
         var refusals: [(part: Part, reason: StorageError)] = []
         var setAside: [SetAsideFile] = []
         var mendedCount = 0
@@ -82,38 +81,38 @@ package final class StorageHealth: Sendable {
     private let state = Mutex(State())
     private let hear: @Sendable (StorageEvent) -> Void
 
-    /// - Parameter hear: called on any thread, with no lock held; must return soon.
+    /// - Parameter hear: called on any thread, with no lock held. It must return quickly.
     package init(_ hear: @escaping @Sendable (StorageEvent) -> Void = { _ in }) {
         self.hear = hear
     }
 
-    /// Why writes are refused now; nil while they are taken.
+    /// The reason that writes are currently rejected, or nil while they are accepted.
     package var refusal: StorageError? { state.withLock { $0.refusals.first?.reason } }
 
-    /// How often something of a kind has happened since the start.
+    /// Returns the number of events of a kind since startup.
     package func count(of kind: StorageEvent.Kind) -> Int { state.withLock { $0.counts[kind] ?? 0 } }
 
-    /// The files that are set aside now.
+    /// The currently quarantined SSTables.
     package var setAside: [SetAsideFile] { state.withLock { $0.setAside } }
 
-    /// The tokens of a table of which this node has lost data.
+    /// Returns the tokens of a table for which this node has lost data.
     package func incompleteRanges(of table: UUID) -> TokenRanges {
         TokenRanges(setAside.filter { $0.table == table }.flatMap(\.incompleteRanges.runs))
     }
 
-    /// The tables of which this node has lost data, as `keyspace.table`, ascending.
+    /// The tables for which this node has lost data, as `keyspace.table`, ascending.
     package var incompleteTables: [String] {
         Set(setAside.filter { !$0.incompleteRanges.isEmpty }.map(\.name)).sorted()
     }
 
-    /// How many damaged files were written anew since the start, so that nothing is damaged of them any more.
+    /// The number of corrupt SSTables that were healed or rewritten since startup.
     package var mendedCount: Int { state.withLock { $0.mendedCount } }
 
     func noteMended() {
         state.withLock { $0.mendedCount += 1 }
     }
 
-    /// Takes note of a file that is damaged; what is known of it already is replaced.
+    /// Records a corrupt SSTable, replacing any earlier record of it.
     func setAside(_ file: SetAsideFile) {
         let isNew: Bool = state.withLock { state in
             let count: Int = state.setAside.count
@@ -124,7 +123,7 @@ package final class StorageHealth: Sendable {
         if isNew { report(.fileSetAside(file)) }
     }
 
-    /// Takes note of files that are gone, or whole again.
+    /// Removes the records of SSTables that are gone or intact again.
     func forget(_ paths: [String]) {
         let isChanged: Bool = state.withLock { state in
             let count: Int = state.setAside.count
@@ -139,7 +138,7 @@ package final class StorageHealth: Sendable {
         hear(event)
     }
 
-    /// Takes note of why a part refuses writes; of that it takes them when nil.
+    /// Records why a component rejects writes. A nil reason means that it accepts them again.
     func refuse(_ part: Part, _ reason: StorageError?) {
         let change: StorageEvent? = state.withLock { state in
             let wasRefusing: Bool = !state.refusals.isEmpty
@@ -155,7 +154,7 @@ package final class StorageHealth: Sendable {
     }
 }
 
-/// A file that is damaged or missing.
+/// A quarantined SSTable, which is corrupt or missing.
 package struct SetAsideFile: Sendable, Equatable {
     package var path: String
     package var table: UUID
@@ -164,15 +163,15 @@ package struct SetAsideFile: Sendable, Equatable {
     package var shard: Int
     package var generation: UInt64
     package var reason: StorageError
-    /// Whether what is not damaged of it can still be read.
+    /// Whether its intact parts can still be read.
     package var isReadable: Bool
-    /// The tokens of which something cannot be read; nil until the whole file was looked at.
+    /// The tokens with unreadable data. Nil until the entire SSTable has been examined.
     package var lost: TokenRanges?
-    /// The tokens that the file stands for.
+    /// The token range that the SSTable covers.
     package var tokens: ClosedRange<Token>
-    /// Set if nothing was lost: the node became a replica of the tokens in this second, without streaming them.
+    /// Set if no data was lost: the second at which the node became a replica of the tokens without streaming them.
     package var gainedSeconds: Int64?
 
-    /// The tokens of which something is lost, or may be.
+    /// The tokens whose data is or may be lost.
     package var incompleteRanges: TokenRanges { lost ?? TokenRanges([tokens]) }
 }

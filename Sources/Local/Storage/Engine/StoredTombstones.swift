@@ -1,26 +1,26 @@
 package import DataModel
 package import Primitives
 
-/// The tombstones of one file of a table, and what decides about them.
+/// The tombstones of one SSTable, and the facts that determine whether they can be purged.
 package struct StoredTombstones: Sendable {
-    /// Its name under the data folder: the shard's folder and the file.
+    /// The path relative to the data directory: the shard directory and the file name.
     package var file: String
     package var tokens: ClosedRange<Token>
-    /// Tombstones of every kind, and values with a time to live.
+    /// The number of tombstones of all kinds, plus cells with a TTL.
     package var count: Int
-    /// When they were made, or expire.
+    /// Their creation or expiration times.
     package var times: TombstoneHistogram
-    /// When the first one was made, or expires, in seconds since 1970.
+    /// The earliest creation or expiration time, in seconds since 1970.
     package var oldestSeconds: Int64
-    /// Whether other files, or writes in memory, may hold something that the tombstones hide.
+    /// Whether other SSTables or memtables may contain data that the tombstones shadow.
     package var hidesOthers: Bool
-    /// Whether another file with the same tokens is damaged, so that nobody knows what it holds; or this one is;
-    /// or the replica is incomplete in these tokens for another reason.
+    /// Whether this SSTable or an overlapping one is corrupt, so that its contents are unknown, or the replica is
+    /// incomplete in these tokens for another reason.
     package var meetsDamage: Bool
 }
 
 extension StorageEngine {
-    /// The tombstones of a table, file by file, of all shards.
+    /// Returns the tombstones of each SSTable of a table, across all shards.
     package func tombstones(of id: UUID) async throws(StorageError) -> [StoredTombstones] {
         try await fromEachShard("count tombstones") { (shard: ShardStore) in
             shard.table(id)?.storedTombstones ?? []

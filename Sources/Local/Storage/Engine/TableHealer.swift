@@ -2,15 +2,15 @@ import DataModel
 import Environment
 package import Primitives
 
-/// Brings what other replicas have of some tokens into a table, durably.
+/// Fetches the data of some tokens from other replicas and stores it durably in a table.
 package typealias HealingFetch =
     @Sendable (TokenRanges, HealingProof.Sources) async throws(StorageError) -> HealingProof
 
-/// Rewrites the corrupt SSTables of one table on one shard, with the data of other replicas or without what was lost.
+/// Rewrites a table's corrupt SSTables on one shard, restoring the lost data from other replicas or dropping it.
 struct TableHealer {
     private static var attemptLimit: Int { 4 }
 
-    /// What is in a new file.
+    /// The contents of a rewritten SSTable.
     struct Written {
         var partitionCount = 0
         var rowCount = 0
@@ -24,15 +24,15 @@ struct TableHealer {
         self.shard = shard
     }
 
-    /// Replaces what the corrupt and missing SSTables of a table have lost with what the other replicas have.
+    /// Restores the data lost from a table's corrupt and missing SSTables by fetching it from other replicas.
     ///
-    /// Rows of healthy SSTables stay, except those that `HealingProof` covers.
+    /// Rows of healthy SSTables are kept, except those that `HealingProof` covers.
     func mend(fetch: HealingFetch) async throws(StorageError) {
         for _ in 0..<TableHealer.attemptLimit where try await mendOnce(fetch: fetch) { return }
         throw .cancelled
     }
 
-    /// - Returns: false if the losses changed during the fetch. Nothing has been removed then.
+    /// - Returns: false if the losses changed during the fetch. Nothing has been removed in that case.
     private func mendOnce(fetch: HealingFetch) async throws(StorageError) -> Bool {
         guard shard.isOpen else { throw .overloaded }
         var losses: [UInt64: TokenRanges] = [:]
@@ -55,14 +55,14 @@ struct TableHealer {
             if deletions != .none { held = try await hold(lost) }
             var proof: HealingProof = try await fetch(lost, .allReplicas)
             if proof.hadIncompleteSource, !proof.runs.isEmpty {
-                // What that source has sent may lack its tombstones too, so it is treated like this node's own rows.
+                // The data from that source may also lack its tombstones, so it is treated like this node's own rows.
                 deletions = .unknown
                 held.formUnion(try await hold(lost))
                 if !rewrites(of: held, losses, proof, deletions).isEmpty {
                     proof = try await fetch(lost, .completeReplicas)
                 }
             }
-            // An SSTable that has returned must be kept, and held like the others.
+            // An SSTable that has reappeared must be kept, and held like the others.
             for (generation, tokens) in losses.sorted(by: { $0.key < $1.key }) where !tokens.isEmpty {
                 try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
                 guard table.damaged[generation]?.lost == tokens else { return false }
@@ -81,13 +81,12 @@ struct TableHealer {
         for (generation, lost) in losses.sorted(by: { $0.key < $1.key }) {
             try await renew(generation, without: lost)
         }
-        // Those that could be opened were counted when the new ones took their place.
+        // Count only the unopened SSTables. The others were counted when they were replaced.
         for _ in 0..<unopenedCount { shard.health.noteMended() }
         return true
     }
 
-    /// Flushes, and keeps compactions away from the SSTables that have some tokens now: they must not mix with what is
-    /// fetched.
+    /// Flushes, then excludes the SSTables that overlap `lost` from compaction, to keep them apart from fetched data.
     private func hold(_ lost: TokenRanges) async throws(StorageError) -> Set<UInt64> {
         try await shard.maintenance.flusher.flush(table)
         await table.mergeGate.enter()
@@ -112,8 +111,8 @@ struct TableHealer {
         }
     }
 
-    /// Replaces SSTables with their rewrites in one edit of the manifest: a corrupt one must not go before the rows that
-    /// its tombstones shadowed.
+    /// Replaces SSTables with their rewrites in one manifest edit. A corrupt SSTable must not be removed before the
+    /// rows that its tombstones shadowed.
     private func replace(
         _ rewrites: [CutoffRewrite], _ losses: [UInt64: TokenRanges]
     ) async throws(StorageError) {
@@ -136,7 +135,7 @@ struct TableHealer {
             if case .damaged = error { shard.maintenance.corruption.examineAgain(table) }
             throw error
         }
-        // A truncation has this gate while it takes the list of SSTables.
+        // A truncation holds this gate while it reads the list of SSTables.
         await shard.maintenance.flusher.flushGate.enter()
         defer { shard.maintenance.flusher.flushGate.leave() }
         let removed: [UInt64] = old.map(\.generation)
@@ -145,7 +144,7 @@ struct TableHealer {
             throw .cancelled
         }
         try await table.change(old.map(\.entry.tokens)) { () throws(StorageError) in
-            // The copies stay if the edit fails: the disk may have taken it all the same.
+            // Keep the copies if the edit fails, because it may have reached the disk anyway.
             try await shard.directory.editManifest { $0.replace(removed, with: copies.map(\.entry), in: table.id) }
             table.replaceSSTables(removing: removed, adding: copies)
         }
@@ -153,14 +152,14 @@ struct TableHealer {
         shard.directory.retire(old)
     }
 
-    /// Writes a damaged file anew without what it has lost, for good.
+    /// Rewrites a corrupt SSTable, permanently accepting its data loss.
     func giveUp(_ generation: UInt64) async throws(StorageError) {
         try await renew(generation, without: try await shard.maintenance.corruption.examine(generation, of: table))
     }
 
-    /// Writes a damaged file anew, without what it has lost.
+    /// Rewrites a corrupt SSTable without its lost tokens.
     ///
-    /// - Returns: nil when it is gone already.
+    /// - Returns: nil if the SSTable is already gone.
     @discardableResult
     func renew(
         _ generation: UInt64, without lost: TokenRanges
@@ -176,15 +175,15 @@ struct TableHealer {
         do throws(StorageError) {
             return try await rewrite(generation, without: lost)
         } catch {
-            // Something that could be read when it was looked at cannot be read now: it has to be looked at again.
+            // More data has become unreadable since the SSTable was examined, so it must be examined again.
             if case .damaged = error { table.damaged[generation]?.lost = nil }
             throw error
         }
     }
 
-    /// Writes one file anew without some tokens; one that cannot be opened goes.
+    /// Rewrites one SSTable without some tokens. An SSTable that cannot be opened is removed.
     ///
-    /// - Returns: nil when it is gone already.
+    /// - Returns: nil if the SSTable is already gone.
     @discardableResult
     private func rewrite(
         _ generation: UInt64, without lost: TokenRanges
@@ -214,9 +213,9 @@ struct TableHealer {
 
     // MARK: Scrubs
 
-    /// Writes every file of a table anew; of damaged ones what can be read of them.
+    /// Rewrites every SSTable of a table, salvaging the readable parts of corrupt ones.
     ///
-    /// - Parameter mend: tries to bring back what a file has lost, before it is written without that.
+    /// - Parameter mend: tries to restore an SSTable's lost data before the SSTable is rewritten without it.
     func scrub(
         mend: @Sendable (SetAsideFile) async throws(StorageError) -> LossFate
     ) async throws(StorageError) -> ScrubOutcome {
@@ -230,7 +229,7 @@ struct TableHealer {
                     if let found = try await scrub(generation, mend: mend) { outcome.damaged.append(found) }
                     break
                 } catch {
-                    // Damage that came while the file was written anew is looked at as well.
+                    // Retry, to handle corruption that appeared during the rewrite.
                     guard case .damaged = error, attempt < TableHealer.attemptLimit else { throw error }
                     attempt += 1
                 }
@@ -239,7 +238,7 @@ struct TableHealer {
         return outcome
     }
 
-    /// - Returns: nil for a file that was whole.
+    /// - Returns: nil if the SSTable was intact.
     private func scrub(
         _ generation: UInt64,
         mend: @Sendable (SetAsideFile) async throws(StorageError) -> LossFate
@@ -248,7 +247,7 @@ struct TableHealer {
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
         let lost: TokenRanges = try await shard.maintenance.corruption.examine(generation, of: table)
         guard let damaged = shard.maintenance.corruption.described(generation, of: table) else {
-            // Self-healing rewrites the SSTables that it holds, if that is needed.
+            // Self-healing rewrites the SSTables that it holds, if necessary.
             if !table.held.contains(generation) { try await rewrite(generation, without: lost) }
             return nil
         }
@@ -257,7 +256,7 @@ struct TableHealer {
         case .mended, .waits, .accepted: return found
         case .nothingLost, .lost, .lostWithDeletions: break
         }
-        // The SSTable may have returned during the attempt to heal it.
+        // The SSTable may have reappeared during the attempt to heal it.
         try await shard.maintenance.corruption.forgetLoss(ifReturned: generation, of: table)
         if let now = table.damaged[generation], now.lost != lost { return try await scrub(generation, mend: mend) }
         if found.fate == .lost, mayUncover(lost, hiddenBy: generation) { found.fate = .lostWithDeletions }
@@ -267,7 +266,7 @@ struct TableHealer {
         return found
     }
 
-    /// Reads a live file as a whole.
+    /// Reads a live SSTable in full and records any corruption.
     private func lookForDamage(in generation: UInt64) async throws(StorageError) {
         guard table.damaged[generation] == nil,
             let file = table.sstables.first(where: { $0.generation == generation })
@@ -279,7 +278,7 @@ struct TableHealer {
             .damaged(file: file.table.path, offset: 0, reason: "some of its blocks cannot be read"))
     }
 
-    /// Whether other files have rows in lost tokens of a file that may have deleted them.
+    /// Whether other SSTables have rows in the lost tokens that this SSTable's tombstones may have shadowed.
     private func mayUncover(_ lost: TokenRanges, hiddenBy generation: UInt64) -> Bool {
         if table.damaged[generation]?.entry.deletions == DeletionSummary.none { return false }
         return table.sstables.contains { other in
@@ -289,16 +288,15 @@ struct TableHealer {
 }
 
 extension StorageEngine {
-    /// Puts what other nodes have in the place of what a damaged file has lost, and the other damaged files of its table
-    /// and shard.
+    /// Restores from other replicas the data lost from a corrupt SSTable, and from all others of its table and shard.
     package func mend(_ file: SetAsideFile, fetch: @escaping HealingFetch) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
             if table.damaged[file.generation] != nil { try await TableHealer(table, in: shard).mend(fetch: fetch) }
         }
     }
 
-    /// Records, before they become live, that rows for the damaged files of a table and shard come from an incomplete replica.
-    /// Healing then removes the deleted ones among them even if the node restarts in between.
+    /// Records that rows fetched for the corrupt SSTables of a table and shard come from an incomplete replica. Call it
+    /// before they become live, so that healing removes the deleted ones even if the node restarts in between.
     package func noteIncompleteSource(for file: SetAsideFile) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
             for generation in table.damaged.keys.sorted() { table.damaged[generation]?.isTainted = true }
@@ -312,7 +310,7 @@ extension StorageEngine {
         }
     }
 
-    /// Has tables count as incomplete in some tokens until these are fetched from other replicas.
+    /// Marks tokens of tables as incomplete until they are fetched from other replicas.
     ///
     /// - Parameter isGained: whether the node has only just become a replica of them (`SetAsideFile.gainedSeconds`).
     package func markIncomplete(
@@ -324,7 +322,7 @@ extension StorageEngine {
         }
     }
 
-    /// Writes a damaged file anew without what it has lost, for good.
+    /// Rewrites a corrupt SSTable, permanently accepting its data loss.
     package func giveUp(_ file: SetAsideFile) async throws(StorageError) {
         try await work(on: file) { (shard, table) throws(StorageError) in
             try await TableHealer(table, in: shard).giveUp(file.generation)
@@ -340,9 +338,9 @@ extension StorageEngine {
         }.value()
     }
 
-    /// Writes the files of a table anew and says what is lost of those that are damaged.
+    /// Rewrites the SSTables of a table and reports the data lost from corrupt ones.
     ///
-    /// - Parameter mend: tries to bring back what a file has lost; by itself a node has nothing to bring.
+    /// - Parameter mend: tries to restore an SSTable's lost data. The default, for a standalone node, restores nothing.
     package func scrub(
         table id: UUID,
         mend: @escaping @Sendable (SetAsideFile) async throws(StorageError) -> LossFate = { _ in .lost }

@@ -1,13 +1,13 @@
 public import Primitives
 
-/// What a table holds on one shard, or added up over shards: numbers for operators and planners.
+/// The statistics of a table on one shard, or summed over shards, for operators and query planning.
 public struct TableStatistics: Sendable, Equatable {
     public var memtableByteCount: Int = 0
     public var memtablePartitionCount: Int = 0
     public var sstableCount: Int = 0
-    /// Bytes of the SSTables' files. A file that shards share after their number changed counts for each.
+    /// The size of the SSTables on disk. An SSTable shared by shards after resharding counts for each.
     public var diskByteCount: Int = 0
-    /// How many partitions there may be; one that is in several places counts several times.
+    /// The estimated number of partitions. A partition in several SSTables counts several times.
     public var estimatedPartitionCount: Int = 0
     public var rowCount: Int = 0
     public var tombstoneCount: Int = 0
@@ -15,21 +15,20 @@ public struct TableStatistics: Sendable, Equatable {
     public var readCount: Int = 0
     public var flushCount: Int = 0
     public var compactionCount: Int = 0
-    /// Reads of ranges of partitions.
+    /// The number of partition range reads.
     public var rangeCount: Int = 0
-    /// Bytes of rows in the SSTables before compression.
+    /// The uncompressed size of the rows in the SSTables.
     public var rawByteCount: Int = 0
     public var cellCount: Int = 0
     public var memtableCellCount: Int = 0
     public var partitionByteCounts = LogHistogram()
     public var partitionCellCounts = LogHistogram()
     public var largestFileByteCount: Int = 0
-    /// Memory of filters, indexes and statistics of open files.
+    /// The memory used by the filters, indexes and statistics of open SSTables.
     public var residentByteCount: Int = 0
-    /// Memory of the filters alone.
+    /// The memory used by the filters alone.
     public var filterByteCount: Int = 0
-    /// Files that reads of one partition looked into because their filters did not rule them out, and those of them that
-    /// had nothing of the partition.
+    /// The number of filter positives in single-partition reads, and the number of false positives among them.
     public var filterPassCount: Int = 0
     public var filterMistakeCount: Int = 0
     public var flushedByteCount: Int = 0
@@ -37,20 +36,20 @@ public struct TableStatistics: Sendable, Equatable {
     public var droppableTombstoneCount: Int = 0
     public var isFlushPending: Bool = false
     public var isCompacting: Bool = false
-    /// Into how many files a read of one token may have to look, at most.
+    /// The maximum number of SSTables that a read of one token has to consult.
     public var readDepth: Int = 0
-    /// Merges that wait, and the files and bytes in them.
+    /// The number of pending compactions, and the SSTables and bytes in them.
     public var waitingMergeCount: Int = 0
     public var waitingFileCount: Int = 0
     public var waitingByteCount: Int = 0
-    /// Why merges of the table do not begin or end; nil when they do.
+    /// The error that is blocking the table's compactions, or nil if they are running normally.
     package var postponed: StorageError?
-    /// Files that were dropped unread, since all that was in them had expired.
+    /// The number of fully expired SSTables that were dropped without being read.
     public var droppedFileCount: Int = 0
 
     public init() {}
 
-    /// Adds what another shard has.
+    /// Adds the statistics of another shard.
     public mutating func add(_ other: TableStatistics) {
         memtableByteCount += other.memtableByteCount
         memtablePartitionCount += other.memtablePartitionCount

@@ -2,14 +2,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// What a table wants to be done with its files, and what a merge of them may leave out.
+/// Selects a table's compactions and determines what they may purge.
 extension TableStore {
-    /// Those of some SSTables that are live.
+    /// Returns the live SSTables with the given generations.
     func sstables(_ generations: [UInt64]) -> [LiveSSTable] { sstables.filter { generations.contains($0.generation) } }
 
     // MARK: Claims
 
-    /// Keeps files from being chosen for another merge.
+    /// Prevents SSTables from being selected for another compaction.
     func claim(_ generations: [UInt64]) {
         claimed.formUnion(generations)
         forgetPlans()
@@ -20,15 +20,15 @@ extension TableStore {
         forgetPlans()
     }
 
-    // MARK: Wishes
+    // MARK: Compaction requests
 
-    /// Whether there may be anything to do for the strategy.
+    /// Whether the strategy may have any work to do.
     var isWorthALook: Bool {
         sstables.count > 1 || !foreignSuspects.isEmpty
             || sstables.contains { $0.table.flaw != nil || $0.table.statistics.tombstoneCount > 0 }
     }
 
-    /// Whether a merge may become worth it though nothing is written.
+    /// Whether a compaction may become worthwhile without any writes.
     var changesWithTime: Bool {
         postponed != nil || sstables.contains { $0.table.statistics.tombstoneCount > 0 }
     }
@@ -43,7 +43,7 @@ extension TableStore {
         return scene
     }
 
-    /// What is worth doing now, the most useful first. Kept until files come or go.
+    /// The operations that are worthwhile now, the most useful first. Cached until the set of SSTables changes.
     var wishes: [MergeWish] {
         if let known = knownWishes { return known }
         var wishes: [MergeWish] = []
@@ -55,7 +55,7 @@ extension TableStore {
         }
         if strategy.common.isEnabled {
             let expired: [LiveSSTable] = expiredFiles(among: free)
-            // Nothing is read or written for them, however large they are.
+            // The size is 0 because dropping them needs no I/O, however large they are.
             if !expired.isEmpty {
                 wishes.append(
                     MergeWish(table: self, kind: .drop, generations: expired.map(\.generation), byteCount: 0))
@@ -76,8 +76,8 @@ extension TableStore {
         return wishes
     }
 
-    /// Copies wait until streams and other compactions have ended. A streamed SSTable spans all time windows, and merging them
-    /// would keep old ones from being dropped whole.
+    /// Deduplicating text copies waits until streams and other compactions have finished. It is skipped for time
+    /// windows: a streamed SSTable spans all windows, and merging them would keep old ones from being dropped in full.
     private func wishForTextCopies(among files: [LiveSSTable]) -> (MergeWish.Kind, [LiveSSTable])? {
         guard shard.maintenance.scheduler.isQuiet, claimed.isEmpty, !(strategy is TimeWindowStrategy) else {
             return nil
@@ -97,10 +97,10 @@ extension TableStore {
         return candidate
     }
 
-    /// Tombstones that were made before this second may go, for all of some tokens.
+    /// Returns the second before which tombstones are purgeable throughout a token range.
     func purgeStart(of tokens: ClosedRange<Token>) -> Int64 {
         let now: Int64 = shard.maintenance.compactor.expirySeconds
-        // Nobody knows what tables without a schema keep.
+        // The grace period of a table without a schema is unknown.
         if isOrphan { return .min }
         // The rows that fill an incomplete range may be older than its tombstones.
         if incompleteRanges.intersects(tokens) { return .min }
@@ -108,7 +108,7 @@ extension TableStore {
             - Int64(definition.options.gcGraceSeconds)
     }
 
-    /// The files of which nothing is alive, nothing has to be remembered, and that hide nothing in others that stay.
+    /// Returns the fully expired SSTables, which have only purgeable data and shadow nothing in those that remain.
     func expiredFiles(among files: [LiveSSTable]) -> [LiveSSTable] {
         var expired: [LiveSSTable] = files.filter { file in
             let statistics: SSTableStatistics = file.table.statistics
@@ -124,7 +124,7 @@ extension TableStore {
         return expired
     }
 
-    /// Whether something that a file may have deleted is elsewhere in the table, apart from files that go with it.
+    /// Whether an SSTable's tombstones may shadow data elsewhere in the table, ignoring the SSTables in `gone`.
     private func mayHide(_ file: LiveSSTable, ifGone gone: Set<UInt64>) -> Bool {
         if !lostFiles.isEmpty { return true }
         let timestamp: Int64 = file.table.statistics.maxTimestamp
@@ -136,9 +136,9 @@ extension TableStore {
         }
     }
 
-    // MARK: Numbers
+    // MARK: Statistics
 
-    /// What waits to be merged.
+    /// The pending compactions.
     var backlog: MergeBacklog {
         var backlog = MergeBacklog()
         for wish in wishes where wish.kind != .clean && wish.kind != .findCopies {
@@ -149,7 +149,7 @@ extension TableStore {
         return backlog
     }
 
-    /// How many files that are being merged, or wait for it, have a token in common, at most.
+    /// The maximum number of SSTables that cover one token and are being compacted or awaiting compaction.
     var waitingDepth: Int {
         guard sstables.count >= WritePace.slowDepth else { return 0 }
         var unmerged: Set<UInt64> = claimed
@@ -157,13 +157,13 @@ extension TableStore {
         return OverlapSet.depth(sstables.filter { unmerged.contains($0.generation) }.map(\.entry.tokens))
     }
 
-    /// Into how many files a read of one token may have to look, at most.
+    /// The maximum number of SSTables that a read of one token has to consult.
     var readDepth: Int { OverlapSet.depth(sstables.map(\.entry.tokens)) }
 
     // MARK: Purging
 
-    /// What a merge may drop: tombstones past their grace that hide nothing elsewhere in the table. Elsewhere is asked when a
-    /// partition is merged, so writes and flushes that come during the run are seen.
+    /// Returns what a compaction may purge: tombstones past their grace period that shadow nothing elsewhere in the
+    /// table. The overlap check runs per partition, so it sees writes and flushes that occur during the compaction.
     func purge(compacting inputs: [LiveSSTable]) -> CompactionPurge {
         var purge: CompactionPurge = tombstonePurge(compacting: inputs)
         purge.owned = owned
@@ -172,7 +172,7 @@ extension TableStore {
 
     private func tombstonePurge(compacting inputs: [LiveSSTable]) -> CompactionPurge {
         let now: Int64 = shard.maintenance.compactor.expirySeconds
-        // Nobody knows what tables without a schema keep.
+        // The grace period of a table without a schema is unknown.
         if isOrphan { return .nothing(nowSeconds: now) }
         let generations: [UInt64] = inputs.map(\.generation)
         let graceStart: Int64 = now - Int64(definition.options.gcGraceSeconds)
@@ -192,7 +192,7 @@ extension TableStore {
             for older in frozen where older.memtable.find(token, key) != nil {
                 limit = min(limit, older.memtable.statistics.minimumTimestamp)
             }
-            // Nobody knows what is in a file that cannot be opened.
+            // The contents of an SSTable that cannot be opened are unknown.
             if lostFiles.contains(where: { $0.entry.tokens.contains(token) }) { return .min }
             for sstable in sstables where !generations.contains(sstable.generation) {
                 guard sstable.table.mightContain(token, shard.cache) else { continue }

@@ -2,14 +2,14 @@ public import DataModel
 import Environment
 public import Primitives
 
-/// What a shard keeps for fast reads of one row, so that a warm one allocates nothing.
+/// A shard's reusable buffers for single-row reads, so that the fast path does not allocate.
 struct RowScratch: ~Copyable {
-    /// Files that the fast path visits at most; a read that needs more takes a cursor.
+    /// The maximum number of SSTables that the fast path consults. A read that needs more uses a cursor.
     static let fileLimit = 4
 
     var lookups: [RowLookup] = [RowLookup](repeating: RowLookup(), count: RowScratch.fileLimit)
     var fold = RowFold()
-    /// For a row of several versions in a frozen memtable.
+    /// The buffer for merging several versions of a row in a frozen memtable.
     var frozen = ByteWriter(capacity: 16)
 
     init() {}
@@ -17,13 +17,13 @@ struct RowScratch: ~Copyable {
 
 /// Single-row reads without a cursor.
 extension TableStore {
-    /// Reads one row, as far as memory has what is needed.
+    /// Reads one row, provided that all required data is in memory.
     ///
-    /// Hot: once per single-row request. Nothing is allocated.
+    /// Hot: once per single-row request. It does not allocate.
     ///
     /// - Parameters:
-    ///   - columns: ids of the wanted columns, ascending; nil for all.
-    ///   - scratch: where a row of several versions is put together; must stay as it is while the answer is used.
+    ///   - columns: the IDs of the requested columns, ascending; nil for all.
+    ///   - scratch: the buffer for merging several versions of the row. Do not modify it while the result is in use.
     public func readRow(
         token: Token, key: RawSpan, clustering: RawSpan, columns: [UInt16]?, scratch: inout ByteWriter
     ) throws(StorageError) -> RowAnswer {
@@ -35,7 +35,7 @@ extension TableStore {
         }
     }
 
-    /// Reads the static row of a partition, as far as memory has what is needed.
+    /// Reads the static row of a partition, provided that all required data is in memory.
     public func readStaticRow(
         token: Token, key: RawSpan, scratch: inout ByteWriter
     ) throws(StorageError) -> RowAnswer {
@@ -45,7 +45,7 @@ extension TableStore {
     }
 
     private func read(_ wanted: WantedRow, _ scratch: inout ByteWriter) throws(StorageError) -> RowAnswer {
-        // Each look at an unowned reference is counted: once is enough.
+        // Load it once, because each access to an unowned reference costs reference counting.
         let shard: ShardStore = self.shard
         shard.mustBeOnLoop()
         guard frozen.count <= 1, refusingFiles.isEmpty else { return .needsCursor }
@@ -56,13 +56,13 @@ extension TableStore {
             if weight == 0 { return try find(wanted, shard, &scratch) }
             return try measure(wanted, weight, shard, &scratch)
         } catch {
-            // Whoever reads in the general way can ask another replica.
+            // Fall back to the general read path, which can query another replica.
             guard case .damaged = error else { throw error }
             return needsCursor()
         }
     }
 
-    /// Reads a row that stands for others in the statistics.
+    /// Performs a sampled read, which represents `weight` reads in the statistics.
     @inline(never)
     private func measure(
         _ wanted: WantedRow, _ weight: UInt64, _ shard: ShardStore, _ scratch: inout ByteWriter
@@ -91,7 +91,7 @@ extension TableStore {
         var fileCount = 0
         var isNews: Bool = found.isAnything
         for place in 0..<sstables.count {
-            // What was just found is at hand, and a filter is not: it may spare the look at all of them.
+            // Test newly found data first: unlike the filters it is in the CPU cache, and it may end the search.
             if isNews, try found.decides(wanted, against: sstables[place].maximumTimestamp, in: self) { break }
             isNews = false
             let sstable: SSTable = sstables[place].table
@@ -117,13 +117,13 @@ extension TableStore {
         return row.isEmpty ? .none : .row(row)
     }
 
-    /// The cursor counts the read.
+    /// Undoes the read count, because the cursor counts the read.
     private func needsCursor() -> RowAnswer {
         readCount &-= 1
         return .needsCursor
     }
 
-    /// False when a block is not in memory.
+    /// Looks up the row in one SSTable. Returns false if a required block is not in memory.
     private func look(
         into table: SSTable, _ wanted: WantedRow, _ shard: ShardStore, _ place: Int, _ found: inout FoundRow
     ) throws(StorageError) -> Bool {
@@ -154,7 +154,7 @@ extension TableStore {
     }
 }
 
-/// The row that a fast read is after; the static row when there is no clustering.
+/// The target of a single-row read. A nil clustering means the static row.
 private struct WantedRow {
     let token: Token
     let key: UnsafeRawBufferPointer
@@ -162,17 +162,17 @@ private struct WantedRow {
     let columns: [UInt16]?
 }
 
-/// The versions of a row that were found so far, and the strongest of the deletions around it.
+/// The versions of a row found so far, and the newest deletion that covers it.
 private struct FoundRow {
-    /// A version from each of two memtables and of the files.
+    /// One version from each of two memtables and from each SSTable.
     static let limit = RowScratch.fileLimit + 2
 
     var rows = InlineArray<6, UnsafeRawBufferPointer>(repeating: UnsafeRawBufferPointer(start: nil, count: 0))
     var count = 0
     var shadow: Deletion = .none
-    /// Files that had nothing of the partition, although their filters did not rule that out.
+    /// The number of filter false positives.
     var mistakeCount = 0
-    /// The last place in the log of what was found.
+    /// The highest commit log position of the data found.
     var position: LogPosition = .start
 
     var isFull: Bool { count == FoundRow.limit }
@@ -196,7 +196,7 @@ private struct FoundRow {
         }
     }
 
-    /// Whether files with nothing newer than `timestamp` cannot change the answer.
+    /// Whether SSTables with nothing newer than `timestamp` cannot change the result.
     func decides(_ wanted: WantedRow, against timestamp: Int64, in table: TableStore) throws(StorageError) -> Bool {
         if shadow.timestamp > timestamp { return true }
         guard wanted.clustering != nil, count == 1, table.canStopEarly(wanted.columns) else { return false }
@@ -209,7 +209,7 @@ private struct FoundRow {
 }
 
 extension TableStore {
-    /// Whether all wanted columns have one cell each, so that their newest version is all there is to them.
+    /// Whether all requested columns are single-cell, so that only their newest versions matter.
     func canStopEarly(_ columns: [UInt16]?) -> Bool {
         guard let columns else { return isMultiCellFree }
         if simpleColumns.isEmpty, !isMultiCellFree { return false }
@@ -221,7 +221,7 @@ extension TableStore {
         return true
     }
 
-    /// Whether a version of a row has a marker that never expires and all wanted columns from after `timestamp`.
+    /// Whether a row version has a non-expiring marker and all requested columns, all newer than `timestamp`.
     fileprivate func isNewer(
         _ row: UnsafeRawBufferPointer, _ columns: [UInt16]?, than timestamp: Int64
     ) throws(DecodingError) -> Bool {

@@ -2,32 +2,32 @@ public import DataModel
 import Environment
 public import Primitives
 
-/// One table on one shard: the memtable that takes its writes, those that are being flushed, and its SSTables.
+/// One table on one shard: its active memtable, the memtables that are being flushed, and its SSTables.
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard: requests come through `ShardStore`, which
-/// others reach only by running on that loop.
+/// `Sendable` is unchecked because it is used only on the shard's event loop. Requests arrive through `ShardStore`,
+/// which callers can reach only by running on that loop.
 public final class TableStore: @unchecked Sendable {
     public internal(set) var definition: TableDefinition
-    /// Whether writes go into the commit log (`durable_writes` of the keyspace).
+    /// Whether writes go to the commit log (the keyspace's `durable_writes`).
     public internal(set) var isLogged: Bool { didSet { if isLogged != oldValue { noteLogging() } } }
-    /// Part of the counter id. It is not stored, because unlogged counts can be lost without a trace.
+    /// Part of the counter ID. It is not persisted, because unlogged counts can be lost undetectably.
     private(set) var unloggedSalt: UInt64 = 0
     /// False if the memtables may have writes that the commit log lacks, even though `isLogged` is true by now.
     private(set) var wasAlwaysLogged: Bool
-    /// Whether the table is not in the schema that the engine was given: its data is kept, nobody asks for it.
+    /// Whether the table is missing from the engine's schema. Its data is kept but not queried.
     public internal(set) var isOrphan: Bool
-    /// Whether the table is being dropped, or has been. It takes no writes then.
+    /// Whether the table is being dropped or has been dropped, in which case it rejects writes.
     public internal(set) var isDropped = false
 
-    /// What takes the writes; made by the first one.
+    /// The active memtable, created by the first write.
     var memtable: Memtable?
     /// Nothing in the memtable reached this node before this second.
     var firstWriteSeconds: Int64 = .min
-    /// Being written to files, oldest first.
+    /// The memtables that are being flushed, oldest first.
     var frozen: [FrozenMemtable] = []
-    /// Newest data first: descending by the greatest timestamp.
+    /// Sorted by maximum timestamp, newest first.
     private(set) var sstables: [LiveSSTable] = []
-    /// The damaged ones of the files, by generation; also those that are not among `sstables` since they cannot be opened.
+    /// The corrupt SSTables by generation, including those that cannot be opened and so are not in `sstables`.
     var damaged: [UInt64: DamagedFile] = [:] {
         didSet {
             lostFiles = damaged.values.filter { !$0.isReadable }.sorted { $0.entry.generation < $1.entry.generation }
@@ -37,19 +37,19 @@ public final class TableStore: @unchecked Sendable {
             forgetPlans()
         }
     }
-    /// Those that cannot be opened: nobody knows what was in them.
+    /// The corrupt SSTables that cannot be opened. Their contents are unknown.
     private(set) var lostFiles: [DamagedFile] = []
-    /// Those that make all reads of some tokens fail.
+    /// The corrupt SSTables that make all reads of some tokens fail.
     private(set) var refusingFiles: [DamagedFile] = []
     /// `TableDefinition.incarnation`. Hot: once per write.
     public private(set) var incarnation: UInt64 = 0
-    /// Generations of files that no merge may have while a damaged one is mended.
+    /// The generations of SSTables that are excluded from compaction while a corrupt one is healed.
     var held: Set<UInt64> = []
     unowned let shard: ShardStore
 
-    /// Whether every regular column has one cell a row, and none counts.
+    /// Whether every regular column is single-cell and not a counter.
     private(set) var isMultiCellFree: Bool = false
-    /// Ids of the regular columns of one cell, ascending; reads of these alone may stop early.
+    /// The IDs of the single-cell regular columns, ascending. A read of only these columns may stop early.
     private(set) var simpleColumns: [UInt16] = []
     /// Set by the layer that maintains materialized views.
     public var readsBeforeWriting: Bool = false
@@ -58,56 +58,55 @@ public final class TableStore: @unchecked Sendable {
 
     var writeCount = 0
     var readCount = 0
-    /// Reads of ranges of partitions.
+    /// The number of partition range reads.
     var rangeCount = 0
-    /// Files that reads of one partition looked into, and those of them that had nothing of it.
+    /// The number of filter positives in single-partition reads, and the number of false positives among them.
     var filterPassCount = 0
     var filterMistakeCount = 0
     var meters = TableMeters()
     var flushCount = 0
     var compactionCount = 0
-    /// How often the table was emptied since the start.
+    /// The number of truncations since startup.
     var truncationCount = 0
     /// Bytes that compactions have written.
     var compactedByteCount = 0
     /// Bytes that flushes have written.
     var flushedByteCount = 0
-    /// Whether files are merged in the background (`nodetool disableautocompaction`).
+    /// Whether automatic compaction is enabled (`nodetool disableautocompaction`).
     var isCompactedByItself = true
-    /// Shared by the merges that run, and held by whoever needs that none does.
+    /// Shared by running compactions, and held exclusively by tasks that must exclude them.
     let mergeGate: MergeGate
-    /// The merges that run now.
+    /// The running compactions.
     var merges: [ActiveCompaction] = []
-    /// Generations of files that a merge has, or is about to have.
+    /// The generations of SSTables that are being compacted or are about to be.
     var claimed: Set<UInt64> = []
-    /// What the table wants to be merged, while that is known.
+    /// The cached compaction requests, or nil if they must be recomputed.
     var knownWishes: [MergeWish]?
-    /// Why the last merge did not begin or end; nil when it did.
+    /// The error that kept the last compaction from starting or finishing, or nil if it succeeded.
     var postponed: StorageError?
-    /// How the table's files are chosen for merges.
     private(set) var strategy: any CompactionStrategy = UnifiedStrategy()
-    /// Files that were dropped unread, since all that was in them had expired.
+    /// The number of fully expired SSTables that were dropped without being read.
     var droppedFileCount = 0
     /// Compactions start only while this is 0.
     var compactionBarrierCount = 0
-    /// The tokens whose partitions are to be kept; nil for all.
+    /// The tokens that the node owns; nil for all.
     var owned: TokenRanges?
     /// Whether rows have been removed since `owned` was set.
     var hasDroppedForeignRows = false
-    /// Generations of files that may hold partitions of other tokens, and that nobody has looked at since.
+    /// The generations of SSTables that may contain unowned partitions and have not been checked yet.
     var foreignSuspects: Set<UInt64> = [] {
         didSet { forgetPlans() }
     }
-    /// Files that were rewritten or removed for what they held of other tokens.
+    /// The number of SSTables that cleanup has rewritten or removed.
     var cleanedCount = 0
-    /// Hashes of what the files hold.
+    /// The cached hashes of the SSTables' contents.
     var hashes = HashTree()
-    /// How often the files have come to hold something else: not with compactions.
+    /// The number of changes to the logical contents of the SSTables. Compactions do not count.
     var contentChangeCount: UInt64 = 0
-    /// Where nothing is alive.
+    /// The known dead clustering ranges.
     let dead = DeadRows()
     var indexes: [TableIndex] = []
-    /// Changes of the files that the manifest has, or is about to have, and readers do not.
+    /// The number of content changes that are, or are about to be, in the manifest but are not yet visible to reads.
     var contentChangesUnderWay = 0
 
     init(_ definition: TableDefinition, isLogged: Bool, isOrphan: Bool = false, shard: ShardStore) {
@@ -127,13 +126,13 @@ public final class TableStore: @unchecked Sendable {
     }
 
     public var id: UUID { definition.id }
-    /// What people call it.
+    /// The table's display name.
     var title: String { isOrphan ? "\(id)" : "\(definition.keyspace).\(definition.name)" }
 
-    /// Takes another definition of the same table.
+    /// Updates the table's definition.
     func replaceDefinition(_ definition: TableDefinition) {
         let before: TableOptions = self.definition.options
-        // Hashes hold for comparisons that leave out what may be purged, so what may be purged must only grow.
+        // Cached hashes omit purgeable data, so they stay valid only while the set of purgeable data can only grow.
         if before.gcGraceSeconds != definition.options.gcGraceSeconds
             || before.tombstoneGC != definition.options.tombstoneGC
         {
@@ -141,7 +140,7 @@ public final class TableStore: @unchecked Sendable {
         }
         self.definition = definition
         noteDefinition()
-        // A column that comes back may have values again.
+        // A re-added column may have live values again.
         dead.forget()
         if before.compaction != definition.options.compaction { shard.maintenance.scheduler.requestCompaction(self) }
     }
@@ -157,16 +156,16 @@ public final class TableStore: @unchecked Sendable {
         if definition.isView { (simpleColumns, isMultiCellFree) = ([], false) }
     }
 
-    /// Takes note of that the files hold something else in these tokens, in all when nil: from now on, in the same step
-    /// in which files become live or go.
+    /// Records that the SSTables' contents changed in `tokens`, or everywhere if nil. Call it in the same synchronous
+    /// step that adds or removes the SSTables.
     package func markChanged(_ tokens: ClosedRange<Token>? = nil) {
         contentChangeCount &+= 1
         dead.forget()
         if let tokens { hashes.forget(tokens) } else { hashes.forgetAll() }
     }
 
-    /// Does something that changes what the files hold in some tokens, in all when nil: what is known of them is forgotten
-    /// durably with the edit of the manifest that `body` makes, and nothing new is kept until it has ended.
+    /// Runs `body`, which changes the SSTables' contents in `tokens`, or everywhere if nil. The cached hashes are
+    /// invalidated durably by the manifest edit in `body`, and no new ones are cached until it returns.
     func change<Value>(
         _ tokens: [ClosedRange<Token>]?, _ body: () async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {
@@ -183,9 +182,9 @@ public final class TableStore: @unchecked Sendable {
         return try await body()
     }
 
-    /// Takes files in and lets others go, in one step as readers see it.
+    /// Adds and removes SSTables, atomically for readers.
     func replaceSSTables(removing removed: [UInt64], adding added: [LiveSSTable]) {
-        // What a merge has not reached yet of a file comes back under the same number.
+        // The uncompacted remainder of an input is added back under the same generation.
         let gone: [UInt64] = removed.filter { generation in !added.contains { $0.generation == generation } }
         if !gone.isEmpty { forgetDamage(of: gone, isReplaced: !added.isEmpty) }
         forgetPlans()
@@ -203,12 +202,12 @@ public final class TableStore: @unchecked Sendable {
 
     // MARK: Reads
 
-    /// Starts a read that merges everything the table has.
+    /// Starts a read that merges all memtables and SSTables of the table.
     package func cursor(_ command: ReadCommand) -> ReadCursor {
         cursor(command, noteCursor(command))
     }
 
-    /// The same for the node's own purposes, which statistics do not show.
+    /// Starts an internal read, which is not counted in the statistics.
     package func unmeteredCursor(_ command: ReadCommand) -> ReadCursor { cursor(command, nil) }
 
     /// Reads the memtables, and only those healthy SSTables whose tombstones can shadow a timestamp.
@@ -216,7 +215,7 @@ public final class TableStore: @unchecked Sendable {
         cursor(command) { $0.maxTimestamp >= timestamp }
     }
 
-    /// Reads the memtables, and only those healthy SSTables whose tombstones are of interest.
+    /// Reads the memtables, and only those healthy SSTables whose tombstone summary satisfies `isWanted`.
     package func cursor(_ command: ReadCommand, where isWanted: (DeletionSummary) -> Bool) -> ReadCursor {
         shard.mustBeOnLoop()
         var sources: [any SourceCursor] = frozen.map { $0.memtable.makeCursor(command) }
@@ -249,21 +248,21 @@ public final class TableStore: @unchecked Sendable {
             meter: meter)
     }
 
-    /// The tokens of which this shard has lost data of the table, or may have.
+    /// The tokens for which this shard has lost, or may have lost, data of the table.
     package var incompleteRanges: TokenRanges {
         TokenRanges(damaged.values.flatMap { $0.lost?.runs ?? [$0.entry.tokens] })
     }
 
-    /// Whether this shard has lost data of a token, or may have.
+    /// Whether this shard has lost, or may have lost, data for a token.
     package func isIncomplete(_ token: Token) -> Bool { !damaged.isEmpty && incompleteRanges.contains(token) }
 
-    /// Sources that fail for the damaged files that refuse some of the wanted tokens.
+    /// Returns failing cursors for the corrupt SSTables that reject reads of some of the requested tokens.
     func lostSources(_ command: ReadCommand) -> [any SourceCursor] {
         if refusingFiles.isEmpty { return [] }
         #if PLANTS
         if Plant.isOn(.countIncompleteReplica) { return [] }
         #endif
-        // By position, not by token: a scan of a ring range starts after the last token of the range before it.
+        // Compare positions, not tokens: a scan of a ring range starts after the last token of the previous range.
         func isWanted(_ run: ClosedRange<Token>) -> Bool {
             command.partitions.start < PartitionPosition.after(run.upperBound)
                 && PartitionPosition.before(run.lowerBound) < command.partitions.end
@@ -282,13 +281,13 @@ public final class TableStore: @unchecked Sendable {
         for generation in removed where damaged[generation] != nil { damaged[generation] = nil }
     }
 
-    /// The files that merges may have.
+    /// The SSTables that are eligible for compaction.
     var mergeable: [LiveSSTable] {
         if damaged.isEmpty, held.isEmpty { return sstables }
         return sstables.filter { damaged[$0.generation] == nil && !held.contains($0.generation) }
     }
 
-    /// Counts a read through a cursor, and begins to measure it.
+    /// Counts a cursor read and starts measuring it.
     private func noteCursor(_ command: ReadCommand) -> ReadMeter {
         var isRange = true
         if case .one(_, let key) = command.partitions {
@@ -299,20 +298,20 @@ public final class TableStore: @unchecked Sendable {
         return ReadMeter(self, isRange: isRange, memtableCount: frozen.count + (memtable == nil ? 0 : 1))
     }
 
-    /// Of how many memtables and files a read may have to merge what it finds.
+    /// The number of memtables and SSTables that a read may have to merge.
     package var memtableCount: Int { frozen.count + (memtable == nil ? 0 : 1) }
     package var sstableCount: Int { sstables.count }
     /// The live SSTables. Each stays readable for as long as it is referenced.
     package var liveSSTables: [SSTable] { sstables.map(\.table) }
 
-    /// The columns that decide a single-row read; nil when all files have to be read.
+    /// Returns the columns that let a single-row read stop early, or nil if all SSTables must be read.
     private func earlyStopColumns(_ command: ReadCommand) -> [UInt16]? {
         guard command.isSingleRow, canStopEarly(command.columns) else { return nil }
         if command.columns == nil, !definition.statics.isEmpty { return nil }
         return command.columns ?? simpleColumns
     }
 
-    // MARK: Numbers
+    // MARK: Statistics
 
     public var statistics: TableStatistics { statistics(withPartitions: true) }
 
@@ -369,18 +368,18 @@ public final class TableStore: @unchecked Sendable {
     }
 }
 
-/// A memtable that takes no writes any more, on its way into a file.
+/// A memtable that no longer accepts writes and is waiting to be flushed.
 final class FrozenMemtable {
     let memtable: Memtable
-    /// All log records of the table up to here are in this memtable or in earlier ones.
+    /// All of the table's commit log records up to this position are in this memtable or in earlier ones.
     let flushed: LogPosition
-    /// Bytes it had when it was frozen, as the shard's budget counts them.
+    /// Its size when it was frozen, as counted by the shard's budget.
     let byteCount: Int
     /// Nothing in it reached this node before this second.
     var firstWriteSeconds: Int64 = .min
-    /// What it was written to, while only the manifest does not say so yet.
+    /// The flushed SSTable, while it is not yet in the manifest.
     var file: LiveSSTable?
-    /// Told the outcome of the next attempt.
+    /// Tasks waiting for the outcome of the next flush attempt.
     var waiting: [UnsafeContinuation<StorageError?, Never>] = []
 
     init(_ memtable: Memtable, flushed: LogPosition) {

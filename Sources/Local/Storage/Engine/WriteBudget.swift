@@ -1,18 +1,18 @@
-/// Accounts for the memtable memory of one shard, and says at what rate it accepts writes.
+/// Accounts for the memtable memory of one shard, and determines the rate at which it accepts writes.
 ///
-/// Hot: every write reads and updates it. It is stored inline in `ShardStore` and must hold no reference, so that an access
-/// needs neither reference counting nor a dynamic exclusivity check.
+/// Hot: every write reads and updates it. It is stored inline in `ShardStore` and must hold no reference, so that an
+/// access needs neither reference counting nor a dynamic exclusivity check.
 struct WriteBudget {
-    /// Memory of memtables that take writes, and of those on their way to the disk.
+    /// The memory of active memtables, and of memtables that are being flushed.
     private(set) var activeByteCount = 0
     private(set) var frozenByteCount = 0
-    /// How fast writes are taken while memory is short.
+    /// The write rate limit while memory is low.
     private(set) var memory: MemoryPace
-    /// How fast writes are taken while merges lag.
+    /// The write rate limit while compaction is behind.
     private(set) var pace = WritePace()
-    /// Bytes of all mutations since the start.
+    /// The total size of all mutations since startup.
     private(set) var mutationByteCount = 0
-    /// Whether the write at hand has stood in the line.
+    /// Whether the current write has already been admitted by the backpressure queue.
     var hasTurn = false
 
     init(_ memory: MemoryPace) {
@@ -22,15 +22,15 @@ struct WriteBudget {
     @inline(__always)
     var takenByteCount: Int { activeByteCount &+ frozenByteCount }
 
-    /// Whether writes have to pass admission, because memory is short or compaction is falling behind.
+    /// Whether writes must pass admission control, because memory is low or compaction is behind.
     @inline(__always)
     var isLimited: Bool { takenByteCount >= memory.calmByteCount || pace.bytesPerSecond != nil }
 
-    /// Whether the memtables that take writes have passed the flush threshold.
+    /// Whether the active memtables have exceeded the flush threshold.
     @inline(__always)
     var needsFlush: Bool { activeByteCount > memory.flushByteCount }
 
-    /// Bytes of mutations that are taken each second; nil for all that come.
+    /// The admitted rate in mutation bytes per second, or nil if it is unlimited.
     var bytesPerSecond: Double? {
         guard let short = memory.bytesPerSecond(takenByteCount: takenByteCount) else { return pace.bytesPerSecond }
         return min(short, pace.bytesPerSecond ?? .infinity)
@@ -51,7 +51,7 @@ struct WriteBudget {
         frozenByteCount += byteCount
     }
 
-    /// Counts a memtable that was filled without `apply`: at the start, from the log.
+    /// Accounts for memtable growth from commit log replay, which bypasses `apply`.
     mutating func memtableReplayed(_ byteCount: Int) {
         activeByteCount += byteCount
     }

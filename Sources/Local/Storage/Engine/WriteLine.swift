@@ -1,6 +1,6 @@
-/// Writes that wait for their turn, in the order in which they came, and how many bytes may go in now.
+/// A FIFO queue of throttled writes, with a token bucket that limits the admitted bytes.
 ///
-/// A pure value: time and pace are arguments. Nobody passes those who wait.
+/// A pure value: the time and the rate are arguments. New writes never overtake queued ones.
 package struct WriteLine<Waiter> {
     private struct Entry {
         let waiter: Waiter
@@ -9,18 +9,18 @@ package struct WriteLine<Waiter> {
     }
 
     private var entries: [Entry] = []
-    /// Below 0 after a write that was larger than what was left.
+    /// The bytes that may be admitted now. Negative after a write that exceeded the remainder.
     private var allowance: Double = 0
     private var refilledNanoseconds: UInt64 = 0
 
-    /// For how long a pace that was not used can be made up for.
+    /// The burst size, as seconds of unused rate.
     private static var savedSeconds: Double { 0.01 }
 
     package init() {}
 
     package var count: Int { entries.count }
 
-    /// Whether a write that has just come may go in; it is counted then.
+    /// Returns whether a new write is admitted, and charges it if so.
     package mutating func admits(_ byteCount: Int, bytesPerSecond: Double, now: UInt64) -> Bool {
         guard entries.isEmpty else { return false }
         refill(bytesPerSecond, now)
@@ -33,9 +33,9 @@ package struct WriteLine<Waiter> {
         entries.append(Entry(waiter: waiter, byteCount: byteCount, deadlineNanoseconds: deadlineNanoseconds))
     }
 
-    /// Takes out those whose turn has come, and behind them those whose time is up.
+    /// Dequeues the writes that are admitted, followed by those whose deadline has passed.
     ///
-    /// - Parameter bytesPerSecond: nil when all may try.
+    /// - Parameter bytesPerSecond: nil to admit all.
     package mutating func call(bytesPerSecond: Double?, now: UInt64) -> [(waiter: Waiter, hasTurn: Bool)] {
         if let bytesPerSecond { refill(bytesPerSecond, now) } else { allowance = 0 }
         var called: [(waiter: Waiter, hasTurn: Bool)] = []

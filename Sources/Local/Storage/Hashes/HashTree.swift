@@ -1,21 +1,21 @@
 package import DataModel
 package import Primitives
 
-/// The hashes of leaves of one table on one shard that are known to be right for what its files hold.
+/// The cached leaf hashes of one table on one shard that are known to match its SSTables.
 ///
-/// Leaves are runs of tokens, ascending, without overlaps, cut wherever a comparison wanted them. What changes in the
-/// files takes the leaves of exactly the changed partitions away; compactions take none, because they change nothing of
-/// the merged view but what hashes leave out.
+/// Leaves are ascending, disjoint token ranges, with whatever boundaries a comparison requested. A change to the
+/// SSTables invalidates exactly the leaves of the changed partitions. Compactions invalidate none, because they remove
+/// only data that hashes omit.
 ///
-/// A value, confined to the loop of its shard.
+/// A value, confined to the shard's event loop.
 package struct HashTree: Sendable, Equatable {
     package struct Leaf: Sendable, Equatable {
         package let tokens: ClosedRange<Token>
         package let hash: LeafHash
         package let life: LeafLife
-        /// False once something inside has changed.
+        /// False once data in the leaf has changed.
         fileprivate(set) var isKnown: Bool
-        /// Its place in what was saved last; −1 when it is not there.
+        /// The leaf's index in the last saved tree, or −1 if it is not in it.
         fileprivate var savedPlace: Int32 = -1
 
         package init(tokens: ClosedRange<Token>, hash: LeafHash, life: LeafLife) {
@@ -26,38 +26,37 @@ package struct HashTree: Sendable, Equatable {
         }
     }
 
-    /// A table has no more leaves on one shard: about 3 MiB.
+    /// The maximum number of leaves per table and shard: about 3 MiB.
     package static let leafLimit = 1 << 15
 
     private var leaves: [Leaf] = []
-    /// Whether what was saved last has an entry of this tree.
+    /// Whether the last saved file has an entry for this tree.
     private(set) var isSaved = false
-    /// Which leaves of that entry are not right any more.
+    /// The leaves of that entry that are no longer valid.
     private(set) var stale = StaleLeaves()
-    /// Whether something is known that was not saved.
+    /// Whether the tree has unsaved leaves.
     private(set) var hasUnsaved = false
 
     package init() {}
 
     package var isEmpty: Bool { leaves.isEmpty }
-    /// How many leaves are known.
+    /// The number of valid leaves.
     package var count: Int { leaves.count(where: \.isKnown) }
 
-    /// The leaf of exactly these tokens, if its hash is right for a frame.
+    /// Returns the leaf with exactly these tokens, if its hash is valid for the frame.
     package func leaf(_ tokens: ClosedRange<Token>, _ frame: HashFrame) -> Leaf? {
         let index: Int = place(of: tokens.lowerBound)
         guard index < leaves.count, leaves[index].tokens == tokens, leaves[index].isKnown else { return nil }
         return leaves[index].life.holds(for: frame) ? leaves[index] : nil
     }
 
-    /// The tokens of the first leaf, known or not, that ends at or after a token.
+    /// Returns the range of the first leaf, valid or not, that ends at or after a token.
     package func cut(at token: Token) -> ClosedRange<Token>? {
         let index: Int = place(of: token)
         return index < leaves.count ? leaves[index].tokens : nil
     }
 
-    /// Takes in leaves that ascend and do not overlap; those there that overlap them go. More than `leafLimit` are not
-    /// kept.
+    /// Inserts ascending, disjoint leaves, replacing those that they overlap. At most `leafLimit` leaves are kept.
     package mutating func put(_ added: [Leaf]) {
         guard let first = added.first, let last = added.last else { return }
         hasUnsaved = true
@@ -65,7 +64,7 @@ package struct HashTree: Sendable, Equatable {
         var end: Int = start
         while end < leaves.count, leaves[end].tokens.lowerBound <= last.tokens.upperBound { end += 1 }
         let span: ClosedRange<Token> = first.tokens.lowerBound...last.tokens.upperBound
-        // What lies between the new leaves stays.
+        // Existing leaves between the new ones are kept.
         var merged: [Leaf] = []
         merged.reserveCapacity(added.count + end - start)
         var old: Int = start
@@ -78,7 +77,7 @@ package struct HashTree: Sendable, Equatable {
             if old < end, isWorthMore(leaves[old], than: leaf, span) { continue }
             while old < end, leaves[old].tokens.overlaps(leaf.tokens) {
                 if leaves[old].tokens == leaf.tokens, leaves[old].isKnown {
-                    // Nothing has changed, so what is saved of it stays right in the frames that it is for.
+                    // The data is unchanged, so the saved leaf stays valid for its frames.
                     leaf.savedPlace = leaves[old].savedPlace
                 } else {
                     outdate(leaves[old])
@@ -96,12 +95,12 @@ package struct HashTree: Sendable, Equatable {
         leaves.removeLast(leaves.count - HashTree.leafLimit)
     }
 
-    /// Whether a leaf that is known stays though a part of it was hashed apart: the rest would have to be read again.
+    /// Whether to keep a valid leaf instead of a newly hashed part of it. Otherwise the rest would have to be reread.
     private func isWorthMore(_ known: Leaf, than part: Leaf, _ span: ClosedRange<Token>) -> Bool {
         known.isKnown && known.tokens.contains(part.tokens) && !span.contains(known.tokens)
     }
 
-    /// What is saved of a leaf cannot be followed any further.
+    /// Marks a leaf's saved copy as stale, because changes to it can no longer be tracked.
     private mutating func outdate(_ leaf: Leaf) {
         if leaf.savedPlace >= 0 { stale.insert(Int(leaf.savedPlace)) }
     }
@@ -112,7 +111,7 @@ package struct HashTree: Sendable, Equatable {
         outdate(leaves[index])
     }
 
-    /// Forgets the leaf that a partition is in.
+    /// Invalidates the leaf that contains a token.
     mutating func forget(_ token: Token) {
         if leaves.isEmpty { return }
         let index: Int = place(of: token)
@@ -134,7 +133,7 @@ package struct HashTree: Sendable, Equatable {
 
     // MARK: Saving
 
-    /// Appends the leaves that are known: from now on they are what was saved last.
+    /// Appends the valid leaves, and makes them the last saved tree.
     mutating func save(to writer: inout ByteWriter) {
         write(to: &writer)
         var place: Int32 = 0
@@ -147,12 +146,12 @@ package struct HashTree: Sendable, Equatable {
         hasUnsaved = false
     }
 
-    /// What should have been saved was not.
+    /// Records that the save failed.
     mutating func saveFailed() {
         hasUnsaved = true
     }
 
-    /// The tree of which this, as it was decoded, is what was saved last, without what has changed since.
+    /// Rebuilds a live tree from this decoded one, omitting the leaves that have changed since it was saved.
     func restored(without stale: StaleLeaves) -> HashTree {
         var tree = HashTree()
         for (place, leaf) in leaves.enumerated() where !stale.contains(place) {
@@ -183,7 +182,7 @@ package struct HashTree: Sendable, Equatable {
 extension HashTree {
     private static let leafByteCount = 72
 
-    /// Appends the leaves that are known.
+    /// Appends the valid leaves.
     package func write(to writer: inout ByteWriter) {
         writer.write(UInt32(clamping: count))
         for leaf in leaves where leaf.isKnown {

@@ -2,13 +2,13 @@ import DataModel
 import Environment
 import Primitives
 
-/// Keeps what a shard knows of its leaves over a restart and a crash.
+/// Persists a shard's leaf hashes across restarts and crashes.
 ///
-///     hashes-NUMBER   the leaves that were known when it was written
+///     hashes-NUMBER   the leaves that were valid when it was written
 ///     manifest        NUMBER, and which of these leaves have changed since
 ///
-/// The manifest says what has changed in the same step in which files become live, so that what is left is right whenever
-/// the process ends. Whatever is wrong with the file costs reading the tables once more, and nothing else.
+/// The manifest records changed leaves in the same edit that makes SSTables live, so the remaining leaves are valid
+/// whenever the process exits. A missing or corrupt file only costs rereading the tables.
 ///
 ///     body := (table (16) · leaves)*
 struct HashTreeFile {
@@ -35,26 +35,26 @@ struct HashTreeFile {
 }
 
 extension StorageEngine {
-    /// Keeps what the shards know of their leaves for the next process, at once.
+    /// Saves the leaf hashes of all shards immediately.
     package func saveHashes() async throws(StorageError) {
         try await onEachShard("save hashes") { (shard) throws(StorageError) in
             await shard.maintenance.hashSaver.saveHashes()
         }
     }
 
-    /// Limits how many bytes of rows a second are hashed; 0 for no limit.
+    /// Limits the row bytes hashed per second; 0 for no limit.
     package func setHashThroughput(_ bytesPerSecond: Int) {
         shards.first?.hashThrottle.bytesPerSecond = bytesPerSecond
     }
 
-    /// Says which tombstones compactions keep, however old they are; nil for the grace alone.
+    /// Sets which tombstones compactions keep regardless of age. If nil, only `gc_grace_seconds` applies.
     package func setPurgeRule(_ rule: PurgeRule?) async throws(StorageError) {
         try await onEachShard("change what is purged") { (shard) throws(StorageError) in
             shard.maintenance.compactor.purgeRule = rule
         }
     }
 
-    /// Keeps compactions from expiring values by a wrong clock. The function returns nil while the clock is right.
+    /// Keeps compactions from expiring cells by a wrong clock. The function returns nil while the clock is correct.
     package func setAgreedSeconds(_ seconds: @escaping @Sendable () -> Int64?) async throws(StorageError) {
         try await onEachShard("set the clock of compactions") { (shard) throws(StorageError) in
             shard.maintenance.compactor.agreedSeconds = seconds

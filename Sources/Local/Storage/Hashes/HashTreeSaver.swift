@@ -4,17 +4,17 @@ import Primitives
 
 /// Saves the hash trees of one shard to a `HashTreeFile`, and loads them at startup.
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is used only on the shard's event loop.
 final class HashTreeSaver: @unchecked Sendable {
-    /// How long what has become known waits for more before it is saved.
+    /// The delay before saving new hashes, so that more can accumulate.
     private static let saveDelaySeconds = 30
-    /// Saving writes no more than this on average.
+    /// The maximum average write rate of saves.
     private static let savedBytesPerSecond = 64 << 10
 
     private unowned let shard: ShardStore
-    /// Held by the one who saves hashes.
+    /// Serializes saves.
     private let hashGate = SerialGate()
-    /// Names the file of hashes that the manifest speaks of; 0 before the first.
+    /// The number of the hash file that the manifest refers to; 0 before the first save.
     private var hashSaveNumber: UInt64 = 0
     private var savedHashByteCount = 0
     private var work: (any BackgroundWork)?
@@ -29,7 +29,7 @@ final class HashTreeSaver: @unchecked Sendable {
             disk: shard.host.disk)
     }
 
-    /// What the manifest is to say of the leaves that were saved.
+    /// The state of the saved leaves, to be recorded in the manifest.
     var hashSave: ShardManifest.HashSave? {
         var tables: [ShardManifest.HashSave.Table] = []
         for id in shard.tableIDs {
@@ -39,7 +39,7 @@ final class HashTreeSaver: @unchecked Sendable {
         return tables.isEmpty ? nil : ShardManifest.HashSave(number: hashSaveNumber, tables: tables)
     }
 
-    /// Takes in what the process before this one knew. Used by the one task that opens the engine.
+    /// Loads the hashes saved by the previous process. Called only by the task that opens the engine.
     func loadHashes() async {
         guard let save = shard.directory.manifest.hashSave else { return }
         hashSaveNumber = save.number
@@ -52,11 +52,11 @@ final class HashTreeSaver: @unchecked Sendable {
                 table.hashes = entry.tree.restored(without: known.stale)
             }
         } catch {
-            // The tables are read once more.
+            // The hashes will be recomputed from the tables.
         }
     }
 
-    /// Keeps what is known for the next process.
+    /// Saves the current hashes for the next process.
     func saveHashes() async {
         await hashGate.enter()
         defer { hashGate.leave() }
@@ -64,8 +64,8 @@ final class HashTreeSaver: @unchecked Sendable {
         let former: UInt64 = hashSaveNumber
         var body = ByteWriter()
         do throws(StorageError) {
-            // The manifest comes first: what changes from then on, it says of the file that is about to be written. A crash
-            // in between leaves a manifest without its file, and nothing is known.
+            // Edit the manifest first, so that later changes are recorded against the file about to be written. A crash
+            // in between leaves a manifest without its file, which only loses the hashes.
             try await shard.directory.editManifest { [self] _ in
                 hashSaveNumber = former &+ 1
                 for id in shard.tableIDs {
@@ -90,7 +90,7 @@ final class HashTreeSaver: @unchecked Sendable {
         }
     }
 
-    /// Has what has become known saved, some time from now.
+    /// Schedules a delayed save.
     func saveHashesSoon() {
         guard work == nil, !shard.isClosed else { return }
         let seconds: Int = max(HashTreeSaver.saveDelaySeconds, savedHashByteCount / HashTreeSaver.savedBytesPerSecond)
@@ -103,7 +103,7 @@ final class HashTreeSaver: @unchecked Sendable {
         }
     }
 
-    /// Cancels a pending save and saves at once.
+    /// Cancels a pending save and saves immediately.
     func stop() async {
         work?.cancel()
         await work?.wait()

@@ -1,6 +1,6 @@
 package import Primitives
 
-/// What one unit of data says, in 16 bytes: the head of a partition, or one row. Equal on replicas that have the same.
+/// The 16-byte hash of one unit of data: a partition header or a row. Replicas with the same data have equal hashes.
 package struct UnitHash: Hashable, Sendable {
     package var low: UInt64
     package var high: UInt64
@@ -21,9 +21,9 @@ package struct UnitHash: Hashable, Sendable {
     }
 }
 
-/// What all units of a leaf say: the sum of their hashes, and how many they are.
+/// The hash of a leaf: the sum of its units' hashes, and their count.
 ///
-/// A sum does not ask for an order, so the parts of a leaf that several shards have are hashed apart and added.
+/// A sum is independent of order, so shards can hash their parts of a leaf separately and add the results.
 package struct LeafHash: Hashable, Sendable {
     package var low: UInt64
     package var high: UInt64
@@ -49,12 +49,13 @@ package struct LeafHash: Hashable, Sendable {
     }
 }
 
-/// By which clock data is hashed: all replicas of a comparison judge alike what is alive and what may be gone.
+/// The reference times for hashing. All replicas in a comparison use the same frame, so they agree on what is live and
+/// what is purgeable.
 package struct HashFrame: Hashable, Sendable {
     /// Seconds since 1970.
     package var nowSeconds: Int64
-    /// Tombstones that were made before this second are left out: one replica may have dropped them already, another not
-    /// yet. What they cover is not left out where it is still there, so nothing that differs to a reader is missed.
+    /// Tombstones created before this second are omitted, because only some replicas may have purged them. Data that
+    /// they shadow is still hashed where it exists, so no difference that is visible to a read is missed.
     package var purgeSeconds: Int64
 
     package static let hashesAll: Int64 = .min + 1
@@ -65,15 +66,15 @@ package struct HashFrame: Hashable, Sendable {
     }
 }
 
-/// For which frames a hash of a leaf is right, though it was made in another.
+/// The range of frames for which a leaf hash stays valid.
 package struct LeafLife: Hashable, Sendable {
-    /// The latest expiry that was taken for past.
+    /// The latest expiration time that was treated as past.
     package var expiredUntil: Int64 = .min
-    /// The earliest expiry that was taken for still to come.
+    /// The earliest expiration time that was treated as future.
     package var aliveUntil: Int64 = .max
-    /// The youngest tombstone that was left out.
+    /// The creation time of the newest omitted tombstone.
     package var leftOutUntil: Int64 = .min
-    /// The oldest tombstone that was hashed.
+    /// The creation time of the oldest hashed tombstone.
     package var oldestTombstone: Int64 = .max
 
     package init() {}
@@ -83,7 +84,7 @@ package struct LeafLife: Hashable, Sendable {
             && leftOutUntil < frame.purgeSeconds && frame.purgeSeconds <= oldestTombstone
     }
 
-    /// Takes a tombstone into account that was made in a second.
+    /// Accounts for a tombstone created at `seconds`.
     mutating func note(tombstone seconds: Int64, _ frame: HashFrame) {
         if seconds < frame.purgeSeconds {
             leftOutUntil = max(leftOutUntil, seconds)
@@ -92,7 +93,7 @@ package struct LeafLife: Hashable, Sendable {
         }
     }
 
-    /// Takes a value into account whose time ends with a second.
+    /// Accounts for a cell that expires at `seconds`.
     mutating func note(expiry seconds: Int64, _ frame: HashFrame) {
         if seconds > frame.nowSeconds {
             aliveUntil = min(aliveUntil, seconds)

@@ -1,10 +1,10 @@
 package import DataModel
 
-/// From when on tombstones stay, however old they are: for all of some tokens, what was made in this second or later. Asked
-/// with the tokens and the present second, on the loop of any shard; a merge asks it for each partition.
+/// Returns the second from which tombstones in a token range must be kept, regardless of their age. Compactions call it
+/// for each partition, on any shard's event loop.
 ///
-/// Whoever knows the other replicas gives it (`StorageEngine.open`); storage alone knows the grace only.
+/// The replication layer supplies it (`StorageEngine.open`). Storage alone knows only `gc_grace_seconds`.
 package typealias PurgeStart = @Sendable (_ tokens: ClosedRange<Token>, _ nowSeconds: Int64) -> Int64
 
-/// Finds the rule for a table when a merge of it begins; nil for the grace alone.
+/// Returns a table's rule when a compaction starts, or nil if only `gc_grace_seconds` applies.
 package typealias PurgeRule = @Sendable (TableDefinition) -> PurgeStart?

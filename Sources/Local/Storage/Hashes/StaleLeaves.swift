@@ -1,8 +1,8 @@
 package import Primitives
 
-/// Which of the leaves that were saved are not right any more: a set of small numbers.
+/// A bit set of the saved leaves that are no longer valid.
 package struct StaleLeaves: Sendable, Hashable {
-    /// The last one is not 0.
+    /// The last word is never 0.
     private var words: [UInt64] = []
 
     package init() {}
@@ -23,7 +23,7 @@ package struct StaleLeaves: Sendable, Hashable {
 
     // MARK: Encoding
 
-    /// stale := word count u32 · u64 each, the least number in the lowest bit of the first
+    /// stale := word count u32 · u64 each, with index 0 in the lowest bit of the first word
     package func write(to writer: inout ByteWriter) {
         writer.write(UInt32(truncatingIfNeeded: words.count))
         for word in words { writer.write(word) }

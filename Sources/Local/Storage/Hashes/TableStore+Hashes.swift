@@ -2,38 +2,38 @@ package import DataModel
 import Environment
 import Primitives
 
-/// How far the hash tree is trusted.
+/// How hashing uses the cached hash tree.
 package enum HashMode: UInt8, Sendable {
-    /// What it knows is not read.
+    /// Leaves with a valid cached hash are not read.
     case cached = 0
-    /// Everything is read, and known from then on.
+    /// All leaves are read, and the cache is updated.
     case fresh = 1
-    /// Everything is read and held against what the tree knew.
+    /// All leaves are read and compared with the cached hashes.
     case verify = 2
 }
 
-/// The hashes of some leaves, and what they cost.
+/// The hashes of some leaves, and the cost of computing them.
 package struct HashedLeaves: Sendable, Equatable {
-    /// For the leaves that were asked for, from the first on; fewer when time was up.
+    /// The hashes of the requested leaves, in order. Only a prefix if the deadline passed.
     package var hashes: [LeafHash] = []
-    /// How many leaves were known without reading.
+    /// The number of leaves served from the cache.
     package var knownCount = 0
     /// Bytes of rows that were read.
     package var readByteCount = 0
-    /// In `.verify`: leaves of which the tree knew something else than the files say.
+    /// In `.verify` mode, the number of leaves whose cached hash did not match the SSTables.
     package var wrongCount = 0
 
     package init() {}
 }
 
 extension TableStore {
-    /// The leaf, cut to the shard's tokens, that was hashed last around a token; nil when none was.
+    /// Returns the last hashed leaf that contains a token, clipped to the shard's tokens, or nil if there is none.
     package func knownLeaf(at token: Token) -> ClosedRange<Token>? {
         guard let leaf = hashes.cut(at: token), leaf.contains(token) else { return nil }
         return leaf
     }
 
-    /// Whether anything that is not in a file yet is in some tokens.
+    /// Whether any memtable has data in a token range.
     package func hasUnflushed(_ tokens: ClosedRange<Token>) -> Bool {
         if let memtable, TableStore.holds(memtable, tokens) { return true }
         return frozen.contains { TableStore.holds($0.memtable, tokens) }
@@ -49,7 +49,7 @@ extension TableStore {
         }
     }
 
-    /// A read of all files and of no memtable.
+    /// Returns a cursor over the SSTables only, without memtables.
     private func fileCursor(_ command: ReadCommand, isLong: Bool) -> ReadCursor {
         let cache: BlockCache? = isLong ? nil : shard.cache
         let sources: [any SourceCursor] = sstables.filter { $0.canHold(command, shard.cache) }.map {
@@ -58,12 +58,12 @@ extension TableStore {
         return ReadCursor(sources: sources + lostSources(command), isReversed: false)
     }
 
-    /// Hashes leaves of what the files hold, a little at a time, so that others have the loop in between.
+    /// Hashes leaves of the SSTables' contents, yielding the event loop regularly.
     ///
     /// - Parameters:
-    ///   - leaves: ascending, not overlapping, inside the shard's tokens.
-    ///   - deadline: in nanoseconds of the monotonic clock: no leaf is begun after it but the first.
-    /// - Throws: `.cancelled` when the task is, and what reading throws.
+    ///   - leaves: ascending, disjoint, and within the shard's tokens.
+    ///   - deadline: in nanoseconds of the monotonic clock. After it, no leaf is started except the first.
+    /// - Throws: `.cancelled` if the task is canceled, and any read error.
     package func hash(
         _ leaves: [ClosedRange<Token>], _ frame: HashFrame, _ mode: HashMode, deadline: UInt64
     ) async throws(StorageError) -> HashedLeaves {
@@ -88,7 +88,7 @@ extension TableStore {
                     hashes.leaf(leaf.tokens, frame).map { $0.hash != leaf.hash } ?? false
                 }
             }
-            // What has changed meanwhile is not in these hashes: they say what was there when the scan began.
+            // The hashes reflect the start of the scan, so cache them only if nothing has changed since.
             if changeCount == contentChangeCount { keep(scan.done) }
             result.hashes += scan.done.map(\.hash)
             result.readByteCount += scan.readByteCount
@@ -97,7 +97,7 @@ extension TableStore {
         return result
     }
 
-    /// Keeps what is known of leaves, but for those that a flush is about to change.
+    /// Caches leaf hashes, except those that a pending flush will invalidate.
     private func keep(_ leaves: [HashTree.Leaf]) {
         if contentChangesUnderWay > 0 { return }
         defer { shard.maintenance.hashSaver.saveHashesSoon() }
@@ -111,7 +111,7 @@ extension TableStore {
 }
 
 extension PartitionRange {
-    /// All partitions of some tokens.
+    /// All partitions in a token range.
     package init(_ tokens: ClosedRange<Token>) {
         self = .range(start: .before(tokens.lowerBound), end: .after(tokens.upperBound))
     }
@@ -119,9 +119,9 @@ extension PartitionRange {
 
 /// Hashes the partitions of one table, leaf by leaf.
 private final class HashScan {
-    /// Rows between two looks at the clock.
+    /// The number of rows between checks of the clock.
     private static let rowsPerTurn = 128
-    /// How long a scan keeps its loop.
+    /// How long a scan may run before it yields.
     private static let turnNanoseconds: UInt64 = 500_000
 
     let command: ReadCommand
@@ -168,14 +168,14 @@ private final class HashScan {
             paidByteCount = readByteCount
             let now: UInt64 = time.monotonicNanoseconds
             isLate = now > deadline
-            // A clock that stands still while code runs, as a simulated one does, must not mean an endless turn.
+            // A simulated clock does not advance while code runs, so also yield when no time has passed.
             guard now &- startNanoseconds >= HashScan.turnNanoseconds || now == startNanoseconds else { continue }
             await Task.yield()
             startNanoseconds = time.monotonicNanoseconds
         }
     }
 
-    /// Enters a partition, and the leaf that it is in; false when time is up.
+    /// Starts a partition and advances to its leaf. Returns false if the deadline has passed.
     private func begin(_ cursor: ReadCursor) throws(StorageError) -> Bool {
         while done.count < leaves.count, leaves[done.count].upperBound < cursor.token { endLeaf() }
         if isLate, !done.isEmpty { return false }

@@ -2,15 +2,15 @@ package import DataModel
 import Environment
 import Primitives
 
-/// Hashes the units of one partition after another: its head (deletion, range deletions, static row), then each row.
+/// Hashes the units of each partition: first its header (deletion, range tombstones, static row), then each row.
 ///
-/// What is hashed is the merged view in its one canonical form, without tombstones that may be purged and without the
-/// values of cells whose time is up, so that replicas with the same data say the same however it lies in their files.
+/// It hashes the canonical encoding of the merged view, without purgeable tombstones and without the values of expired
+/// cells. Replicas with the same data therefore get the same hashes, however it is spread over their SSTables.
 ///
-/// Hot while a table is hashed: once per row. Nothing is allocated but by partitions with range deletions.
+/// Hot while a table is hashed: once per row. It allocates only for partitions with range tombstones.
 package struct UnitHasher: ~Copyable {
     package let frame: HashFrame
-    /// For which frames what was hashed since `beginLeaf` holds.
+    /// The frames for which the hashes since `beginLeaf` are valid.
     package private(set) var life = LeafLife()
     private let graceStart: Int64
     private var bytes = ByteWriter(capacity: 1_024)
@@ -40,7 +40,7 @@ package struct UnitHasher: ~Copyable {
         partition = hash()
     }
 
-    /// The hash of a partition's head; nil when it says nothing.
+    /// Returns the hash of a partition's header, or nil if the header is empty after purging.
     package mutating func head(
         deletion: Deletion, ranges: [RangeDeletion], staticRow: UnsafeRawBufferPointer
     ) throws(StorageError) -> UnitHash? {
@@ -67,7 +67,7 @@ package struct UnitHasher: ~Copyable {
         return bytes.count == start ? nil : hash()
     }
 
-    /// The hash of a row; nil when nothing of it is left.
+    /// Returns the hash of a row, or nil if the row is empty after purging.
     package mutating func row(
         _ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer
     ) throws(StorageError) -> UnitHash? {
@@ -89,7 +89,7 @@ package struct UnitHasher: ~Copyable {
         return deletion.localSeconds >= graceStart
     }
 
-    /// Appends what stays of a row; false when nothing does.
+    /// Appends a row after purging. Returns false if nothing remains.
     private mutating func purge(_ row: UnsafeRawBufferPointer) throws(StorageError) -> Bool {
         let row = unsafe RawSpan(_unsafeBytes: row)
         do throws(DecodingError) {
