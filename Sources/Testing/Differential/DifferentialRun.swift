@@ -6,7 +6,7 @@ package struct DifferentialRun: Sendable {
     package struct Report: Sendable {
         package let seed: UInt64
         package let queryCount: Int
-        /// A short script that ends with a wrong answer; empty if every answer was right.
+        /// A shrunk script that ends with a wrong result. Empty if every result was correct.
         package let failure: [String]
 
         package var isGood: Bool { failure.isEmpty }
@@ -17,11 +17,11 @@ package struct DifferentialRun: Sendable {
     }
 
     private static let configurationCount: Int = 3
-    /// Scripts that are tried while shrinking.
+    /// The maximum number of scripts tried while shrinking.
     private static let attemptLimit: Int = 400
 
     package let seed: UInt64
-    /// Whether internal limits are made small and the hot path is switched off at times. Both affect the whole process.
+    /// Whether the run may shrink internal limits and disable the hot path. Both switches affect the entire process.
     package let usesSwitches: Bool
     package var shrinks: Bool = true
     /// Whether the history creates materialized views and queries those.
@@ -56,7 +56,7 @@ package struct DifferentialRun: Sendable {
         return Report(seed: seed, queryCount: queryCount, failure: [])
     }
 
-    /// Removes ever shorter runs of steps, as long as the script fails in the same way.
+    /// Removes progressively shorter runs of steps, as long as the script still fails in the same way.
     private func shrunk(_ failed: Script, _ first: Disagreement) throws -> [String] {
         var (script, disagreement): (Script, Disagreement) = (failed, first)
         script.steps = Array(script.steps[...first.stepIndex])

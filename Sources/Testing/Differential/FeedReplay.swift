@@ -39,7 +39,7 @@ struct FeedReplay {
 
     mutating func advancePeriod() { copy.advancePeriod() }
 
-    /// Takes over schema changes at once, because the feed shows even older changes under the present columns.
+    /// Applies schema changes immediately, because the feed presents even older changes with the current columns.
     mutating func followSchema(_ statement: ModelStatement) {
         switch statement {
         case .addColumn(let column), .dropColumn(let column, _):

@@ -6,7 +6,7 @@ extension HistoryGenerator {
         var query: ModelQuery = ModelQuery()
         switch pools.random.below(12) {
         case 10 where !table.regulars.isEmpty:
-            // The search that an index is made for.
+            // The typical query for an index.
             query.relations = [filter(on: pools.pick(table.regulars))]
             query.allowsFiltering = true
             return query
@@ -15,7 +15,7 @@ extension HistoryGenerator {
             query.selectors = pools.some(of: table.regulars, most: 3).map(ModelSelector.column)
             return query
         case 0..<2:
-            // The single-row read, which has the most shortcuts.
+            // The single-row read, which has the most fast paths.
             query.relations = equalities(table.partitionKey + table.clustering, allowsIn: false)
             query.selectors = pools.some(of: table.columns, most: 2).map(ModelSelector.column)
             return query
@@ -62,7 +62,7 @@ extension HistoryGenerator {
         guard namesPartitions ? pools.random.oneIn(4) : !pools.random.oneIn(3) else { return }
         var filtered: [ModelColumn] = []
         for column in pools.some(of: candidates, most: pools.pick([1, 1, 3])) where !filtered.contains(column) {
-            // After a range, Cassandra refuses a relation on a later clustering column.
+            // After a range, Cassandra rejects a relation on a later clustering column.
             if column.isClustering, filtered.contains(where: \.isClustering) { continue }
             filtered.append(column)
             query.relations.append(filter(on: column))

@@ -3,7 +3,7 @@ import ReferenceModel
 
 extension HistoryGenerator {
     mutating func write() -> ModelStatement {
-        // One TTL for a whole batch: which of two expiring cells wins a tie depends on when they are compacted.
+        // Use one TTL per batch: which of two expiring cells wins a tie depends on when they are compacted.
         let lifetime: Int? = !hasCounters && pools.random.oneIn(lifetimeRarity) ? pools.random.below(4) : nil
         if pools.random.oneIn(8) {
             let writes: [ModelWrite] = (0..<(1 + pools.random.below(5))).map { _ in plainWrite(lifetime, inBatch: true)
@@ -35,7 +35,7 @@ extension HistoryGenerator {
             // Cassandra applies a change of a static column once for each row of an IN.
             let allowsIn: Bool = verb != .insert && !columns.contains { $0.kind == .static && !$0.isIdempotent }
             write.key += equalities(table.clustering, allowsIn: allowsIn)
-            // Rows with several versions are what reads get wrong.
+            // Rewrite recent rows, because read bugs show up in rows with several versions.
             let rows: [[ModelRelation]] = recentRows.filter {
                 $0.allSatisfy { if case .compare = $0 { true } else { false } }
             }
@@ -65,7 +65,7 @@ extension HistoryGenerator {
         return write
     }
 
-    /// Timestamps are often old and often equal, but an expiring write has one of its own.
+    /// Timestamps are often old and often equal, but an expiring write gets a unique one.
     private mutating func timestamp(expires: Bool) -> Int64? {
         guard givesTimestamps else { return nil }
         writeCount += 1
@@ -74,7 +74,7 @@ extension HistoryGenerator {
         return Int64(slot * 10_000 + (expires ? 2 * writeCount + 2 : pools.random.below(2)))
     }
 
-    /// - Parameter mayRead: whether a change that reads the column first has one right result.
+    /// - Parameter mayRead: whether a read-before-write change would have a single correct result.
     private mutating func change(of column: ModelColumn, by verb: ModelWrite.Verb, mayRead: Bool) -> ModelChange {
         if verb == .delete { return .delete }
         let value: ModelValue = column.type.isMultiCell ? pools.draw(column.type) : pools.value(of: column)

@@ -1,7 +1,7 @@
 import Primitives
 import ReferenceModel
 
-/// A table and what happens to it. How the statements are run is no part of it.
+/// A table and the events that happen to it. It does not specify how the statements are executed.
 struct History {
     enum Event {
         case statement(ModelStatement)
@@ -10,7 +10,7 @@ struct History {
     }
 
     let table: ModelTable
-    /// Whether timestamps only rise, so that purging tombstones changes no answer.
+    /// Whether timestamps only increase, so that purging tombstones changes no result.
     let hasRisingTimestamps: Bool
     let hasViews: Bool
     /// The column with a full-text index.
@@ -18,25 +18,25 @@ struct History {
     let events: [Event]
 }
 
-/// Draws a history from a seed.
+/// Generates a history from a seed.
 struct HistoryGenerator {
-    /// Statements in a history.
+    /// The number of events in a history.
     private static let length: Int = 500
     /// All periods together are shorter than the default `gc_grace_seconds`.
     private static let periodLimit: Int = 40
 
     var pools: ValuePools
     private(set) var table: ModelTable = ModelTable(columns: [])
-    /// If set, clients give timestamps, out of order and with ties. Otherwise the server does, and there are conditions.
+    /// If true, clients supply timestamps, out of order and with ties. If not, writes may be conditional.
     let givesTimestamps: Bool
     let hasCounters: Bool
-    /// One write in so many has a TTL.
+    /// One in this many writes has a TTL.
     let lifetimeRarity: Int
-    /// One write in so many is a DELETE.
+    /// One in this many writes is a DELETE.
     let deletionRarity: Int
     private(set) var defaultLifetime: Int = 0
     var writeCount: Int = 0
-    /// The keys of the last writes to single rows.
+    /// The keys of the most recent single-row writes.
     var recentRows: [[ModelRelation]] = []
     private var columnCount: Int = 0
     private var periodCount: Int = 0
@@ -68,7 +68,7 @@ struct HistoryGenerator {
                 events.append(.statement(.createView(views[views.count - 1])))
             }
             for _ in 0..<(1 + pools.random.below(pools.pick([4, 12, 60]))) {
-                // Clients retry, so some writes come several times.
+                // Clients retry, so some writes are repeated.
                 let count: Int = pools.random.oneIn(10) ? pools.pick([2, 5]) : 1
                 events += [History.Event](repeating: .statement(write()), count: count)
             }
@@ -157,7 +157,7 @@ struct HistoryGenerator {
         return [.dropColumn(column, timestamp: Int64(writeCount / 6 * 10_000)), .addColumn(column)]
     }
 
-    /// = on each column, or sometimes IN, whose list may be empty or have duplicates.
+    /// Returns an equality on each column, or sometimes an IN, whose list may be empty or have duplicates.
     mutating func equalities(_ columns: [ModelColumn], allowsIn: Bool) -> [ModelRelation] {
         columns.map { column in
             guard allowsIn, pools.random.oneIn(6) else { return .compare(column, .equal, pools.value(of: column)) }

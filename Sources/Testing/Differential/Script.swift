@@ -1,11 +1,11 @@
 import DataModel
 import ReferenceModel
 
-/// A history under one configuration: everything that is needed to run it again.
+/// A history under one configuration, with everything needed to reproduce the run.
 struct Script: Sendable {
     /// How a statement is sent.
     struct Route: Sendable {
-        /// The coordinator, counted from 0; the next one if it is down.
+        /// The 0-based index of the coordinator. If it is down, the next node is used.
         var node: Int
         var consistency: Consistency
         var isPrepared: Bool
@@ -15,7 +15,7 @@ struct Script: Sendable {
 
     enum Step: Sendable {
         case statement(ModelStatement, Route)
-        /// A statement that must change no answer, such as CREATE INDEX.
+        /// A statement that must not change any result, such as CREATE INDEX.
         case neutral(String)
         case period
         case flush(node: Int)
@@ -45,7 +45,7 @@ struct Script: Sendable {
             + "\(hasSmallLimits ? "small" : "normal") internal limits"
     }
 
-    /// The script in the form of the oracle scripts. What those cannot express is in comments.
+    /// The script in the oracle script format. Steps that the format cannot express become comments.
     var lines: [String] {
         var lines: [String] = ["-- " + configuration, "@nodes \(nodeCount)", "> " + definition]
         for step in steps {

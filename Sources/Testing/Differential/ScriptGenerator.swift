@@ -2,7 +2,7 @@ import DataModel
 import Primitives
 import ReferenceModel
 
-/// Draws a configuration for a history: the cluster, the table's options, indexes, maintenance, and how statements are sent.
+/// Generates a configuration for a history: the cluster, table options, indexes, maintenance, and statement routes.
 struct ScriptGenerator {
     private static let compactions: [String] = [
         "'UnifiedCompactionStrategy'", "'SizeTieredCompactionStrategy', 'enabled': false",
@@ -20,9 +20,9 @@ struct ScriptGenerator {
     /// The node that restarted last, which has missed writes.
     private var staleNode: Int = 0
     private var indexes: [(name: String, column: ModelColumn)] = []
-    /// The end of CREATE INDEX for each kind of index that the script uses.
+    /// The suffix of CREATE INDEX for each kind of index that the script uses.
     private let indexKinds: [String]
-    /// One step in so many is followed by maintenance.
+    /// One in this many steps is followed by maintenance.
     private let maintenanceRarity: Int
 
     init(_ history: History, seed: UInt64, allowsSwitches: Bool) {
@@ -90,7 +90,7 @@ struct ScriptGenerator {
             let options: String = script.tableOptions.joined(separator: " AND ")
             script.steps.append(.neutral("ALTER MATERIALIZED VIEW \(view.name) WITH \(options)"))
         }
-        // A statement that is sent as text takes the hot path only from the second time on.
+        // An unprepared statement takes the hot path only from its second execution.
         if isQuery, !route.isPrepared, pools.random.oneIn(2) { script.steps.append(.statement(statement, route)) }
     }
 
@@ -99,7 +99,7 @@ struct ScriptGenerator {
         script.steps.append(pools.random.oneIn(5) ? .compact(node: node) : .flush(node: node))
     }
 
-    /// Replaces the index, so that searches meet rows that it does not have yet.
+    /// Recreates the index, so that searches encounter rows that are not indexed yet.
     private mutating func createTextIndex() {
         guard let column = history.searched else { return }
         script.steps.append(.neutral("DROP INDEX IF EXISTS words"))

@@ -9,21 +9,21 @@ import Simulation
 /// The first step at which a cluster and the model disagree.
 struct Disagreement: Sendable {
     let stepIndex: Int
-    /// The error that the step ended with; nil if it gave other rows.
+    /// The error of the step, or nil if it returned different rows.
     let error: String?
     let lines: [String]
 }
 
-/// Runs a script on a simulated cluster and on the model, and compares every answer.
+/// Runs a script on a simulated cluster and on the model, and compares every result.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class ScriptRunner: @unchecked Sendable {
     /// Long enough for the other nodes to notice that a node is down, or up again.
     private static let gossipTime: Duration = .seconds(15)
     /// More pages than this mean that paging makes no progress.
     private static let pageLimit: Int = 5_000
 
-    /// What Cassandra, too, refuses once a filtered column has an index.
+    /// Errors that Cassandra also returns once a filtered column has an index.
     private static let refusalsOfIndexes: [String] = [
         "ORDER BY with 2ndary indexes is not supported, except for ANN queries.",
         "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported",
@@ -35,12 +35,13 @@ final class ScriptRunner: @unchecked Sendable {
     private var model: ReferenceModel
     private var connections: [Int: CQLConnection] = [:]
     private var downNode: Int?
-    /// Until when a node may be misled by the last jump of all clocks, on the monotonic clock of the clients.
+    /// Until when a node may be affected by the last clock jump, on the clients' monotonic clock.
     private var jumpEndNanoseconds: UInt64 = 0
     /// Whether hints are delivered and views are built.
     private var isSettled: Bool = true
     private var replay: FeedReplay
-    /// Goes on from the latest snapshot with tombstones. One without them cannot reject later writes with old timestamps.
+    /// A replay from the latest snapshot with tombstones. Without tombstones, it could not reject later writes with old
+    /// timestamps.
     private var snapshotReplay: FeedReplay?
     /// Whether only queries have run since the feed was compared with the table.
     private var isReplayed: Bool = false
@@ -87,7 +88,7 @@ final class ScriptRunner: @unchecked Sendable {
         return nil
     }
 
-    /// Returns both answers if they differ.
+    /// Runs a step. Returns both results if they differ.
     private func take(_ step: Script.Step) async throws -> [String]? {
         switch step {
         case .statement(let statement, let route):
@@ -153,8 +154,8 @@ final class ScriptRunner: @unchecked Sendable {
         return difference(rows, selectors, from: expected, of: "the model")
     }
 
-    /// A node that was comparing clocks when they all jumped refuses writes until it has compared again. A TRUNCATE that it
-    /// refuses may have been applied on other nodes, and is safe to repeat.
+    /// A node that was comparing clocks during the jump rejects writes until it has compared them again. A rejected
+    /// TRUNCATE may have been applied on other nodes, and is safe to repeat.
     private func isCausedByJump(_ error: CQLError, of statement: ModelStatement) -> Bool {
         guard cluster.clients.machine.time.monotonicNanoseconds < jumpEndNanoseconds else { return false }
         if case .truncate = statement { return error.message.contains("; correct the clock") }
@@ -179,7 +180,7 @@ final class ScriptRunner: @unchecked Sendable {
             copies.append(("the feed after a snapshot", following.copy))
             snapshotReplay = following
         }
-        // The route decides, so that shrinking does not move the snapshots.
+        // Decide by the route, so that shrinking does not move the snapshots.
         if route.isPrepared {
             for start in ["snapshot", "snapshot_with_tombstones"] {
                 var snapshot: FeedReplay = FeedReplay(like: model, from: start)
@@ -213,7 +214,7 @@ final class ScriptRunner: @unchecked Sendable {
         return ["-- \(source):"] + lines(expected, "row ") + ["-- the cluster:"] + lines(given, "-- row ")
     }
 
-    /// The rows of all pages.
+    /// Executes a statement and returns the rows of all pages.
     private func send(_ statement: ModelStatement, _ route: Script.Route) async throws -> [[[UInt8]?]] {
         #if PLANTS
         if !route.usesHotPath { TestSwitches.skipsHotPath = true }
@@ -264,7 +265,7 @@ private enum PagingFailure: Error {
     case pageIsTooLarge, pagesDoNotEnd
 }
 
-/// A value that the model has encoded, so that the driver's encoders take no part.
+/// A value encoded by the model, which bypasses the driver's encoders.
 private struct EncodedValue: CQLEncodable {
     let bytes: [UInt8]
 

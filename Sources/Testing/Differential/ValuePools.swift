@@ -1,7 +1,7 @@
 import Primitives
 import ReferenceModel
 
-/// The few values that a history uses for each column, so that writes collide and queries find something.
+/// A small pool of values for each column of a history, so that writes collide and queries find rows.
 struct ValuePools {
     var random: SeededGenerator
     private var pools: [String: [ModelValue]] = [:]
@@ -12,13 +12,13 @@ struct ValuePools {
 
     mutating func pick<Choice>(_ choices: [Choice]) -> Choice { choices[random.below(choices.count)] }
 
-    /// Between 1 and `most` different choices; none if there are none.
+    /// Returns between 1 and `most` distinct choices, or none if `choices` is empty.
     mutating func some<Choice>(of choices: [Choice], most: Int) -> [Choice] {
         var rest: [Choice] = choices
         return (0..<min(choices.count, 1 + random.below(most))).map { _ in rest.remove(at: random.below(rest.count)) }
     }
 
-    /// Draws the values of a new column: at most `count` for the column or for each part of a collection.
+    /// Generates the values of a new column: at most `count` for the column or for each part of a collection.
     mutating func fill(_ column: ModelColumn, count: Int) {
         var values: [ModelValue] = (0..<count).map { _ in draw(column.type) }
         // A partition key of one column cannot be empty.
