@@ -1,12 +1,12 @@
-/// A change as a feed describes it: cells and tombstones with their timestamps, and not the statement that wrote them.
+/// A change as a feed describes it: cells and tombstones with their timestamps, not the statement that wrote them.
 package enum ModelFeedChange {
-    /// One end of a range in clustering order. Without values it is open.
+    /// One end of a range in clustering order. An empty prefix means unbounded.
     package typealias Bound = (prefix: [ModelValue], isInclusive: Bool)
     /// The expiry is a period, or `Int.max`.
     package typealias Times = (timestamp: Int64, expiry: Int)
 
     case marker(Times)
-    /// A nil value is a tombstone, which without an element covers a whole collection.
+    /// A nil value is a tombstone. Without an element, it covers the entire collection.
     case cell(ModelColumn, element: ModelValue?, value: ModelValue?, Times)
     case rangeDeletion(start: Bound, end: Bound, timestamp: Int64)
     case partitionDeletion(timestamp: Int64)
@@ -38,7 +38,8 @@ extension ModelPartition {
         }
     }
 
-    /// A row is within a bound if it satisfies all relations of one of these: one for each column that can differ first.
+    /// Expands a bound into alternatives, one for each column that can differ first. A row is within the bound if it
+    /// satisfies all relations of any alternative.
     private static func alternatives(_ bound: ModelFeedChange.Bound, isStart: Bool, _ columns: [ModelColumn])
         -> [[ModelRelation]]
     {

@@ -21,9 +21,9 @@ struct ModelCell {
 
 /// The cells of one row, or the static cells of a partition.
 struct ModelRow {
-    /// What INSERT leaves, so that a row exists without any value.
+    /// The row marker written by INSERT, which lets a row exist without any value.
     var marker: ModelCell?
-    /// By column name and element; a column that is a single cell has the element nil.
+    /// By column name and element. A single-cell column uses the element nil.
     var cells: [String: [ModelValue?: ModelCell]] = [:]
     /// The timestamps up to which whole collections are deleted.
     var collectionDeletions: [String: Int64] = [:]
@@ -47,7 +47,7 @@ struct ModelRow {
         return live.sorted { $0.0 < $1.0 }
     }
 
-    /// Adds what is live of some columns to a row that a query sees; returns whether anything is.
+    /// Adds the live values of `columns` to a visible row. Returns whether the row has any live data.
     func show(_ columns: [ModelColumn], after deletion: Int64, in model: ReferenceModel, to row: inout VisibleRow)
         -> Bool
     {
@@ -80,7 +80,7 @@ struct VisibleRow {
     var cells: [String: ModelCell] = [:]
 }
 
-/// All that was ever written to a partition. Nothing is purged.
+/// Everything that was ever written to a partition. Nothing is purged.
 struct ModelPartition {
     var statics: ModelRow = ModelRow()
     var rows: [[ModelValue]: ModelRow] = [:]

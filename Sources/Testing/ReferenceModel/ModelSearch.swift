@@ -31,7 +31,7 @@ package enum ModelSearch: String, Sendable, CaseIterable {
         }
     }
 
-    /// How often a text has a word. Among texts of one length, BM25 orders by that.
+    /// Returns how often a word occurs in a text. Among texts of equal length, BM25 ranks by this count.
     static func frequency(of word: ModelValue, in text: ModelValue) -> Int {
         words(of: text).count { words(of: word) == [$0] && !stopWords.contains($0) }
     }

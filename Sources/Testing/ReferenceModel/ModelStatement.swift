@@ -72,7 +72,7 @@ package enum ModelRelation: Sendable {
         }
     }
 
-    /// - Parameter row: the values that are not null, by column name.
+    /// - Parameter row: the non-null values, by column name.
     func holds(for row: [String: ModelValue]) -> Bool {
         let values: [ModelValue] = columns.compactMap { row[$0.name] }
         guard values.count == columns.count else { return false }
@@ -134,7 +134,7 @@ package enum ModelSelector: Sendable {
     /// In periods, rounded up.
     case timeToLive(ModelColumn)
     case element(ModelColumn, key: ModelValue)
-    /// `count(*)` without a column.
+    /// With a nil column, `count(*)`.
     case count(ModelColumn?)
     case minimum(ModelColumn)
     case maximum(ModelColumn)
@@ -182,7 +182,7 @@ package enum ModelStatement: Sendable {
     case batch([ModelWrite], kind: String)
     case select(ModelQuery)
     case addColumn(ModelColumn)
-    /// With a timestamp, newer cells return if the column is added again.
+    /// With a timestamp, newer cells reappear if the column is added again.
     case dropColumn(ModelColumn, timestamp: Int64?)
     /// Sets `default_time_to_live`, in periods.
     case defaultLifetime(Int)

@@ -48,7 +48,7 @@ package struct ModelText {
         }
     }
 
-    // Parts are rendered in the order of the text, which is the order of the markers.
+    // Parts are rendered in text order, so that the values match the order of the markers.
     private mutating func text(of write: ModelWrite) -> String {
         var text: String
         let columns: [ModelColumn] = write.changes.map(\.column)

@@ -1,4 +1,4 @@
-/// A CQL type that the model knows.
+/// A CQL type that the model supports.
 package indirect enum ModelType: Hashable, Sendable {
     case int, bigint, varint, double, boolean, text, blob, counter
     case list(ModelType)
@@ -6,7 +6,7 @@ package indirect enum ModelType: Hashable, Sendable {
     case map(ModelType, ModelType)
     case frozen(ModelType)
 
-    /// The type as `CREATE TABLE` takes it.
+    /// The type name as written in `CREATE TABLE`.
     package var name: String {
         switch self {
         case .list(let element): "list<\(element.name)>"
@@ -17,7 +17,7 @@ package indirect enum ModelType: Hashable, Sendable {
         }
     }
 
-    /// Whether each element is a cell of its own.
+    /// Whether each element is a separate cell.
     package var isMultiCell: Bool {
         switch self {
         case .list, .set, .map: true
@@ -112,7 +112,7 @@ package enum ModelValue: Hashable, Comparable, Sendable {
         }
     }
 
-    /// Decodes the native protocol's form. Malformed bytes become a blob, which equals no expected value.
+    /// Decodes the native protocol encoding. Malformed bytes become a blob, which equals no expected value.
     package init(_ bytes: [UInt8], as type: ModelType) {
         let number: Int64 = bytes.reduce(bytes.first ?? 0 < 0x80 ? 0 : -1) { $0 << 8 | Int64($1) }
         switch type {

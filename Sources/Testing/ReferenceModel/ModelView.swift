@@ -3,7 +3,7 @@ package struct ModelView: Sendable {
     package let name: String
     /// The selected columns, with their kinds in the view.
     package let table: ModelTable
-    /// On columns of the base table's primary key.
+    /// Restrictions on primary key columns of the base table.
     package let restrictions: [ModelRelation]
 
     package init(name: String, table: ModelTable, restrictions: [ModelRelation]) {

@@ -1,5 +1,5 @@
 extension ReferenceModel {
-    /// What each column of a query's result is.
+    /// Returns the selector of each result column.
     package func selectors(of query: ModelQuery) -> [ModelSelector] {
         query.selectors.isEmpty ? (query.view?.table ?? table).wildcard.map(ModelSelector.column) : query.selectors
     }
@@ -38,7 +38,7 @@ extension ReferenceModel {
         return partitionKeys(for: query, among: Array(derived.keys)).compactMap { derived[$0] }
     }
 
-    /// Named partitions come in the order of their keys, all others in token order.
+    /// Partitions named by the query are in key order. Scanned partitions are in token order.
     private func partitionKeys(for query: ModelQuery, among stored: [[ModelValue]]) -> [[ModelValue]] {
         let named: [[ModelValue]] = ReferenceModel.keys(
             of: (query.view?.table ?? table).partitionKey, in: query.relations)
@@ -69,7 +69,7 @@ extension ReferenceModel {
         return (left[index] < right[index]) == (columns[index].kind == .ascending)
     }
 
-    /// Without GROUP BY, each row is a group of its own.
+    /// Without GROUP BY, each row is a separate group.
     private func groups(of rows: [VisibleRow], by columns: [ModelColumn]) -> [[VisibleRow]] {
         var groups: [[VisibleRow]] = []
         for row in rows {

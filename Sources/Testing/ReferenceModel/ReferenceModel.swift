@@ -3,7 +3,7 @@
 /// It imports nothing, so that it shares no code with the engine. It keeps every tombstone, and answers a query by
 /// filtering all rows. Time passes in whole periods, and every TTL is a number of periods.
 package struct ReferenceModel {
-    /// Much longer than a history takes, so that the time spent on statements decides no expiry.
+    /// Much longer than a history takes to run, so that statement execution time never affects expiration.
     package static let periodSeconds: Int = 10_000
 
     package private(set) var table: ModelTable
@@ -12,7 +12,7 @@ package struct ReferenceModel {
     /// The timestamps up to which the cells of columns are dropped.
     private(set) var dropTimes: [String: Int64] = [:]
     private var defaultLifetime: Int = 0
-    /// Stands for the server's timestamps.
+    /// Models the server's timestamps.
     private var clock: Int64 = 0
     /// Orders the elements of lists.
     private var listPosition: Int64 = 0
@@ -136,7 +136,7 @@ package struct ReferenceModel {
         }
     }
 
-    /// All combinations of the values that = and IN give some columns, ascending; none if a column has neither.
+    /// Returns all combinations of the columns' = and IN values, ascending. Empty if a column has neither.
     static func keys(of columns: [ModelColumn], in relations: [ModelRelation]) -> [[ModelValue]] {
         columns.reduce([[]]) { prefixes, column in
             var values: [ModelValue] = []
