@@ -1,22 +1,22 @@
 import Primitives
 
-/// What the seed chooses for a backup run.
+/// The parameters of a backup run, derived from the seed.
 struct BackupRunPlan {
     let shape: ClusterShape
     let spareCount: Int
     let shardCount: Int
-    /// The second cluster.
+    /// The shape of the second cluster.
     let otherShape: ClusterShape
     let otherShardCount: Int
     let faults: FaultPlan
-    /// The longest that a request to the object store takes. A slow store makes jobs overlap faults.
+    /// The maximum latency of an object store request. A slow store makes jobs overlap faults.
     let storeDelay: Duration
     /// The statement that creates the schedule.
     let schedule: String
     /// When the rows are truncated, if they are.
     let truncationMilliseconds: Int?
 
-    /// How often the bucket is copied. No backup is removed sooner after its end, so each is in some copy.
+    /// The interval between copies of the bucket. Backups are retained longer than this, so each is in some copy.
     static let copySeconds: Int = 8
 
     init(_ generator: inout SeededGenerator, _ options: RunOptions) {
@@ -50,12 +50,12 @@ struct BackupRunPlan {
         faults.events.contains { if case .objectStore(.truncatedReads) = $0.fault { true } else { false } }
     }
 
-    /// Whether a restore may stop for lack of space, which it leaves to the writes of clients.
+    /// Whether a restore may fail for lack of disk space, which it leaves to client writes.
     var fillsDisk: Bool {
         faults.events.contains { if case .fullDisk = $0.fault { true } else { false } }
     }
 
-    /// Clocks stay right, because the times of backups and of AS OF are only as exact as they are.
+    /// Generates faults without clock faults, because backup and AS OF times are only as exact as the clocks.
     private static func faults(_ generator: inout SeededGenerator, _ nodeCount: Int, _ length: Int) -> FaultPlan {
         var events: [FaultEvent] = FaultPlan.drawn(&generator, nodeCount: nodeCount, lengthMilliseconds: length).events
         events.removeAll { FaultPlan([$0]).isAboutClocks }

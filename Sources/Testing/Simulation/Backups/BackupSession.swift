@@ -52,7 +52,7 @@ struct BackupSession: Sendable {
             statement, [], QueryOptions(consistency: level), to: node ?? console.someNode(), isPrepared: false)
     }
 
-    /// Repeats a statement until it is answered.
+    /// Retries a statement until it succeeds.
     func read(_ statement: String, _ level: Consistency = .quorum, at node: Int? = nil) async throws -> [Row] {
         var rows: [Row] = []
         try await console.wait(until: "\(statement) succeeds") {
@@ -67,7 +67,7 @@ struct BackupSession: Sendable {
 
     /// Sends a statement that starts a job, once.
     ///
-    /// - Returns: nil if it fails. The job may run all the same.
+    /// - Returns: the job ID, or nil if the statement fails. The job may run anyway.
     func submit(_ statement: String) async throws -> UUID? {
         console.note(statement)
         switch await send(statement) {
@@ -77,7 +77,7 @@ struct BackupSession: Sendable {
         return nil
     }
 
-    /// Waits for a job to end, and calls `meanwhile` between the polls.
+    /// Waits for a job to finish, and calls `meanwhile` between polls.
     func outcome(of id: UUID, meanwhile: () async throws -> Void = {}) async throws -> Job? {
         var job: Job?
         try await console.wait(until: "job \(id) ends") {
@@ -91,7 +91,7 @@ struct BackupSession: Sendable {
 
     func jobs() async throws -> [Job] { try await read("SHOW BACKUP JOBS").map(Job.init) }
 
-    /// Waits for the jobs that are open now.
+    /// Waits for the jobs that are currently queued or running.
     func waitForJobs() async throws {
         for id in try await jobs().filter(\.isOpen).compactMap(\.id) { _ = try await outcome(of: id) }
     }

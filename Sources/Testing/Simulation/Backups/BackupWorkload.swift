@@ -3,9 +3,10 @@ import DataModel
 import Driver
 import Primitives
 
-/// Writes, overwrites and deletes rows and increments counters, at QUORUM, and checks restored tables against that.
+/// Writes, overwrites and deletes rows and increments counters at QUORUM, and checks restored tables against that
+/// history.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class BackupWorkload: @unchecked Sendable {
     enum Table: String, CaseIterable {
         case rows, counters
@@ -16,7 +17,7 @@ final class BackupWorkload: @unchecked Sendable {
     private let clock: HistoryClock
     private let timestamps: ClientTimestamps
     private let hasOrderedTimestamps: Bool
-    /// Nil for a statement that was refused.
+    /// Nil for a statement that was rejected.
     private var changes: [RestoreChecker.Change?] = []
 
     /// Enough that a lost write is seldom hidden by a later one.
@@ -71,7 +72,7 @@ final class BackupWorkload: @unchecked Sendable {
         changes[index]?.acknowledged = clock.wallMicroseconds
     }
 
-    /// - Parameter rows: a whole table, with `Table.columns`.
+    /// - Parameter rows: all rows of the table, with `Table.columns`.
     func violation(
         in rows: [Row], of table: Table, point: ClosedRange<Int64>, reading: ClosedRange<Int64>, subject: String
     ) throws -> Violation? {

@@ -2,10 +2,10 @@ import DataModel
 import Primitives
 import SimulatedHost
 
-/// A second cluster, of another size and without faults, that restores from copies of the first one's bucket. Each copy is
-/// what would be left if the first cluster had been lost at that moment.
+/// A second cluster, of a different size and without faults, that restores from copies of the first cluster's bucket.
+/// Each copy is what would remain if the first cluster had been lost at that moment.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class RecoveryCluster: @unchecked Sendable {
     let session: BackupSession
     private let shape: ClusterShape
@@ -63,7 +63,7 @@ final class RecoveryCluster: @unchecked Sendable {
         try await trial.run()
         trials.append(trial)
         try trial.requireSuccess(mayRefuse: mayRefuse)
-        // Other replicas would make up for an object that expiry should have kept.
+        // Treat warnings as failures, because other replicas would mask an object that expiry should have kept.
         if trial.hasSucceeded, let message = trial.job?.message, !message.hasSuffix(" as \(name).") {
             throw session.failure(.listedBackupIsIntact, name, "the restore has warnings: \(message)")
         }

@@ -3,9 +3,9 @@ import DataModel
 import Driver
 import Primitives
 
-/// What a restore goes back to.
+/// The point to which a restore returns.
 enum RestorePoint: Sendable {
-    /// A backup, with the times at which it began and ended.
+    /// A backup, with its start and end times.
     case backup(UUID, milliseconds: ClosedRange<Int64>)
     case time(milliseconds: Int64)
 
@@ -67,7 +67,7 @@ struct RestoreTrial: Sendable {
         job = try await session.outcome(of: id) { [self] in try await probe() }
     }
 
-    /// Tries to read one of the tables at ONE.
+    /// Tries to read a random one of the tables at ONE.
     func probe() async throws {
         try await check(session.client.generator.below(tables.count), "at ONE") { statement in
             guard case .done(let result) = await session.send(statement, .one) else { return nil }
@@ -75,19 +75,19 @@ struct RestoreTrial: Sendable {
         }
     }
 
-    /// - Parameter mayRefuse: whether AS OF may say that the archive does not have the time.
+    /// - Parameter mayRefuse: whether AS OF may fail because the archive does not cover the time.
     func requireSuccess(mayRefuse: Bool = false) throws {
         let message: String = job?.message ?? "it was not confirmed"
         if hasSucceeded || (mayRefuse && RestoreTrial.isRefusal(message)) { return }
         throw session.failure(.backupJobsSucceed, statement, message)
     }
 
-    /// Whether a job failed because its backup has been removed, or because the archive does not have its time.
+    /// Whether a job failed because its backup was removed or the archive does not cover its time.
     static func isRefusal(_ message: String) -> Bool {
         ["cannot be restored as of", "has no backup"].contains { message.contains($0) }
     }
 
-    /// Checks, once faults and the job have ended, that all tables are whole on every node, or that all are absent.
+    /// Checks, after the faults and the job have ended, that the tables are all complete on every node or all absent.
     func audit() async throws {
         let names: [String?] = try await session.read(
             "SELECT table_name FROM system_schema.tables WHERE keyspace_name = '\(tables[0].keyspace)'", .one

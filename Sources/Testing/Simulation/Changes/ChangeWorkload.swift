@@ -3,17 +3,17 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that write to tables with change feeds at QUORUM, and take turns at moving the readers of those feeds.
+/// Clients that write at QUORUM to tables with change feeds, and take turns advancing the readers of those feeds.
 ///
-/// Readers switch nodes, stop within pages, split their token ranges and start again. One waits until the end of the run,
-/// when its changes have expired.
+/// Readers switch nodes, stop in the middle of pages, split their token ranges and restart. One reader waits until the
+/// end of the run, when its changes have expired.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class ChangeWorkload: Workload, @unchecked Sendable {
     private let clock: HistoryClock
     private let cluster: SimulatedCluster
     private var checker: FeedChecker
-    /// The readers that no client is moving.
+    /// The readers that no client is currently advancing.
     private var cursors: [FeedCursor] = FeedTable.allCases.map { FeedCursor($0, from: .oldest) }
     private var lateCursor: FeedCursor?
     private var readingCount: Int = 0
@@ -22,7 +22,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
 
     private static let partitionCount: Int = 12
     private static let cursorLimit: Int = 10
-    /// Fewer than there are clients, so that writes go on while reads hang.
+    /// Lower than the number of clients, so that writes continue while reads hang.
     private static let readingLimit: Int = 2
     private static let tables: [FeedTable] = [.rows, .rows, .images, .brief]
 
@@ -43,7 +43,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         cursors += successors(of: cursor, &client.generator)
     }
 
-    /// Lets all readers catch up, with the late one and with new ones that read all that the cluster has kept.
+    /// Lets all readers catch up, including the late reader and new readers of all retained changes.
     func lookAgain(_ client: WorkloadClient) async -> Bool {
         if !isFinishing {
             isFinishing = true
@@ -88,7 +88,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    /// The writes of one request.
+    /// Generates the writes of one request.
     private func drawWrites(_ generator: inout SeededGenerator) -> [FeedWrite] {
         switch generator.below(6) {
         case 0: return [drawCounterUpdate(&generator)]
@@ -165,7 +165,7 @@ final class ChangeWorkload: Workload, @unchecked Sendable {
         return isFinishing ? text : text + generator.pick(["", "", "", " AND wait = 200ms", " LIMIT 5"])
     }
 
-    /// Mostly the same reader; at times its two halves, or a new reader beside it or in its place.
+    /// Usually returns the same reader. Occasionally returns its two halves, or adds or substitutes a new reader.
     private func successors(of cursor: FeedCursor, _ generator: inout SeededGenerator) -> [FeedCursor] {
         guard generator.oneIn(12) else { return [cursor] }
         let fresh: FeedCursor = FeedCursor(

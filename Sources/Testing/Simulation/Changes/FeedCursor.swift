@@ -9,16 +9,16 @@ package struct FeedCursor: Sendable {
     let start: Start
     package var tokens: ClosedRange<Int64> = Int64.min...Int64.max
     var position: String
-    /// When it got its first position.
+    /// When it received its first position.
     var started: Moment?
     /// The time of its last change or progress row.
     var timeMilliseconds: Int64 = 0
-    /// The numbers of the writes that it got as changes, and in its snapshot.
+    /// The numbers of the writes that it received as changes, and in its snapshot.
     var changes: Set<Int> = []
     var snapshot: Set<Int> = []
     /// The shards of the counter `total` that it has merged, by clustering key and shard ID.
     var counterShards: [Int: [String: (clock: String, count: Int64)]] = [:]
-    /// A change from before the table was emptied, unless a truncation has followed it.
+    /// A change from before the table was emptied. Cleared when a truncation follows it.
     var obsolete: ObservedChange?
 
     package init(_ table: FeedTable, from start: Start) {
@@ -27,7 +27,7 @@ package struct FeedCursor: Sendable {
 
     var name: String { "reader of \(table.name) from '\(start.rawValue)', tokens \(tokens)" }
 
-    /// Whether it has yet to get a write that began at some moment.
+    /// Whether the reader has yet to receive a write that started at `begun`.
     func lacks(_ write: FeedWrite, begun: Moment) -> Bool {
         guard write.table == table, tokens.contains(write.token), !changes.contains(write.number) else { return false }
         if let started, started < begun { return true }

@@ -11,7 +11,7 @@ package enum FeedTable: String, Sendable, CaseIterable {
     case brief = "feed_brief"
 
     static let briefRetentionSeconds: Int64 = 3
-    /// How many updates a counter row gets. Each has a bit of `total`, and a column that receives its number.
+    /// The number of updates per counter row. Each has a bit in `total` and a column that receives its number.
     static let slotCount: Int = 4
 
     var name: String { "sim.\(rawValue)" }
@@ -28,7 +28,7 @@ package enum FeedTable: String, Sendable, CaseIterable {
     }
 }
 
-/// A write to one row. It stores its number, so that it can be recognised in the feed and in a snapshot.
+/// A write to one row. It stores its own number, so that it can be recognized in the feed and in a snapshot.
 package struct FeedWrite: Sendable {
     package enum Operation: String, Sendable {
         case insert, update, delete
@@ -40,7 +40,7 @@ package struct FeedWrite: Sendable {
     package let partition: Int
     /// The write's number, or for a counter that of the first update of its row.
     package var clustering: Int
-    /// How many updates its counter row had before.
+    /// The number of earlier updates to its counter row.
     package var slot: Int = 0
     /// Nil lets the server choose.
     package var timestamp: Int64?

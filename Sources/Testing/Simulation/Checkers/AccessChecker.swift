@@ -1,15 +1,15 @@
-/// Holds what users could do against what administrators had been told: what was taken from them and confirmed does not
-/// succeed on any node that the answer did not except, and what was given to them works.
+/// Checks users' access against what was confirmed to administrators. A confirmed revocation must apply on every node
+/// that the confirmation did not exclude, and a confirmed grant must work.
 ///
-/// For each fact it works out which values a node may have gone by during an attempt. What would be forbidden under all of
-/// them must not succeed, and what would be permitted under all must not be refused.
+/// For each fact, it determines which values a node may have used during an attempt. An attempt that is forbidden under
+/// all of them must fail, and one that is permitted under all of them must not be rejected.
 package struct AccessChecker: Sendable {
     package typealias Statements = [Operation<AccessStatement, AccessConfirmation>]
     package typealias Attempts = [Operation<AccessAttempt, AccessAnswer>]
 
-    /// How long nodes may take to tell each other of a change when nothing is wrong.
+    /// How long a change may take to propagate between nodes when there are no faults.
     private static let learningNanoseconds: UInt64 = 5_000_000_000
-    /// For so long before a change nothing may have been wrong, if all nodes are to know of it with its confirmation.
+    /// How long the cluster must be free of faults before a change for all nodes to know it when it is confirmed.
     private static let calmNanoseconds: UInt64 = 3_000_000_000
 
     /// In the order in which they were sent.
@@ -17,16 +17,16 @@ package struct AccessChecker: Sendable {
     private let initial: [AccessFact: Int]
     private let groups: [String]
     private let settlingNanoseconds: UInt64
-    /// The places of the statements that change each fact.
+    /// The indexes of the statements that change each fact.
     private var places: [AccessFact: [Int]] = [:]
-    /// For each node from when on it surely goes by each statement.
+    /// For each node and statement, the time from which the node certainly applies the statement.
     private var knownSince: [Int: [UInt64]] = [:]
 
     /// - Parameters:
-    ///   - initial: what was so before the first statement.
-    ///   - groups: the roles that others are members of.
+    ///   - initial: the facts before the first statement.
+    ///   - groups: the roles that other roles are members of.
     ///   - nodes: the numbers of all nodes.
-    ///   - settlingMilliseconds: for how long after it was sent a statement with an unknown outcome may be carried out.
+    ///   - settlingMilliseconds: how long after it was sent a statement with an unknown outcome may still take effect.
     package init(
         _ statements: Statements, initial: [AccessFact: Int], groups: [String], nodes: ClosedRange<Int>,
         troubles: TroubleRecord = TroubleRecord(), settlingMilliseconds: Int = 0
@@ -68,7 +68,7 @@ package struct AccessChecker: Sendable {
 
     // MARK: The rules
 
-    /// - Parameter holds: whether a fact has a value. More of that never permits less.
+    /// - Parameter holds: whether a fact has a given value. The result is monotonic: more true facts never permit less.
     private func isPermitted(_ attempt: AccessAttempt, _ holds: (AccessFact, Int) -> Bool) -> Bool {
         switch attempt {
         case .logIn(let user, let password):
@@ -80,7 +80,7 @@ package struct AccessChecker: Sendable {
         }
     }
 
-    /// A node that has accepted a password while its roles were out of date ends that login when it learns of a new one.
+    /// A node that accepted a password while its roles were stale ends that login when it learns of a new one.
     private func mayLoseProvisionalLogin(_ attempt: Attempts.Element, among attempts: Attempts) -> Bool {
         guard case .use(let user, _) = attempt.action else { return false }
         func passwords(during other: Attempts.Element) -> Set<Int> {
@@ -107,11 +107,11 @@ package struct AccessChecker: Sendable {
 
     // MARK: What a node knows
 
-    /// The values of a fact that a node may go by at some time between two moments.
+    /// Returns the values of a fact that a node may use at any time between two moments.
     private func values(of fact: AccessFact, at node: Int, from start: Moment, to end: Moment) -> Set<Int> {
         let known: [UInt64] = knownSince[node] ?? []
         let own: [Int] = places[fact] ?? []
-        // What ended before this began is over.
+        // Statements that finished before this moment are superseded.
         let floor: Moment? = own.last { known[$0] < start.nanoseconds }.map { statements[$0].invoked }
         var values: Set<Int> = []
         for place in own where statements[place].invoked < end {
@@ -122,16 +122,16 @@ package struct AccessChecker: Sendable {
         return values
     }
 
-    /// Whether a statement was carried out before a moment or will never be.
+    /// Whether a statement either took effect before a moment or never will.
     private func isOver(_ statement: Operation<AccessStatement, AccessConfirmation>, before moment: Moment) -> Bool {
         if let returned = statement.returned { return returned < moment }
         return statement.invoked.nanoseconds &+ settlingNanoseconds < moment.nanoseconds
     }
 
-    /// For each statement since when a node surely goes by it. Whoever knows of a later one knows of it too.
+    /// Returns when a node certainly applies each statement. Knowing a later statement implies knowing earlier ones.
     private func whenKnown(at node: Int, _ troubles: TroubleRecord) -> [UInt64] {
         let direct: [UInt64] = statements.map { confirmed($0, at: node, troubles) }
-        // The earliest of each statement and all that were sent after it.
+        // The minimum over each statement and all statements sent after it.
         var earliest: [UInt64] = direct + [.max]
         for place in direct.indices.reversed() { earliest[place] = min(earliest[place], earliest[place + 1]) }
         return statements.indices.map { place in
@@ -154,9 +154,9 @@ package struct AccessChecker: Sendable {
         return troubles.calm(after: moment, lasting: AccessChecker.learningNanoseconds) ?? .max
     }
 
-    // MARK: Words
+    // MARK: Reports
 
-    /// The attempt, and for each fact that it depends on the last statement that the node must have known.
+    /// Describes the attempt and, for each fact that it depends on, the last statement that the node must have known.
     private func history(of attempt: Operation<AccessAttempt, AccessAnswer>) -> [String] {
         let known: [UInt64] = knownSince[attempt.node] ?? []
         let last: [Int] = facts(attempt.action).compactMap { fact in

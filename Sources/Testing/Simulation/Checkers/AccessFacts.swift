@@ -1,4 +1,4 @@
-/// Something about roles that statements change. The value of a password is its number; all others are 0 or 1.
+/// A fact about roles that statements can change. A password's value is its number; all other values are 0 or 1.
 package enum AccessFact: Hashable, Sendable {
     case exists(String)
     case mayLogIn(String)
@@ -8,7 +8,7 @@ package enum AccessFact: Hashable, Sendable {
     case right(String, AccessRight)
 }
 
-/// To read a table or to write to it.
+/// A permission to read or write a table.
 package struct AccessRight: Hashable, Sendable {
     package let isWrite: Bool
     package let table: String
@@ -19,11 +19,11 @@ package struct AccessRight: Hashable, Sendable {
     }
 }
 
-/// What an administrator has said, and what is so once it is done.
+/// An administrator's statement, and the facts that hold once it has taken effect.
 package struct AccessStatement: Sendable, CustomStringConvertible {
     package let text: String
     package let effects: [AccessFact: Int]
-    /// Whether somebody may do less afterwards, so that the answer names the nodes that do not know yet.
+    /// Whether it revokes access. If so, the response names the nodes that have not applied it yet.
     package let isRestricting: Bool
 
     package init(_ text: String, _ effects: [AccessFact: Int], isRestricting: Bool) {
@@ -35,7 +35,7 @@ package struct AccessStatement: Sendable, CustomStringConvertible {
     package var description: String { text }
 }
 
-/// A statement was confirmed, on all nodes but some: their numbers, ascending.
+/// The confirmation of a statement. `missing` lists the nodes that it does not cover, ascending.
 package struct AccessConfirmation: Sendable, CustomStringConvertible {
     package let missing: [Int]
 
@@ -49,7 +49,7 @@ package struct AccessConfirmation: Sendable, CustomStringConvertible {
     }
 }
 
-/// What somebody tries who is no administrator.
+/// An action attempted by a user who is not an administrator.
 package enum AccessAttempt: Sendable, CustomStringConvertible {
     case logIn(String, password: Int)
     case use(String, AccessRight)
@@ -64,8 +64,8 @@ package enum AccessAttempt: Sendable, CustomStringConvertible {
 
 package enum AccessAnswer: Sendable {
     case permitted
-    /// For want of a right, or of the right password.
+    /// Rejected for a missing permission or a wrong password.
     case refused
-    /// The node has ended the login of the connection.
+    /// The node has terminated the connection's login.
     case loggedOut
 }

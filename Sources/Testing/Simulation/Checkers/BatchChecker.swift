@@ -1,4 +1,4 @@
-/// What partitions show of a logged batch once everything is quiet.
+/// Whether a partition has its row of a logged batch once the cluster is quiet.
 package struct BatchReading: Sendable {
     package let partition: Int
     package let isPresent: Bool
@@ -9,13 +9,13 @@ package struct BatchReading: Sendable {
     }
 }
 
-/// Holds what the partitions of a logged batch show at the end against each other: all of it happened, or none of it.
+/// Checks the atomicity of a logged batch: at the end, either all of its partitions have their rows or none does.
 ///
-/// Whether it must have happened is for `QuorumVisibilityChecker` to say, row by row.
+/// `QuorumVisibilityChecker` checks, row by row, whether the batch must have been applied.
 package struct BatchChecker: Sendable {
     package init() {}
 
-    /// - Parameter history: what clients did with the batch, for whoever reads it.
+    /// - Parameter history: the client operations on the batch, for the violation report.
     package func violation(_ readings: [BatchReading], of subject: String, history: [String]) -> Violation? {
         guard let first = readings.first, readings.contains(where: { $0.isPresent != first.isPresent }) else {
             return nil

@@ -1,4 +1,4 @@
-/// What clients do to a column of a row that others drop and add again. Values are written once.
+/// Client operations on a column that is concurrently dropped and added again. Each value is written only once.
 package enum ColumnAction: Sendable, Equatable, CustomStringConvertible {
     case write(value: Int64, timestamp: Int64)
     case read
@@ -11,7 +11,7 @@ package enum ColumnAction: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What a client was told.
+/// The response that a client received.
 package enum ColumnResult: Sendable, Equatable, CustomStringConvertible {
     case acknowledged
     /// Nil for null.
@@ -25,7 +25,7 @@ package enum ColumnResult: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// When a column was dropped; what nobody knows the outcome of has not returned.
+/// A drop of a column. `returned` is nil if the outcome is unknown.
 package struct ColumnDrop: Sendable {
     package let invoked: Moment
     package var returned: Moment?
@@ -36,12 +36,12 @@ package struct ColumnDrop: Sendable {
     }
 }
 
-/// Holds reads of a column at QUORUM against its writes: what was acknowledged is seen unless the column was dropped
-/// since, and nothing from before a drop is seen after it.
+/// Checks QUORUM reads of a column against its writes. An acknowledged write is visible unless the column was dropped
+/// since, and nothing written before a drop is visible after it.
 package struct ColumnChecker: Sendable {
     package typealias History = [Operation<ColumnAction, ColumnResult>]
 
-    /// How long a node may take to learn that a column was dropped: until then it writes into and reads from what is gone.
+    /// How long a node may take to learn of a drop. Until then, it still writes and reads the dropped column.
     private let learningNanoseconds: UInt64
 
     package init(learningMilliseconds: Int) {
@@ -83,7 +83,7 @@ package struct ColumnChecker: Sendable {
         return nil
     }
 
-    /// Whether a drop may have taken what was written.
+    /// Whether a drop may have removed a write.
     private func mayFollow(
         _ drop: ColumnDrop, _ write: Operation<ColumnAction, ColumnResult>, before end: Moment
     ) -> Bool {

@@ -1,4 +1,4 @@
-/// What clients do to a counter.
+/// Client operations on a counter.
 package enum CounterAction: Sendable, Equatable, CustomStringConvertible {
     case add(Int64)
     case read
@@ -11,7 +11,7 @@ package enum CounterAction: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What a client was told.
+/// The response that a client received.
 package enum CounterResult: Sendable, Equatable, CustomStringConvertible {
     case acknowledged
     case value(Int64)
@@ -27,8 +27,8 @@ package enum CounterResult: Sendable, Equatable, CustomStringConvertible {
 /// All operations at QUORUM on one counter.
 package typealias CounterHistory = [Operation<CounterAction, CounterResult>]
 
-/// Holds what a counter shows against the increments: those that were acknowledged before a read began count once,
-/// those under way or unknown once or not at all, and nothing else counts.
+/// Checks counter reads against the increments. Increments acknowledged before a read started count exactly once,
+/// concurrent or unknown ones count at most once, and nothing else counts.
 package struct CounterChecker: Sendable {
     package init() {}
 
@@ -59,10 +59,10 @@ package struct CounterChecker: Sendable {
         return nil
     }
 
-    /// How many different sums are followed before only their bounds are held.
+    /// The maximum number of distinct sums to track. Beyond it, only the bounds are checked.
     private static let sumLimit = 100_000
 
-    /// Whether some of `amounts` sum up to `wanted`.
+    /// Whether a subset of `amounts` sums to `wanted`.
     static func canReach(_ wanted: Int64, with amounts: [Int64]) -> Bool {
         let low: Int64 = amounts.reduce(0) { $0 + min(0, $1) }
         let high: Int64 = amounts.reduce(0) { $0 + max(0, $1) }

@@ -1,4 +1,4 @@
-/// What one replica holds of a row, once everything is quiet.
+/// One replica's version of a row once the cluster is quiet.
 package struct ReplicaReading: Sendable, Equatable {
     package let node: Int
     package let result: RowResult
@@ -9,8 +9,8 @@ package struct ReplicaReading: Sendable, Equatable {
     }
 }
 
-/// Holds what replicas have at the end against the deletions that were acknowledged: nothing older than one is left
-/// anywhere, also not where no quorum would show it.
+/// Checks the final state of the replicas against the acknowledged deletions. No replica may hold data older than a
+/// deletion, even if no quorum read would return it.
 package struct DeletionChecker: Sendable {
     package init() {}
 

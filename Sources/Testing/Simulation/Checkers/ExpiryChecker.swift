@@ -1,10 +1,10 @@
-/// What clients do to a row whose value may expire. Every version has a timestamp of its own, which the client gives.
+/// Client operations on a row whose value may expire. Every version has a unique, client-supplied timestamp.
 package enum ExpiringAction: Sendable, Equatable, CustomStringConvertible {
-    /// - expires: the seconds, by the clock of the node that took the write, at which the value goes; nil when it stays.
+    /// - expires: the possible expiration seconds by the coordinator's clock, or nil without a TTL.
     case write(value: Int64, timestamp: Int64, expires: ClosedRange<Int64>?)
     case delete(timestamp: Int64)
-    /// - now: the seconds that the clock of the node showed which was asked.
-    /// - latest: the latest seconds that the clock of any node has shown until then.
+    /// - now: the seconds that the coordinator's clock may have shown.
+    /// - latest: the latest second that any node's clock had shown by then.
     case read(now: ClosedRange<Int64>, latest: Int64)
 
     package var timestamp: Int64? {
@@ -29,8 +29,8 @@ package enum ExpiringAction: Sendable, Equatable, CustomStringConvertible {
 /// All operations at QUORUM on one row.
 package typealias ExpiringHistory = [Operation<ExpiringAction, RowResult>]
 
-/// Holds reads at QUORUM against values with a time to live: none is seen after it has passed, by the clock of the node
-/// that was asked; and none is lost before, by all clocks: one that is ahead lets a replica forget a value earlier.
+/// Checks QUORUM reads of values with a TTL. A value is not returned after it expires by the coordinator's clock. It is
+/// not lost before it expires by some clock, because a replica whose clock is ahead may drop it early.
 package struct ExpiryChecker: Sendable {
     package init() {}
 
@@ -81,7 +81,7 @@ package struct ExpiryChecker: Sendable {
         }
     }
 
-    /// Whether some version that the read may have seen leaves no row: a deletion, or a value that may have expired.
+    /// Whether a version that the read may have seen explains a missing row: a deletion, or a possibly expired value.
     private func isExplained(
         _ read: Operation<ExpiringAction, RowResult>, from timestamp: Int64, latest: Int64, in history: ExpiringHistory
     ) -> Bool {

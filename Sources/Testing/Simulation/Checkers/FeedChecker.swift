@@ -1,13 +1,13 @@
-/// Checks what readers get from change feeds against what clients have written (docs/changes.md, "Guarantees").
+/// Checks what readers receive from change feeds against what clients wrote (docs/changes.md, "Guarantees").
 ///
-/// A pure value. It judges each row as it arrives, and keeps the first violation of each rule.
+/// A pure value. It checks each row as it arrives, and keeps the first violation of each rule.
 package struct FeedChecker: Sendable {
     private struct Entry: Sendable {
         let write: FeedWrite
         let begun: Moment
         var acknowledged: Moment?
         var id: String?
-        /// A second delivery while nothing had failed. It is allowed if the write itself fails.
+        /// A duplicate delivery without any fault. It is allowed if the write itself fails.
         var repetition: Violation?
 
         var line: String {
@@ -18,7 +18,7 @@ package struct FeedChecker: Sendable {
 
     /// Whether no node or link has failed so far.
     package var isCalm: Bool = true
-    /// When a range last changed hands without a quorum of its replicas, which expires all positions.
+    /// When a range last changed owners without a quorum of its replicas, which expires all positions.
     var lastQuorumLoss: Moment?
     /// Whether unstreamed ranges may have been recovered since, which expires positions again.
     var mayHaveRecovered: Bool = false
@@ -26,12 +26,12 @@ package struct FeedChecker: Sendable {
     /// Writes with lower numbers were truncated or dropped.
     private let firstNumber: Int
     private var entries: [Entry] = []
-    /// By the number of the write.
+    /// Indexes into `entries`, by write number.
     private var indexes: [Int: Int] = [:]
     private var ids: Set<String> = []
     private var found: [Violation] = []
 
-    /// Errors that tell a reader to give up its position.
+    /// Errors that tell a reader to abandon its position.
     private static let rejections: [String] = [
         "The position ", "Invalid position", "The token range", "no change feed",
     ]
@@ -53,15 +53,15 @@ package struct FeedChecker: Sendable {
         if let index = indexes[write.number] { entries[index].acknowledged = moment }
     }
 
-    /// Contention can fail a conditional write. Any other needs a fault.
+    /// A conditional write may fail from contention. Any other write may fail only after a fault.
     package mutating func writeFailed(_ write: FeedWrite, because reason: String) {
         guard isCalm, hasRightClocks, !write.isConditional else { return }
         report(.readersDoNotBlockWrites, write.table.name, reason, [write.summary])
     }
 
-    /// Moves a reader past a row.
+    /// Advances a reader past a row.
     ///
-    /// - Parameter request: from when the first page was asked for until this row arrived.
+    /// - Parameter request: from the request for the first page until the arrival of this row.
     package mutating func received(
         _ row: ObservedChange, by cursor: inout FeedCursor, during request: ClosedRange<Moment>
     ) {
@@ -84,7 +84,7 @@ package struct FeedChecker: Sendable {
         cursor.timeMilliseconds = time
     }
 
-    /// Returns whether the reader has to give up its position.
+    /// Returns whether the reader must abandon its position.
     package mutating func readFailed(_ cursor: FeedCursor, because reason: String, wallMilliseconds: Int64) -> Bool {
         guard FeedChecker.rejections.contains(where: { reason.contains($0) }) else {
             if isCalm, hasRightClocks { report(.feedResumes, cursor.name, "a read fails without a fault", [reason]) }
@@ -132,7 +132,7 @@ package struct FeedChecker: Sendable {
         }
     }
 
-    /// A counter's new value has this update and those acknowledged before it, and may have concurrent ones.
+    /// A counter's new value includes this update and those acknowledged before it, and maybe concurrent ones.
     private mutating func checkTotal(_ row: ObservedChange, of entry: Entry) {
         let updates: [Entry] = entries.filter { $0.write.clustering == entry.write.clustering }
         let total: Int64 = row.details["cells"].elements.first { $0["column"].text == "total" }?["value"].integer ?? 0
@@ -145,7 +145,7 @@ package struct FeedChecker: Sendable {
         report(.feedShowsWrites, entry.write.table.name, "the total is wrong", updates.map(\.line) + [row.description])
     }
 
-    /// The shards that a reader has merged add up to all acknowledged updates that it has got, whoever led them.
+    /// A reader's merged counter shards must include every acknowledged update that it received, from any leader.
     private mutating func mergeShards(_ row: ObservedChange, of entry: Entry, _ cursor: inout FeedCursor) {
         var merged: [String: (clock: String, count: Int64)] = cursor.counterShards[entry.write.clustering] ?? [:]
         let cell: FeedJSON? = row.details["cells"].elements.first { $0["column"].text == "total" }

@@ -40,7 +40,7 @@ package struct LedgerChecker: Sendable {
     private struct Wipe {
         let statement: String
         let invoked: Moment
-        /// Changes that begin after this moment survive.
+        /// Changes that start after this moment survive.
         var ended: Moment?
         /// Every node knows of the wipe from this moment on.
         var confirmed: Moment?
@@ -72,7 +72,7 @@ package struct LedgerChecker: Sendable {
 
     package mutating func confirmWipe(at moment: Moment) { wipes[wipes.count - 1].confirmed = moment }
 
-    /// Notes that no node has hints any more.
+    /// Records that no node has pending hints.
     package mutating func noteHintsDelivered(at moment: Moment) {
         for (row, insert) in inserts where insert.reach == .any && insert.acknowledged != nil {
             inserts[row]?.delivered = insert.delivered ?? moment
@@ -84,7 +84,7 @@ package struct LedgerChecker: Sendable {
         for (row, insert) in inserts where !insert.reach.intersects(.quorum) { inserts[row]?.isReleased = true }
     }
 
-    /// Checks a scan that began at `start` and has just returned `rows`.
+    /// Checks a scan that started at `start` and has just returned `rows`.
     package func violations(
         _ rows: Set<Int>, scannedAt reach: Reach, from start: Moment, subject: String
     ) -> [Violation] {

@@ -1,34 +1,34 @@
-/// Decides whether operations on one object could have been done one after another, each at some moment between its
-/// invocation and its return, with the results that clients were told.
+/// Decides whether the operations on one object are linearizable: whether their results fit some sequential order in
+/// which each takes effect between its invocation and its return.
 ///
-/// The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993) with the memory of Lowe ("Testing
-/// for Linearizability", 2017): a set of operations that led to the same state before is not tried again. Operations
-/// with unknown outcome never return, so they may be placed anywhere after their invocation or nowhere.
+/// The search is Wing and Gong's ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memoization ("Testing
+/// for Linearizability", 2017): a set of operations that has already led to the same state is not tried again.
+/// Operations with an unknown outcome never return, so they may be placed anywhere after their invocation, or nowhere.
 package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
     package typealias History = [Operation<Model.Action, Model.Result>]
 
     package enum Verdict: Sendable {
         case linearizable
-        /// There is no order. The history is a part of the given one for which there is none either.
+        /// Not linearizable. The counterexample is a part of the history that is not linearizable either.
         case violated(Counterexample)
-        /// The search was given up after so much work.
+        /// The search was abandoned after this many steps.
         case undecided(stepCount: Int)
     }
 
-    /// A short history without an order, and what the object may have held before it.
+    /// A short non-linearizable history, and the possible states of the object before it.
     package struct Counterexample: Sendable {
         package let before: [Model.State]
         package let history: History
     }
 
-    /// How many placements of an operation a search may try.
+    /// The maximum number of placements that a search tries.
     package let stepLimit: Int
 
     package init(stepLimit: Int = 2_000_000) {
         self.stepLimit = stepLimit
     }
 
-    /// Judges the operations on one object, which holds `initial` at first.
+    /// Checks the operations on one object whose initial state is `initial`.
     package func verdict(_ history: History, from initial: Model.State) -> Verdict {
         switch search(history, from: initial) {
         case .some(true): return .linearizable
@@ -37,7 +37,7 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         }
     }
 
-    /// Whether there is an order; nil when that is not known.
+    /// Returns whether a valid order exists, or nil if the step limit was reached.
     private func search(_ history: History, from initial: Model.State) -> Bool? {
         var search = OrderSearch<Model>(history, from: initial, stepLimit: stepLimit)
         let isFound: Bool = search.run { _ in true }
@@ -53,8 +53,8 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         return withoutNeedlessObservations(begun)
     }
 
-    /// Ends the history where it first has no order. A prefix of a history with an order has one, so this is a search
-    /// by halves.
+    /// Returns the shortest non-linearizable prefix. Binary search works because every prefix of a linearizable history
+    /// is linearizable.
     private func shortestPrefix(_ history: History, from initial: Model.State) -> History {
         let ends: [Moment] = history.compactMap(\.returned).sorted()
         var low = 0
@@ -69,8 +69,9 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         return search(prefix, from: initial) == false ? prefix : history
     }
 
-    /// Begins the history as late as possible: at a moment when nothing with a result was under way, with every state
-    /// that the operations before may have left. What is unknown from before stays, as it may yet take effect.
+    /// Starts the history as late as possible, at a moment when no operation with a known result was in progress, from
+    /// every state that earlier operations may have left. Earlier unknown operations stay, because they may still take
+    /// effect.
     private func latestStart(_ history: History, from initial: Model.State) -> Counterexample {
         let whole = Counterexample(before: [initial], history: history)
         let known: History = history.filter { !$0.isUnknown }.sorted { $0.invoked < $1.invoked }
@@ -97,8 +98,8 @@ package struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
         return best
     }
 
-    /// Drops operations without which there is still no order, as far as that is sound: dropping one that has changed
-    /// nothing never makes a good history bad.
+    /// Removes operations that the violation does not need. Only read-only operations are removed, because that can
+    /// never make a linearizable history non-linearizable.
     private func withoutNeedlessObservations(_ example: Counterexample) -> Counterexample {
         var history: History = example.history.sorted { $0.invoked < $1.invoked }
         var index: Int = history.count - 1

@@ -12,11 +12,11 @@ package struct ListAppendChecker: Sendable {
             case unknown
         }
 
-        /// Also the value that it appends.
+        /// The transaction's number, which is also the value that it appends.
         package let number: Int
         package let began: Moment
         package let appends: [Int]
-        /// By key, as they were before its own appends.
+        /// The lists that it read, by key, without its own appends.
         package var reads: [Int: [Int]] = [:]
         package var outcome: Outcome = .unknown
 
@@ -31,7 +31,7 @@ package struct ListAppendChecker: Sendable {
     }
 
     private let transactions: [Transaction]
-    /// By number.
+    /// Indexes into `transactions`, by number.
     private let indexes: [Int: Int]
     /// The longest read of each key.
     private var orders: [Int: [Int]] = [:]
@@ -93,7 +93,7 @@ package struct ListAppendChecker: Sendable {
         return nil
     }
 
-    /// For each transaction, those that must come after it. Further vertices stand for the moments at which one ended.
+    /// Returns, for each transaction, those that must come after it. Additional vertices represent commit times.
     private func dependencies() -> [[Int]] {
         var edges: [[Int]] = Array(repeating: [], count: transactions.count)
         func add(_ earlier: Int?, _ later: Int?) {

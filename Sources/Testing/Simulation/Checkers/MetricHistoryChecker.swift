@@ -1,7 +1,7 @@
 /// Checks what `GET /history` reports of one node. Times are seconds since 1970.
 package enum MetricHistoryChecker {
     package struct Series: Sendable {
-        /// Each begins with the start of its interval.
+        /// The first element of each sample is the start of its interval.
         let samples: [[Int]]
         /// The times of the node's `started` events. Mirrors do not have these, so only the file can preserve them.
         let starts: [Int]

@@ -1,10 +1,10 @@
-/// One search for an order of operations, with what it has tried.
+/// The state of one search for a linearization.
 ///
-/// The calls and returns of the history form a list, in the order of their moments. A call can be placed next as long as
-/// no return stands before it; a placed operation leaves the list and comes back when the search turns around.
+/// The calls and returns of the history form a linked list in time order. A call can be placed next if no return
+/// precedes it. A placed operation is unlinked, and is relinked when the search backtracks.
 struct OrderSearch<Model: SequentialModel> {
     private struct Entry {
-        /// The operation, by its index in the history.
+        /// The operation's index in the history.
         let operation: Int
         let isReturn: Bool
         var previous: Int
@@ -24,9 +24,9 @@ struct OrderSearch<Model: SequentialModel> {
 
     private let history: [Operation<Model.Action, Model.Result>]
     private let stepLimit: Int
-    /// Index 0 is the head of the list and 1 its end; neither belongs to an operation.
+    /// Index 0 is the head sentinel and index 1 is the tail sentinel.
     private var entries: [Entry] = []
-    /// For each operation the entry of its return; 0 when it has none.
+    /// The entry of each operation's return, or 0 if it has none.
     private var returns: [Int]
     private var state: Model.State
     private var placed: [UInt64]
@@ -66,10 +66,10 @@ struct OrderSearch<Model: SequentialModel> {
         }
     }
 
-    /// Looks for orders of all operations whose result is known, with any of the others.
+    /// Searches for orders that contain all operations with a known result and any subset of the others.
     ///
-    /// - Parameter isEnough: is shown the state that an order leads to; the search ends when it says so.
-    /// - Returns: whether the search was ended by that.
+    /// - Parameter isEnough: receives the final state of each order found, and returns true to stop the search.
+    /// - Returns: whether `isEnough` stopped the search.
     mutating func run(_ isEnough: (Model.State) -> Bool) -> Bool {
         if unplacedKnownCount == 0, isEnough(state) { return true }
         var index: Int = entries[0].next
@@ -94,12 +94,12 @@ struct OrderSearch<Model: SequentialModel> {
         }
     }
 
-    /// Places an operation next, if its result fits and the same has not been tried.
+    /// Places an operation next, if its result is consistent and this combination has not been tried.
     private mutating func place(_ index: Int) -> Bool {
         let number: Int = entries[index].operation
         let operation: Operation<Model.Action, Model.Result> = history[number]
         guard let next = Model.after(operation.action, on: state, telling: operation.result) else { return false }
-        // An unknown operation that changes nothing here may as well not be placed.
+        // An unknown operation that changes nothing here is equivalent to one that is not placed.
         if operation.isUnknown, next == state { return false }
         placed[number / 64] |= 1 << UInt64(number % 64)
         guard tried.insert(Attempt(placed: placed, state: next)).inserted else {
@@ -119,7 +119,7 @@ struct OrderSearch<Model: SequentialModel> {
         state = step.formerState
         placed[number / 64] &= ~(1 << UInt64(number % 64))
         if !history[number].isUnknown { unplacedKnownCount += 1 }
-        // In the opposite order of their leaving, so that their neighbours are those of then.
+        // Relink in reverse order of unlinking, so that the stored neighbors are valid.
         if returns[number] != 0 { relink(returns[number]) }
         relink(step.entry)
     }

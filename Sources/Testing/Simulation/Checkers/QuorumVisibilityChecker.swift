@@ -1,20 +1,20 @@
-/// Holds the reads of a row at QUORUM against the writes at QUORUM: what was acknowledged before a read began is seen by
-/// it, or something newer; and so is what an earlier read has seen.
+/// Checks the QUORUM reads of a row against its QUORUM writes. A read must return a version at least as new as every
+/// write acknowledged before it started, and as every version that an earlier read returned.
 ///
-/// The newest version that must be known is followed through the history, the *floor*. A read that finds no row needs a
-/// deletion at or above its floor; which one it saw is not known, so it raises the floor to the oldest that explains it,
-/// and the check never blames a history that is right.
+/// The checker tracks the newest version that must be visible, the *floor*. A read that finds no row requires a
+/// deletion at or above its floor. Which deletion it saw is unknown, so the floor rises to the oldest one that explains
+/// it. A correct history is therefore never reported.
 package struct QuorumVisibilityChecker: Sendable {
-    /// The newest version that is known to be in a quorum, and how that is known.
+    /// The newest version that is known to be on a quorum, with the evidence.
     private struct Floor {
         let timestamp: Int64
-        /// The write that was acknowledged, or the read that has seen the version.
+        /// The acknowledged write, or the read that returned the version.
         let witness: Operation<RowAction, RowResult>
     }
 
     package init() {}
 
-    /// The first thing wrong in the history of one row; nil when nothing is.
+    /// Returns the first violation in the history of one row, or nil if there is none.
     package func violation(_ history: RowHistory, of subject: String) -> Violation? {
         var floor: Floor?
         var floors: [Int: Floor] = [:]
@@ -50,7 +50,7 @@ package struct QuorumVisibilityChecker: Sendable {
         return nil
     }
 
-    /// Calls and returns in the order of their moments.
+    /// Returns the calls and returns in time order.
     private static func moments(
         of history: RowHistory
     ) -> [(operation: Operation<RowAction, RowResult>, isReturn: Bool)] {
@@ -85,7 +85,7 @@ package struct QuorumVisibilityChecker: Sendable {
         return oldest
     }
 
-    // MARK: What is wrong
+    // MARK: Violations
 
     private func fromNowhere(_ read: Operation<RowAction, RowResult>, _ subject: String) -> Violation {
         Violation(
@@ -93,7 +93,7 @@ package struct QuorumVisibilityChecker: Sendable {
             reason: "a read returned what nobody wrote, or what was refused", history: [read.description])
     }
 
-    /// A read below its floor, with the operations that show it and no others.
+    /// Reports a read below its floor, with only the operations that demonstrate it.
     private func stale(
         _ read: Operation<RowAction, RowResult>, _ floor: Floor, _ history: RowHistory, _ subject: String
     ) -> Violation {

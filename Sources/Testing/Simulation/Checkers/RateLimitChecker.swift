@@ -23,7 +23,7 @@ package enum RateLimitChecker {
         func broken(_ rule: Rule, _ reason: String, _ shown: [Request]) -> Violation {
             Violation(rule, subject: subject, reason: reason, history: shown.map { "\($0)" })
         }
-        /// The burst, and what is refilled between two times.
+        /// The burst plus the refill between two times.
         func allowance(from start: UInt64, to end: UInt64) -> Int {
             perSecond + Int(max(start, end) - start) * perSecond / 1_000_000_000
         }

@@ -1,4 +1,4 @@
-/// Holds what the replicas of a row have at the end against each other.
+/// Checks that all replicas of a row agree at the end.
 package struct ReplicaAgreement: Sendable {
     package init() {}
 

@@ -1,15 +1,15 @@
 /// Compares a restored table with what clients did to the original. All times are microseconds since 1970.
 package struct RestoreChecker: Sendable {
     package enum Action: Sendable {
-        /// A TTL of 0 is none.
+        /// A TTL of 0 means no TTL.
         case write(row: Int, value: Int, timestamp: Int64, ttlSeconds: Int64)
         case delete(rows: ClosedRange<Int>, timestamp: Int64)
         case add(counter: Int, amount: Int64)
-        /// Of the rows, not the counters.
+        /// Truncates the rows table, but not the counters.
         case truncate
     }
 
-    /// A statement at QUORUM that was not refused.
+    /// A statement at QUORUM that was not rejected.
     package struct Change: Sendable, CustomStringConvertible {
         let action: Action
         let sent: Int64
@@ -31,7 +31,7 @@ package struct RestoreChecker: Sendable {
     package struct Cell: Sendable {
         let value: Int
         let timestamp: Int64
-        /// What is left of its TTL; 0 for none.
+        /// The remaining TTL; 0 for none.
         let ttlSeconds: Int64
 
         package init(value: Int, timestamp: Int64, ttlSeconds: Int64) {
@@ -133,7 +133,7 @@ package struct RestoreChecker: Sendable {
         return (.restoreIsExact, "read during \(reading), it has another expiry time")
     }
 
-    /// In seconds.
+    /// Returns the range of possible expiration times, in seconds.
     private func expiry(_ ttlSeconds: Int64, after time: ClosedRange<Int64>) -> ClosedRange<Int64> {
         (time.lowerBound / 1_000_000 + ttlSeconds)...(time.upperBound / 1_000_000 + ttlSeconds)
     }

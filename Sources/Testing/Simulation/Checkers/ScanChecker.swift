@@ -1,9 +1,9 @@
-/// What clients do to a table whose rows are written once, and deleted at most once.
+/// Client operations on a table whose rows are written once and deleted at most once.
 package enum TableAction: Sendable, Equatable, CustomStringConvertible {
     case insert(Int)
     case delete(Int)
     case truncate
-    /// Reads all rows, by whatever statements.
+    /// Reads all rows. The string describes the statements used.
     case scan(String)
 
     package var description: String {
@@ -16,10 +16,10 @@ package enum TableAction: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What a client was told.
+/// The response that a client received.
 package enum TableResult: Sendable, Equatable, CustomStringConvertible {
     case acknowledged
-    /// In the order in which they came.
+    /// In the order in which they were returned.
     case rows([Int])
     case count(Int)
 
@@ -35,20 +35,20 @@ package enum TableResult: Sendable, Equatable, CustomStringConvertible {
 /// All operations at QUORUM on a table.
 package typealias TableHistory = [Operation<TableAction, TableResult>]
 
-/// Holds scans of a whole table against its changes: a scan has every row once that was acknowledged before it began and
-/// that nobody has deleted, and none that was deleted before it began or that nobody wrote.
+/// Checks full table scans against the table's changes. A scan returns exactly once every undeleted row that was
+/// acknowledged before it started. It returns no row that was deleted before it started or was never written.
 package struct ScanChecker: Sendable {
     private typealias TableOperation = Operation<TableAction, TableResult>
 
-    /// How long what a client was not told about may still happen, and how long before a truncation a row must have been
-    /// acknowledged that is gone for ever after it: what is under way at that time comes after it and stays.
+    /// How long an unacknowledged operation may still take effect. A truncation is guaranteed to remove only rows
+    /// acknowledged at least this long before it, because a replica write that is still in flight survives it.
     private let settlingNanoseconds: UInt64
 
     package init(settlingMilliseconds: Int = 0) {
         self.settlingNanoseconds = UInt64(settlingMilliseconds) * 1_000_000
     }
 
-    /// The first thing wrong in the history of a table; nil when nothing is.
+    /// Returns the first violation in the history of a table, or nil if there is none.
     package func violation(_ history: TableHistory, of subject: String) -> Violation? {
         var inserts: [Int: TableOperation] = [:]
         var deletes: [Int: TableOperation] = [:]
@@ -129,14 +129,14 @@ package struct ScanChecker: Sendable {
         operation.result != nil && operation.returned.map { $0 < later.invoked } ?? false
     }
 
-    /// Whether a row was acknowledged so long before a truncation that nothing of it is under way any more.
+    /// Whether an insert was acknowledged so long before a truncation that no part of it is still in flight.
     private func isSettled(_ insert: TableOperation, before truncation: TableOperation) -> Bool {
         guard let returned = insert.returned, insert.result != nil, returned < truncation.invoked else { return false }
         return returned.nanoseconds &+ settlingNanoseconds <= truncation.invoked.nanoseconds
     }
 
-    /// Whether a truncation may have taken a row away; or a deletion, so that a replica which has not heard of that shows
-    /// its row again until it is truncated as well.
+    /// Whether a truncation may have removed a row or a tombstone. In the latter case, a replica that missed the
+    /// deletion returns the row again until it is also truncated.
     private func mayMeet(_ change: TableOperation, _ truncation: TableOperation) -> Bool {
         if truncation.result != nil, let returned = truncation.returned { return change.invoked < returned }
         return change.invoked.nanoseconds < truncation.invoked.nanoseconds &+ settlingNanoseconds

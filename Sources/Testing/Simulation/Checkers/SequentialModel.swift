@@ -1,16 +1,17 @@
-/// What an object does when operations are done on it one after another.
+/// The sequential specification of an object.
 package protocol SequentialModel: Sendable {
     associatedtype State: Hashable & Sendable
     associatedtype Action: Sendable
     associatedtype Result: Sendable
 
-    /// The state after an action.
+    /// Returns the state after an action.
     ///
-    /// - Parameter result: what the client was told; nil when it was told nothing, so that any result fits.
-    /// - Returns: nil when the action does not have this result in this state.
+    /// - Parameter result: the response that the client received, or nil if there was none, so that any result is
+    ///   allowed.
+    /// - Returns: nil if the action cannot have this result in this state.
     static func after(_ action: Action, on state: State, telling result: Result?) -> State?
 
-    /// Whether an action that told this has left the state as it was.
+    /// Whether an action with this result left the state unchanged.
     static func isObservation(_ action: Action, _ result: Result) -> Bool
 }
 
@@ -34,7 +35,7 @@ package enum ConditionalRegister: SequentialModel {
 
     package enum Result: Sendable, Equatable, CustomStringConvertible {
         case applied
-        /// The condition did not hold; what the row held.
+        /// The condition did not hold. The payload is the row's value.
         case notApplied(Int64?)
         case value(Int64?)
 

@@ -1,12 +1,12 @@
-/// Two writes of one client to a row of its own, the second after the first was acknowledged, and what was read then.
+/// Two writes by one client to its own row, the second after the first was acknowledged, and the result of reading it.
 package struct WritePair: Sendable {
-    /// Where the time of a write comes from.
+    /// The source of a write's timestamp.
     package enum Time: String, Sendable {
-        /// From its client, whose clock is right.
+        /// The client, whose clock is correct.
         case sent = "time of the client"
-        /// From the node that it was sent to.
+        /// The coordinator.
         case own = "time of the node"
-        /// A condition, which sees the first write.
+        /// A conditional write, which observes the first write.
         case decided = "condition"
     }
 
@@ -29,7 +29,7 @@ package struct WritePair: Sendable {
 
     package let first: Write
     package let second: Write
-    /// Whether the second one is what was read.
+    /// Whether the read returned the second write.
     package let isSeen: Bool
 
     package init(_ first: Write, _ second: Write, isSeen: Bool) {
@@ -39,21 +39,21 @@ package struct WritePair: Sendable {
     }
 }
 
-/// Holds what later writes came to against the promises about time (docs/decisions/clocks.md), as far as the clocks of the
-/// nodes oblige anybody.
+/// Checks that a later write wins whenever the guarantees about time (docs/decisions/clocks.md) require it, given the
+/// nodes' clocks.
 package struct TimeChecker: Sendable {
-    /// What the clocks of nodes have shown, by their index.
+    /// The recorded wall clock of each node, by index.
     private let clocks: [WallClockRecord]
-    /// Whether nothing is wrong but clocks: then nodes know exactly how far those differ that are nearly right.
+    /// Whether there are only clock faults. Nodes then know the exact skew between nearly correct clocks.
     private let isQuiet: Bool
 
-    /// Clocks that are kept right differ by less; a little is left for what happens during a write.
+    /// The maximum skew of synchronized clocks in microseconds, less a margin for the duration of a write.
     private static let honest: Int64 = 450_000
-    /// So much later a write is later by every honest clock, and by those that follow one.
+    /// After this gap, a write is later by every synchronized clock and by every clock that follows one.
     private static let restNanoseconds: UInt64 = 1_050_000_000
-    /// Clocks that differ by less are the same.
+    /// Clocks that differ by less than this many microseconds count as equal.
     private static let same: Int64 = 2_000
-    /// How long a clock must have been steady for the others to know it.
+    /// How long a clock must be steady for the other nodes to know its offset.
     private static let learningNanoseconds: UInt64 = 3_000_000_000
 
     package init(_ clocks: [WallClockRecord], isQuiet: Bool) {
@@ -68,7 +68,7 @@ package struct TimeChecker: Sendable {
             history: [pair.first.words, pair.second.words])
     }
 
-    /// Whether the second write has to win, whatever happened besides.
+    /// Whether the second write must win, regardless of other events.
     package func hasToWin(_ pair: WritePair) -> Bool {
         let (first, second): (WritePair.Write, WritePair.Write) = (pair.first, pair.second)
         if second.time == .decided { return true }
@@ -89,7 +89,7 @@ package struct TimeChecker: Sendable {
         return areSteady && (isQuiet || (abs(one - other) <= TimeChecker.same && areClean(until: second.ended)))
     }
 
-    /// How far the clock of a node was ahead, when that was the same for long enough.
+    /// Returns how far a node's clock was ahead, or nil if the offset was not constant for long enough.
     private func steady(_ node: Int, before start: UInt64, until end: UInt64) -> Int64? {
         let learned: UInt64 = start > TimeChecker.learningNanoseconds ? start - TimeChecker.learningNanoseconds : 0
         let stretches: [ClosedRange<Int64>] = clocks[node].ahead(from: learned, to: end)
@@ -99,7 +99,7 @@ package struct TimeChecker: Sendable {
         return stretches[0].upperBound
     }
 
-    /// Whether no clock has ever been off by so little that others follow it.
+    /// Whether no clock has ever been wrong by so little that other nodes would follow it.
     private func areClean(until end: UInt64) -> Bool {
         clocks.allSatisfy { clock in
             clock.ahead(from: 0, to: end).allSatisfy { stretch in
@@ -109,7 +109,7 @@ package struct TimeChecker: Sendable {
         }
     }
 
-    /// Whether more than half of all clocks were right for long enough.
+    /// Whether a majority of the clocks were correct for long enough.
     private func areMostlyRight(from start: UInt64, to end: UInt64) -> Bool {
         let right: Int = clocks.indices.count { node in
             steady(node, before: start, until: end).map { abs($0) <= TimeChecker.same } ?? false

@@ -1,50 +1,49 @@
 package import Cluster
 
-/// One thing that goes wrong, for a while. Nodes are named by their index.
+/// A temporary fault. Nodes are identified by index.
 package enum Fault: Sendable, Equatable {
-    /// The power of machines goes; when it is over they are started again.
+    /// Machines lose power, and are restarted when the fault ends.
     case powerLoss(nodes: [Int])
-    /// The process gets SIGKILL, and is started again.
+    /// The process is killed with SIGKILL and then restarted.
     case kill(node: Int)
-    /// An operator stops the node, and starts it again.
+    /// An operator stops and restarts the node.
     case stop(node: Int)
-    /// An operator stops the node, and starts it with a release that knows formats up to these.
+    /// An operator stops the node and restarts it with a release that supports formats up to the given one.
     case release(node: Int, formats: Formats)
-    /// The process stands still, as after SIGSTOP.
+    /// The process is suspended, as by SIGSTOP.
     case pause(node: Int)
-    /// Some nodes and the others do not hear each other.
+    /// The network is split between these nodes and the rest.
     case split(nodes: [Int])
-    /// What one node sends to another does not arrive; the other way it does.
+    /// Messages from one node to another are dropped. The reverse direction works.
     case oneWay(from: Int, to: Int)
-    /// A split that comes and goes.
+    /// An intermittent split.
     case flapping(node: Int, periodMilliseconds: Int)
-    /// The connections between nodes break again and again, with whatever is under way in them.
+    /// Internode connections break repeatedly, losing the data in flight.
     case breakingConnections(nodes: [Int], probability: Double)
-    /// Everything between two nodes takes long, and differently long.
+    /// The link between two nodes has high and variable latency.
     case slowLink(Int, Int, milliseconds: Int)
-    /// Single messages between nodes are lost, come twice, or come late.
+    /// Individual internode messages are lost, duplicated or delayed.
     case unreliableMessages(probability: Double)
     /// The wall clock of a machine jumps.
     case clockJump(node: Int, milliseconds: Int)
     /// The wall clock of a machine runs too fast or too slowly.
     case clockDrift(node: Int, partsPerMillion: Int)
-    /// Operations of a disk take long now and then.
+    /// Some disk operations are slow.
     case slowDisk(node: Int, milliseconds: Int)
-    /// Operations of a disk fail; when it is over the node is started again.
+    /// Disk operations fail. The node is restarted when the fault ends.
     case failingDisk(node: Int, probability: Double)
-    /// A disk has no room; when it is over the node is started again.
+    /// The disk is full. The node is restarted when the fault ends.
     case fullDisk(node: Int)
-    /// The process gets SIGKILL, and before it is started again some files have bytes that nobody wrote there, or that
-    /// the disk cannot read.
+    /// The process is killed with SIGKILL. Before it restarts, some files get corrupt or unreadable bytes.
     case damage(node: Int, seed: UInt64)
-    /// What is in memory is written to disk.
+    /// The memtables are flushed.
     case flush(node: Int)
-    /// All that is on disk of a table is merged.
+    /// A major compaction runs.
     case compact(node: Int)
-    /// The destination of backups fails.
+    /// The backup destination fails.
     case objectStore(ObjectStoreFault)
 
-    /// Whether nodes end: what they only remember in memory is then lost.
+    /// Whether the fault terminates nodes, which lose their in-memory state.
     package var endsNodes: Bool {
         switch self {
         case .powerLoss, .kill, .stop, .release, .failingDisk, .fullDisk, .damage: true
@@ -61,7 +60,7 @@ extension Fault {
         }
     }
 
-    /// Whether nodes may not hear each other, or may not do at once what they hear.
+    /// Whether the fault may prevent nodes from communicating or from processing messages promptly.
     var disturbsNodes: Bool {
         switch self {
         case .clockJump, .clockDrift, .flush, .compact, .objectStore: false

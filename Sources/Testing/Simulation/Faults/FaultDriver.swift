@@ -3,16 +3,16 @@ import NodeCore
 package import Primitives
 import SimulatedHost
 
-/// Carries out a plan of faults on a cluster.
+/// Executes a fault plan on a cluster.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class FaultDriver: @unchecked Sendable {
     private let cluster: SimulatedCluster
     private let keeper: NodeKeeper
     private let clock: HistoryClock
-    /// The tables that operators merge.
+    /// The tables that `compact` faults compact.
     package var tables: [UUID] = []
-    /// What the wall clock of each node has shown.
+    /// The recorded wall clock of each node.
     package private(set) var clocks: [WallClockRecord] = []
 
     package init(_ cluster: SimulatedCluster, _ keeper: NodeKeeper, _ clock: HistoryClock) {
@@ -23,7 +23,7 @@ package final class FaultDriver: @unchecked Sendable {
         for node in cluster.nodes.indices { noteClock(of: node) }
     }
 
-    /// Lets everything of the plan happen; returns when all of it is over.
+    /// Runs all events of the plan, and returns when all have ended.
     package func run(_ plan: FaultPlan) async {
         await withTaskGroup(of: Void.self) { group in
             for event in plan.events {
@@ -45,7 +45,7 @@ package final class FaultDriver: @unchecked Sendable {
         }
     }
 
-    /// Takes back whatever faults that met each other have left.
+    /// Clears any effects that overlapping faults have left behind.
     package func heal() {
         clock.note("everything heals")
         cluster.world.network.healAll()
@@ -119,13 +119,13 @@ package final class FaultDriver: @unchecked Sendable {
         }
     }
 
-    /// A node whose disk has failed takes no more writes until an operator has started it again.
+    /// A node whose disk has failed rejects writes until an operator restarts it.
     private func restart(_ node: Int) {
         keeper.hold(node) { $0.kill() }
         keeper.release(node)
     }
 
-    /// In the background, because a stop that a crash interrupts never returns.
+    /// Stops the node in the background, because a stop that is interrupted by a crash never returns.
     private func stop(_ node: SimulatedNode) {
         guard node.isUp else { return node.kill() }
         cluster.clients.host.background.run("stop a node", on: cluster.clients.host.loops[0]) { await node.stop() }
@@ -150,12 +150,12 @@ package final class FaultDriver: @unchecked Sendable {
         noteClock(of: node)
     }
 
-    /// Notes what the clock of a node shows now.
+    /// Records a node's current wall clock time.
     private func noteClock(of node: Int) {
         clocks[node].note(machines[node].time.wallMicroseconds, at: cluster.world.nowNanoseconds)
     }
 
-    // MARK: The net
+    // MARK: Network
 
     private func split(_ nodes: [Int]) {
         let others: [SimulatedMachine] = machines.indices.filter { !nodes.contains($0) }.map { machines[$0] }

@@ -1,6 +1,6 @@
 package import Primitives
 
-/// A fault, when it begins and how long it lasts.
+/// A fault with its start time and duration.
 package struct FaultEvent: Sendable, Equatable, CustomStringConvertible {
     package let startMilliseconds: Int
     package let durationMilliseconds: Int
@@ -17,7 +17,7 @@ package struct FaultEvent: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What goes wrong in a run, and when: a value that follows from a seed.
+/// The schedule of faults in a run: a value derived from a seed.
 package struct FaultPlan: Sendable, Equatable {
     package let events: [FaultEvent]
 
@@ -25,16 +25,16 @@ package struct FaultPlan: Sendable, Equatable {
         self.events = events.sorted { $0.startMilliseconds < $1.startMilliseconds }
     }
 
-    /// Whether every node lives through it.
+    /// Whether any fault terminates a node.
     package var endsNodes: Bool { events.contains { $0.fault.endsNodes } }
 
-    /// Whether nothing goes wrong but clocks.
+    /// Whether the plan has only clock faults.
     package var isAboutClocks: Bool { events.allSatisfy(\.fault.disturbsClock) }
 
     var hasRightClocks: Bool { !events.contains(where: \.fault.disturbsClock) }
 
-    /// How long something may be under way that clients have given up: as long as the longest of the faults that make
-    /// things late, and as requests take.
+    /// How long a request that its client has abandoned may still be in flight: the longest delaying fault plus the
+    /// duration of a request.
     package var settlingMilliseconds: Int {
         let late: [Int] = events.map { event in
             switch event.fault {
@@ -46,14 +46,14 @@ package struct FaultPlan: Sendable, Equatable {
         return 4_000 + (late.max() ?? 0)
     }
 
-    /// Draws a plan. A plan is about some kinds of faults and not about others, so that a run shows what comes of a few
-    /// of them together and clients still get something done.
+    /// Generates a plan. Each plan uses only a few kinds of faults, so that a run tests their combination and clients
+    /// still make progress.
     package static func drawn(
         _ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int
     ) -> FaultPlan {
         var kinds: [Kind] = Kind.allCases
         kinds.shuffle(using: &generator)
-        // A third of the plans leave all processes alive: then nothing that is only in memory may be lost.
+        // A third of the plans terminate no process. In those, no in-memory state may be lost.
         let isGentle: Bool = generator.oneIn(3)
         if isGentle { kinds.removeAll { $0.endsNodes } }
         if nodeCount == 1 { kinds.removeAll { $0.needsOthers } }
@@ -77,8 +77,8 @@ package struct FaultPlan: Sendable, Equatable {
         return FaultPlan(events)
     }
 
-    /// The same, and files of one node are damaged. Of one only, and once: what a quorum has is somewhere else then,
-    /// and of a file and its copy one is whole.
+    /// Returns the plan plus one corruption of one node's files. With only one, every quorum write survives on another
+    /// node, and either a file or its backup copy stays intact.
     package func damaging(
         _ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int
     ) -> FaultPlan {
@@ -90,9 +90,9 @@ package struct FaultPlan: Sendable, Equatable {
         return FaultPlan(events + [damage])
     }
 
-    /// Draws up to three short faults and some compactions, to accompany one step of the operator.
+    /// Generates up to three short faults and some compactions, to accompany one operator step.
     ///
-    /// Clocks stay right: with short grace periods a wrong clock may legitimately purge a tombstone early.
+    /// There are no clock faults: with short grace periods, a wrong clock may legitimately purge a tombstone early.
     static func burst(_ generator: inout SeededGenerator, nodeCount: Int, lengthMilliseconds: Int) -> FaultPlan {
         let kinds: [Kind] = Kind.allCases.filter { $0 != .clockJump && $0 != .clockDrift }
         var events: [FaultEvent] = []
@@ -123,7 +123,7 @@ package struct FaultPlan: Sendable, Equatable {
             }
         }
 
-        /// Whether it is about what is between nodes.
+        /// Whether the fault affects links between nodes.
         var needsOthers: Bool {
             switch self {
             case .split, .oneWay, .flapping, .breaking, .slowLink, .unreliable: true
@@ -158,7 +158,7 @@ package struct FaultPlan: Sendable, Equatable {
             }
         }
 
-        /// Some of the nodes, ascending; never all, when there are several.
+        /// Picks some nodes, ascending. It never picks all of them unless there is only one.
         private static func someNodes(_ generator: inout SeededGenerator, _ nodeCount: Int) -> [Int] {
             var nodes: [Int] = Array(0..<nodeCount)
             nodes.shuffle(using: &generator)

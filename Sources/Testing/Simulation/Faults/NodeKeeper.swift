@@ -3,16 +3,16 @@ import Driver
 import Environment
 import SimulatedHost
 
-/// Starts nodes that are down, as a service manager does, unless something holds them down.
+/// Restarts nodes that are down, like a service manager, unless a fault holds them down.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class NodeKeeper: @unchecked Sendable {
     private let cluster: SimulatedCluster
     private let clock: HistoryClock
-    /// How many faults want each node down.
+    /// The number of faults that hold each node down.
     private var holdCounts: [Int]
     private var isStopping = false
-    /// Starts that failed, in words; a disk that fails makes some.
+    /// The error messages of failed starts. A failing disk causes some.
     package private(set) var failedStarts: [String] = []
 
     package init(_ cluster: SimulatedCluster, _ clock: HistoryClock) {
@@ -21,7 +21,7 @@ package final class NodeKeeper: @unchecked Sendable {
         self.holdCounts = cluster.nodes.map { _ in 0 }
     }
 
-    /// Ends a process, which is not started again before `release`.
+    /// Terminates a process and keeps it down until `release`.
     func hold(_ node: Int, _ end: (SimulatedNode) -> Void) {
         holdCounts[node] += 1
         end(cluster.nodes[node])
@@ -35,10 +35,10 @@ package final class NodeKeeper: @unchecked Sendable {
         isStopping = true
     }
 
-    /// Whether all nodes take clients.
+    /// Whether all nodes accept clients.
     package var areAllUp: Bool { cluster.present.allSatisfy { cluster.nodes[$0].isUp } }
 
-    /// Looks after the nodes until it is told to stop.
+    /// Supervises the nodes until `stop` is called.
     package func run() async {
         while !isStopping {
             if !areAllUp { cluster.noteTrouble() }
@@ -50,7 +50,7 @@ package final class NodeKeeper: @unchecked Sendable {
         }
     }
 
-    /// In the background, because a start that a crash interrupts never returns.
+    /// Starts the node in the background, because a start that is interrupted by a crash never returns.
     private func start(_ index: Int) {
         let node: SimulatedNode = cluster.nodes[index]
         clock.note("\(node.machine.name) starts")
@@ -59,7 +59,7 @@ package final class NodeKeeper: @unchecked Sendable {
                 try await node.restart()
                 clock.note("\(node.machine.name) is up")
             } catch MetadataFailure.left {
-                // It had begun to leave, or was taken out, when it was stopped.
+                // The node had started to leave, or had been removed, when it was stopped.
                 clock.note("\(node.machine.name) is out of the ring")
                 cluster.sendAway(index)
                 node.kill()

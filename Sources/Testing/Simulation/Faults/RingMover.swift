@@ -4,11 +4,11 @@ import NodeCore
 import Primitives
 import SimulatedHost
 
-/// Has nodes come into the ring and go out of it while clients work, lets some die for good, and takes some of that back.
+/// Adds, decommissions, moves, removes and replaces nodes while clients work, and aborts some of these changes.
 ///
-/// One thing at a time: with two nodes lost at once no rule would hold.
+/// It makes one change at a time, because no guarantee holds if two nodes are lost at once.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class RingMover: @unchecked Sendable {
     private let cluster: SimulatedCluster
     private let shape: ClusterShape
@@ -19,7 +19,7 @@ final class RingMover: @unchecked Sendable {
     private var hasEnded = false
 
     private static let stepMilliseconds = 100
-    /// A change may wait for nodes that are down; then something else is tried.
+    /// How many steps to wait for a change, which may be blocked by nodes that are down, before trying another.
     private static let patienceStepCount = 300
     private static let leastNodeCount = 3
     private static let tokenCount = 16
@@ -36,14 +36,14 @@ final class RingMover: @unchecked Sendable {
         for spare in spares { cluster.sendAway(spare) }
     }
 
-    /// Whether nothing changes any more: every node that has come owns tokens, and every one that has gone does not.
+    /// Whether the ring has settled: every joined node owns tokens, and no departed node does.
     var isStill: Bool {
         guard hasEnded, !isMoving, let known = someNode(), !known.isRingChanging else { return false }
         sendAwayThoseGone(known)
         return known.owners.count == cluster.present.count
     }
 
-    /// A departure may have begun late, when nobody waited for it any more.
+    /// Retires nodes that have left the ring. A decommission may start late, after the wait for it has ended.
     private func sendAwayThoseGone(_ known: Node) {
         for node in cluster.present {
             guard let id = cluster.nodes[node].running?.hostID, !known.owners.contains(id) else { continue }
@@ -82,7 +82,7 @@ final class RingMover: @unchecked Sendable {
         }
     }
 
-    /// Whether as many nodes as there are copies stay where a node is.
+    /// Whether the node's datacenter would still have as many nodes as its replication factor without it.
     private func mayGo(_ node: Int) -> Bool {
         let present: [Int] = cluster.present
         let datacenter: String = shape.places[node].datacenter
@@ -91,13 +91,13 @@ final class RingMover: @unchecked Sendable {
         return present.count > RingMover.leastNodeCount && rest >= copies
     }
 
-    /// A node of the same data centre, whose place a new one can take.
+    /// Picks a node in the spare's datacenter for the spare to replace.
     private func goner(for spare: Int) -> Int? {
         let found: [Int] = cluster.present.filter { shape.places[$0].datacenter == shape.places[spare].datacenter }
         return found.isEmpty ? nil : found[generator.below(found.count)]
     }
 
-    // MARK: What happens to one node
+    // MARK: Ring operations
 
     private func join(_ node: Int) async {
         clock.note("node\(node + 1) comes")
@@ -106,7 +106,7 @@ final class RingMover: @unchecked Sendable {
         clock.note("node\(node + 1) has come: \(cluster.nodes[node].isUp)")
     }
 
-    /// A node that leaves goes on doing so after it was killed; only once it has left it is held back.
+    /// Decommissions a node. It resumes leaving after a kill, so it is kept down only once it has left.
     private func leave(_ node: Int) async {
         let leaving: SimulatedNode = cluster.nodes[node]
         guard let id: UUID = leaving.running?.hostID else { return }
@@ -117,12 +117,13 @@ final class RingMover: @unchecked Sendable {
             await rest(1)
             guard let known = someNode(besides: node) else { continue }
             if !known.owners.contains(id) {
-                // Others have heard of it: it is over.
+                // Other nodes know that it has left, so the decommission is complete.
                 cluster.sendAway(node)
                 leaving.kill()
                 return clock.note("node\(node + 1) has gone")
             }
-            // It may begin late: those who still act by the ring of before are waited for. Who was killed may never begin.
+            // The change may start late, because it waits for nodes that still use the previous ring. After a kill it
+            // may never start.
             let isOver: Bool = order.hasEnded || step > RingMover.patienceStepCount
             if isOver, !known.isRingChanging, leaving.isUp { return clock.note("node\(node + 1) stays") }
         }
@@ -145,16 +146,16 @@ final class RingMover: @unchecked Sendable {
         }
     }
 
-    /// A node dies with its disk, and others are told to go on without it.
+    /// A node is lost together with its disk, and is removed from the ring.
     private func remove(_ node: Int) async {
         guard let id: UUID = die(node) else { return }
         var step = 0
         while !hasGone(id) {
-            // It is refused as long as the node counts as up, and while other changes are under way.
+            // Retry, because the removal is rejected while the node counts as up or another change is in progress.
             if step % 20 == 0, let other = cluster.present.first(where: isWhole) {
                 order("remove", at: cluster.nodes[other]) { _ = try await $0.remove(id) }
             }
-            // One that began before the node died may wait for it for ever, until somebody takes it back.
+            // A change that started before the node was lost may wait for it forever unless it is aborted.
             if step % 200 == 199, let other = cluster.present.first(where: isWhole) {
                 order("abort", at: cluster.nodes[other]) { node in
                     if !node.isRemoving { _ = try await node.abortRingChange() }
@@ -166,7 +167,7 @@ final class RingMover: @unchecked Sendable {
         clock.note("node\(node + 1) is removed")
     }
 
-    /// A node dies with its disk, and a new one takes its place.
+    /// A node is lost together with its disk, and a new node replaces it.
     private func replace(_ node: Int, by spare: Int) async {
         let address: String = cluster.nodes[node].address.hostText
         guard let id: UUID = die(node) else { return spares.insert(spare, at: 0) }
@@ -187,7 +188,7 @@ final class RingMover: @unchecked Sendable {
         return id
     }
 
-    // MARK: Looking
+    // MARK: Ring state
 
     private func isWhole(_ node: Int) -> Bool {
         let found: SimulatedNode = cluster.nodes[node]
@@ -198,14 +199,14 @@ final class RingMover: @unchecked Sendable {
         someNode().map { !$0.owners.contains(id) && !$0.isRingChanging } ?? false
     }
 
-    /// The node that knows most, of those that know of no end of their own: one that was paused may know little.
+    /// Returns the node with the newest metadata of those that consider themselves owners. A paused one may be stale.
     private func someNode(besides node: Int? = nil) -> Node? {
         cluster.present.filter { $0 != node }.compactMap { cluster.nodes[$0].running }
             .filter { $0.owners.contains($0.hostID) }.max { $0.metadataEpoch < $1.metadataEpoch }
     }
 
-    /// Has a node do something, without waiting for it: it may be killed in the middle, or others may change the ring; what
-    /// comes of it is looked at elsewhere.
+    /// Starts an operation on a node without waiting for it. The node may be killed or the ring may change meanwhile,
+    /// so the caller checks the outcome separately.
     @discardableResult
     private func order(
         _ words: StaticString, at node: SimulatedNode, _ body: @escaping @Sendable (Node) async throws -> Void
@@ -226,10 +227,10 @@ final class RingMover: @unchecked Sendable {
     }
 }
 
-/// What a node was told to do.
+/// The handle of an operation started by `order`.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 private final class RingOrder: @unchecked Sendable {
-    /// Whether the node has answered, or has ended itself.
+    /// Whether the node has responded or terminated.
     var hasEnded = false
 }

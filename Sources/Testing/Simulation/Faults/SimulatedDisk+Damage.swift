@@ -4,11 +4,11 @@ import SimulatedHost
 extension SimulatedDisk {
     private static let sectorByteCount = 4_096
 
-    /// Spoils one to six files of any kind: a bit of each turns over, or a sector cannot be read any more.
+    /// Corrupts one to six files of any kind, by flipping a bit or making a sector unreadable.
     ///
-    /// Never a file and its copy: nothing is left of what was only there.
+    /// It never corrupts both a file and its backup copy, because their contents would then be unrecoverable.
     ///
-    /// - Returns: what was done, in words.
+    /// - Returns: a description of each corruption.
     func damage(_ seed: UInt64) -> [String] {
         var generator = SeededGenerator(seed: seed)
         var candidates: [String] = files().filter { size(of: $0) > 0 }

@@ -1,6 +1,6 @@
-/// When something was wrong with nodes or with what is between them, in virtual time.
+/// The periods of virtual time in which a node or link was faulty.
 package struct TroubleRecord: Sendable {
-    /// In order and apart from each other; the last one has no end while it lasts.
+    /// Ordered and disjoint. The last span has no end while it is ongoing.
     private var spans: [(start: UInt64, end: UInt64?)] = []
     private var openCount = 0
 
@@ -16,18 +16,18 @@ package struct TroubleRecord: Sendable {
         if openCount == 0, !spans.isEmpty { spans[spans.count - 1].end = moment }
     }
 
-    /// Something was wrong just now.
+    /// Records a momentary fault.
     package mutating func note(at moment: UInt64) {
         begin(at: moment)
         end(at: moment)
     }
 
-    /// Whether nothing was wrong between two moments.
+    /// Whether there was no fault between two moments.
     package func isCalm(from start: UInt64, to end: UInt64) -> Bool {
         spans.allSatisfy { $0.start > end || $0.end ?? .max < start }
     }
 
-    /// When nothing had been wrong for so long, at the earliest that long after a moment; nil when that never was so.
+    /// Returns the end of the first fault-free period of `length` after `moment`, or nil if there was none.
     package func calm(after moment: UInt64, lasting length: UInt64) -> UInt64? {
         var start: UInt64 = moment
         for span in spans where span.start < start &+ length {

@@ -2,16 +2,16 @@ import Cluster
 package import Environment
 package import Primitives
 
-/// How messages between nodes fare beyond what a stream does to them: lost, come twice, overtaken by later ones.
+/// Decides which internode messages are lost, duplicated or reordered.
 ///
-/// Connections that break lose what is under way, and what is sent again after that comes twice or late; here it happens
-/// to single frames, and more often.
+/// A broken connection loses the data in flight, and retransmissions then arrive twice or late. This simulates the same
+/// effects on individual frames, at a higher rate.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class Unreliability: @unchecked Sendable {
-    /// How often something happens to a frame, from 0 to 1.
+    /// The probability that a frame is affected, from 0 to 1.
     package var probability: Double = 0
-    /// What has happened to how many frames.
+    /// The number of affected frames, by effect.
     package fileprivate(set) var lostCount = 0
     package fileprivate(set) var doubledCount = 0
     package fileprivate(set) var lateCount = 0
@@ -38,7 +38,7 @@ package final class Unreliability: @unchecked Sendable {
     }
 }
 
-/// A network whose connections between nodes are unreliable; those of clients are as they were.
+/// A network with unreliable internode connections. Client connections are unaffected.
 package struct UnreliableNetwork: Network {
     private let network: any Network
     private let internodePort: UInt16
@@ -82,15 +82,15 @@ package struct UnreliableNetwork: Network {
     }
 }
 
-/// Stands between a connection and its owner, and shows the owner other frames than have come.
+/// Sits between a connection and its handler, and drops, duplicates or delays incoming frames.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
     private let owner: any ConnectionHandler
     private let unreliability: Unreliability
     private var connection: (any Connection)?
     private var isGreeted = false
-    /// The owner has been shown the frame at the front and has left it, perhaps handled in part.
+    /// Whether the owner has seen the first frame without consuming it, and may have handled part of it.
     private var isAmidFrame = false
 
     init(_ owner: any ConnectionHandler, _ unreliability: Unreliability) {
@@ -104,7 +104,7 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
     }
 
     func received(_ bytes: UnsafeRawBufferPointer) -> Int {
-        // What comes with the greeting is left alone: where the first frame begins is not known here.
+        // Pass through data that arrives with the handshake, because the start of the first frame is unknown here.
         guard isGreeted, unreliability.probability > 0 || isAmidFrame else {
             let used: Int = owner.received(bytes)
             if used > 0 { isGreeted = true }
@@ -136,7 +136,7 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
         owner.closed(error)
     }
 
-    /// Lets something happen to a frame; false when it is to be shown as it came.
+    /// Applies a random fault to a frame. Returns false if the frame should be delivered normally.
     private func befalls(_ frame: UnsafeRawBufferPointer) -> Bool {
         switch unreliability.nextFate() {
         case .arrives: return false
@@ -157,16 +157,16 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
 
     private func show(_ frame: [UInt8], after delay: Duration) {
         _ = connection?.loop.schedule(after: delay) { [self] in
-            // In the middle of another frame it would be taken for a part of that one: then it is lost.
+            // Drop the frame if the owner is in the middle of another, because it would be read as part of that one.
             guard connection != nil, !isAmidFrame else { return }
             let used: Int = frame.withUnsafeBytes { owner.received($0) }
-            // What the owner has begun and left could not be shown again here; it is told by the stream that it ends.
+            // A partly consumed frame cannot be redelivered here, so close the connection.
             if used < frame.count { connection?.close() }
             owner.receiveCompleted()
         }
     }
 
-    /// The frame at the front; nil when it is not whole.
+    /// Returns the first frame, or nil if it is incomplete.
     private static func firstFrame(of bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         guard bytes.count >= MessageFrame.headerByteCount else { return nil }
         let payload = Int(UInt32(bigEndian: bytes.loadUnaligned(as: UInt32.self)))
@@ -175,8 +175,8 @@ private final class UnreliableHandler: ConnectionHandler, @unchecked Sendable {
         return UnsafeRawBufferPointer(rebasing: bytes[..<end])
     }
 
-    /// Whether all requests in a frame are such that nodes send them again when no answer comes. An increment of a
-    /// counter and a truncation are not: no connection delivers them twice, and nobody repeats them.
+    /// Whether nodes would retry all requests in the frame after a timeout. Counter mutations and truncations are never
+    /// retried, and no real connection delivers them twice.
     private static func mayComeTwice(_ frame: UnsafeRawBufferPointer) -> Bool {
         let uncompressed: UInt32 = frame.loadUnaligned(fromByteOffset: 4, as: UInt32.self)
         guard uncompressed == 0 else { return false }

@@ -1,13 +1,13 @@
 package import SimulatedHost
 
-/// Numbers what clients do, and says when.
+/// Numbers and timestamps client operations.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class HistoryClock: @unchecked Sendable {
     private let world: SimulatedWorld
     private var sequence = 0
     private(set) var operationCount = 0
-    /// Everything that was noted, in order, when that was asked for.
+    /// All recorded lines, in order. Empty unless `keepsLines` is set.
     package private(set) var lines: [String] = []
     private let keepsLines: Bool
 
@@ -21,10 +21,10 @@ package final class HistoryClock: @unchecked Sendable {
         return Moment(sequence: sequence, nanoseconds: world.nowNanoseconds)
     }
 
-    /// Virtual time since the world began.
+    /// The virtual time since the simulation started.
     var nanoseconds: UInt64 { world.nowNanoseconds }
 
-    /// What a correct clock shows.
+    /// The time on a correct wall clock.
     var wallMicroseconds: Int64 { SimulatedTime.startMicroseconds + Int64(clamping: nanoseconds / 1_000) }
 
     func nextOperation() -> Int {
@@ -32,7 +32,7 @@ package final class HistoryClock: @unchecked Sendable {
         return operationCount
     }
 
-    /// Puts words into the trace of the world, and into the record for whoever reads along.
+    /// Adds a message to the world's trace and, if enabled, to `lines`.
     func note(_ words: @autoclosure () -> String) {
         let words: String = words()
         world.record(words)
@@ -40,11 +40,11 @@ package final class HistoryClock: @unchecked Sendable {
     }
 }
 
-/// The histories of objects of one kind, one for each key, while they are made.
+/// Records the histories of objects of one kind, one history per key.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class HistoryRecorder<Action: Sendable, Result: Sendable>: @unchecked Sendable {
-    /// An operation that has begun: where it is noted.
+    /// The handle of a started operation.
     struct Ticket: Sendable {
         let key: Int
         let number: Int
@@ -64,7 +64,7 @@ package final class HistoryRecorder<Action: Sendable, Result: Sendable>: @unchec
 
     func history(of key: Int) -> [Operation<Action, Result>] { histories[key] ?? [] }
 
-    /// How many operations have an outcome that is known.
+    /// The number of operations with a known outcome.
     var knownCount: Int { histories.values.reduce(0) { $0 + $1.count { !$0.isUnknown } } }
 
     func begin(_ key: Int, _ action: Action, client: Int, node: Int) -> Ticket {
@@ -80,18 +80,18 @@ package final class HistoryRecorder<Action: Sendable, Result: Sendable>: @unchec
             "\(name) \(ticket.key) \(histories[ticket.key]?.first { $0.number == ticket.number }?.description ?? "")")
     }
 
-    /// Nobody knows what came of the operation: it may take effect at any time.
+    /// Marks the operation's outcome as unknown. It may take effect at any time.
     func leaveOpen(_ ticket: Ticket, because reason: String) {
         clock.note("\(name) \(ticket.key) #\(ticket.number) unknown: \(reason)")
     }
 
-    /// The operation was not done and never will be: there is no word of it.
+    /// Removes an operation that did not take effect and never will.
     func forget(_ ticket: Ticket, because reason: String) {
         histories[ticket.key]?.removeAll { $0.number == ticket.number }
         clock.note("\(name) \(ticket.key) #\(ticket.number) refused: \(reason)")
     }
 
-    /// Ends changes as a request has ended of which they were parts.
+    /// Completes the writes that were part of one request, according to its outcome.
     func settle<Value>(_ tickets: [Ticket], _ answer: Attempt<Value>, _ result: Result) {
         for ticket in tickets {
             switch answer {
@@ -102,7 +102,7 @@ package final class HistoryRecorder<Action: Sendable, Result: Sendable>: @unchec
         }
     }
 
-    /// Forgets reads that came to nothing.
+    /// Removes reads that produced no usable result.
     func forget<Value>(_ tickets: [Ticket], _ answer: Attempt<Value>) {
         for ticket in tickets {
             switch answer {

@@ -1,8 +1,8 @@
-/// A point in a history. The sequence orders everything that clients did and saw; the time is for whoever reads it.
+/// A point in a history. The sequence number orders all client events. The time is for the report.
 package struct Moment: Comparable, Sendable {
-    /// The place among all moments of the history: no two are the same.
+    /// The unique position among all moments of the history.
     package let sequence: Int
-    /// Virtual time since the world began.
+    /// The virtual time since the simulation started.
     package let nanoseconds: UInt64
 
     package init(sequence: Int, nanoseconds: UInt64 = 0) {
@@ -14,10 +14,10 @@ package struct Moment: Comparable, Sendable {
     package static func == (left: Moment, right: Moment) -> Bool { left.sequence == right.sequence }
 }
 
-/// What one client asked for, and what it knows of the outcome.
+/// One client request and what the client knows of its outcome.
 ///
-/// An operation without a result may have taken effect at any time since it was sent, may do so later, or never. One
-/// that was refused before anything was done is in no history.
+/// An operation without a result may have taken effect at any time since it was sent, may do so later, or may never do
+/// so. An operation that was rejected without any effect is not in the history.
 package struct Operation<Action: Sendable, Result: Sendable>: Sendable {
     package let number: Int
     package let client: Int
@@ -40,7 +40,7 @@ package struct Operation<Action: Sendable, Result: Sendable>: Sendable {
         self.result = result
     }
 
-    /// Whether nobody knows what became of it.
+    /// Whether the outcome is unknown.
     package var isUnknown: Bool { result == nil }
 
     package mutating func end(_ result: Result, at moment: Moment) {
@@ -48,7 +48,7 @@ package struct Operation<Action: Sendable, Result: Sendable>: Sendable {
         returned = moment
     }
 
-    /// The operation as it looked at `moment`: without a result that came later; nil when it was not yet sent.
+    /// Returns the operation as it appeared at `moment`, without a later result, or nil if it was not yet sent.
     package func asOf(_ moment: Moment) -> Operation? {
         guard invoked <= moment else { return nil }
         guard let returned, returned > moment else { return self }

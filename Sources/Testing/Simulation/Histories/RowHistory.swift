@@ -1,11 +1,11 @@
-/// What clients do to a row with one value. Every write and deletion has a timestamp of its own, which the client gives,
-/// so that the newest version is known whatever the clocks of nodes show.
+/// Client operations on a row with one value. Every write and deletion has a unique, client-supplied timestamp, so the
+/// newest version is known regardless of the nodes' clocks.
 package enum RowAction: Sendable, Equatable, CustomStringConvertible {
     case write(value: Int64, timestamp: Int64)
     case delete(timestamp: Int64)
     case read
 
-    /// The timestamp of the version that it makes; nil for a read.
+    /// The timestamp of the version that it creates; nil for a read.
     package var timestamp: Int64? {
         switch self {
         case .write(_, let timestamp), .delete(let timestamp): timestamp
@@ -26,7 +26,7 @@ package enum RowAction: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What a client was told.
+/// The response that a client received.
 package enum RowResult: Sendable, Equatable, CustomStringConvertible {
     case acknowledged
     case found(value: Int64, timestamp: Int64)
@@ -44,17 +44,18 @@ package enum RowResult: Sendable, Equatable, CustomStringConvertible {
 /// All operations at QUORUM on one row.
 package typealias RowHistory = [Operation<RowAction, RowResult>]
 
-/// Who sees what: everybody who asks a quorum of all replicas, and everybody who asks a quorum of those in a data centre.
+/// The scope of a quorum: all replicas of the cluster, or those in one datacenter.
 package enum ReadDomain: Hashable, Sendable {
     case cluster
     case datacenter(String)
 }
 
 extension RowHistory {
-    /// The history as those of a domain may judge it: what was acknowledged by quorums that need not meet theirs may be
-    /// seen by them or not, and reads of others do not count.
+    /// Returns the history from the viewpoint of one domain. Writes whose quorums need not intersect the domain's
+    /// become unknown, and reads of other domains are omitted.
     ///
-    /// - Parameter domains: for each operation, by its number, those that are sure to see what it did, or that it looked for.
+    /// - Parameter domains: by operation number, the domains that are guaranteed to see a write, or that a read
+    ///   queried.
     package func seen(by domain: ReadDomain, _ domains: [Int: Set<ReadDomain>]) -> RowHistory {
         compactMap { operation in
             if domains[operation.number]?.contains(domain) ?? false { return operation }

@@ -1,4 +1,4 @@
-/// What must hold of every history, whatever the faults.
+/// An invariant that every history must satisfy, regardless of faults.
 package enum Rule: String, Sendable, CaseIterable {
     case serialIsLinearizable = "every operation at SERIAL is linearizable"
     case transactionsAreSerializable = "transactions, conditional writes and serial reads are strictly serializable"
@@ -44,10 +44,10 @@ package enum Rule: String, Sendable, CaseIterable {
     case clusterRecovers = "the cluster works again once the faults have healed"
 }
 
-/// A rule that does not hold, with the shortest history that shows it.
+/// A violated rule, with the shortest history that demonstrates it.
 package struct Violation: Sendable, CustomStringConvertible {
     package let rule: Rule
-    /// Which register, row or counter it is about.
+    /// The affected register, row or counter.
     package let subject: String
     package let reason: String
     package let history: [String]

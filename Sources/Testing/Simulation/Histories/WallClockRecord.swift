@@ -1,9 +1,9 @@
 import SimulatedHost
 
-/// What the wall clock of a machine has shown and when, as a run sets it wrong.
+/// A record of a machine's wall clock over virtual time, including injected clock faults.
 ///
-/// A clock runs evenly from one change to the next, so that what it has shown between two moments lies between what it
-/// shows at these and at the changes in between.
+/// A clock runs linearly between changes. Its values between two moments are therefore bounded by its values at those
+/// moments and at the changes in between.
 package struct WallClockRecord: Sendable {
     private struct Reading: Sendable {
         let nanoseconds: UInt64
@@ -12,18 +12,17 @@ package struct WallClockRecord: Sendable {
         var ahead: Int64 { microseconds - SimulatedTime.startMicroseconds - Int64(nanoseconds / 1_000) }
     }
 
-    /// Ascending; a change has two readings, one before and one after it.
+    /// Ascending. Each change has two readings, one before and one after it.
     private var readings: [Reading] = []
 
     package init() {}
 
-    /// Notes what the clock shows at a moment of virtual time: at the beginning, before and after every change, and at
-    /// the end.
+    /// Records the clock's value at a virtual time. Call it at the start, around every change, and at the end.
     package mutating func note(_ microseconds: Int64, at nanoseconds: UInt64) {
         readings.append(Reading(nanoseconds: nanoseconds, microseconds: microseconds))
     }
 
-    /// The whole seconds that the clock may have shown between two moments; nil when nothing was noted.
+    /// Returns the range of seconds that the clock may have shown between two moments, or nil if nothing was recorded.
     package func seconds(from start: UInt64, to end: UInt64) -> ClosedRange<Int64>? {
         var shown: [Int64] = readings.filter { start <= $0.nanoseconds && $0.nanoseconds <= end }.map(\.microseconds)
         for moment in [start, end] {
@@ -31,12 +30,11 @@ package struct WallClockRecord: Sendable {
             shown.append(reading)
         }
         guard let low = shown.min(), let high = shown.max() else { return nil }
-        // Readings between two that were noted are rounded.
+        // Add a margin, because interpolated readings are rounded.
         return (low - 2) / 1_000_000...(high + 2) / 1_000_000
     }
 
-    /// How far the clock was ahead of the world's between two moments, in microseconds: a range for each stretch in which it
-    /// ran evenly.
+    /// Returns the clock's lead over true time between two moments, in microseconds: one range per linear interval.
     package func ahead(from start: UInt64, to end: UInt64) -> [ClosedRange<Int64>] {
         var stretches: [ClosedRange<Int64>] = []
         for (index, reading) in readings.enumerated() {
@@ -55,7 +53,7 @@ package struct WallClockRecord: Sendable {
             return readings.first?.microseconds
         }
         guard let after = readings.first(where: { $0.nanoseconds > moment }) else {
-            // Nothing was noted later: it runs on as virtual time does.
+            // There is no later reading, so assume that the clock follows virtual time.
             return before.microseconds + Int64((moment - before.nanoseconds) / 1_000)
         }
         let whole = Double(after.nanoseconds - before.nanoseconds)

@@ -3,7 +3,7 @@ import SimulatedHost
 
 /// The clients of an operator run. The operator can pause them, and can restart a workload whose tables it has wiped.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class ClientTraffic: @unchecked Sendable {
     let ledger: LedgerWorkload
     let kinds: [WorkloadKind]
@@ -66,14 +66,14 @@ final class ClientTraffic: @unchecked Sendable {
         try await body()
     }
 
-    /// Checks the history of a workload and replaces it by one that expects empty tables. Clients must be paused.
+    /// Checks the history of a workload and replaces it with one that expects empty tables. Clients must be paused.
     func restartWorkload(_ index: Int) {
         earlierViolations += workloads[index].violations()
         workloads[index] = makeWorkload(kinds[index])
         for client in clients { client.close() }
     }
 
-    /// Allows the present positions of feed readers to expire. Clients must be paused.
+    /// Allows the current positions of feed readers to expire. Clients must be paused.
     func noteQuorumLoss() {
         for case let feeds as ChangeWorkload in workloads { feeds.noteQuorumLoss() }
     }

@@ -2,7 +2,7 @@ import Administration
 import DataModel
 import Primitives
 
-/// Writes at ANY whose hints wait while the operator performs an action.
+/// Writes at ANY whose hints stay pending while the operator performs an action.
 struct HintedWrites {
     let site: OperatorSite
     let action: OperatorAction
@@ -15,7 +15,7 @@ struct HintedWrites {
     /// - Returns: whether the rows must survive the action (docs/concepts/guarantees.md).
     func write() async throws -> Bool {
         let node: Int = site.generator.pick(site.cluster.present)
-        // A node that leaves with delivery paused gives its hints up.
+        // A node that leaves while hint delivery is paused discards its hints.
         if action == .decommission { try await site.resumeHints() } else { try await site.pauseHints() }
         try await site.traffic.paused {
             try await site.whileDown(site.cluster.present.filter { $0 != node }) {
@@ -29,7 +29,7 @@ struct HintedWrites {
 
     /// Waits until the hints are delivered, and then requires the rows at ALL.
     func audit() async throws {
-        // A hint may be passed on to a node that has already been asked.
+        // Two rounds, because a hint may be transferred to a node that was already checked.
         for node in site.cluster.present + site.cluster.present {
             try await console.wait(until: "hints are delivered") {
                 let pending: JSONValue = try await console.request(.get, "/hints/pending", at: node)

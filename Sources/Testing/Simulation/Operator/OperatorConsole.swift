@@ -7,15 +7,15 @@ import NodeCore
 import Primitives
 import SimulatedHost
 
-/// An operation that neither ends nor can be made to end. It stops the run.
+/// An operation that does not finish and cannot be forced to. It stops the run.
 struct OperatorFailure: Error {
     let violation: Violation
 }
 
-/// How the operator reaches the cluster: CQL statements and admin commands that are retried until they succeed, and the
-/// faults that happen meanwhile.
+/// The operator's access to the cluster: CQL statements and admin commands that are retried until they succeed, and the
+/// faults that accompany them.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class OperatorConsole: @unchecked Sendable {
     private let cluster: SimulatedCluster
     private let driver: FaultDriver
@@ -26,7 +26,7 @@ final class OperatorConsole: @unchecked Sendable {
     private var delayCount = 0
     /// What the operator did and which faults happened, in order.
     private(set) var journal: [String] = []
-    /// The faults so far, with times since the world began.
+    /// The faults so far, with times relative to the start of the simulation.
     private(set) var faults: [FaultEvent] = []
     /// The warnings of the last statement that `execute` ran.
     private(set) var lastWarnings: [String] = []
@@ -34,8 +34,8 @@ final class OperatorConsole: @unchecked Sendable {
     /// retain ranges (docs/operating/ring.md).
     var mayRetainRanges: Bool = false
 
-    /// Longer than any timeout of a node together with the pause before its retry. A repair waits ten minutes for a
-    /// message that is lost on an open connection, and then up to five.
+    /// Longer than any node timeout plus its retry delay. A repair waits ten minutes for a message that is lost on an
+    /// open connection, and then up to five more.
     private static let patienceSeconds: UInt64 = 960
     /// Longer than the request timeouts of a run.
     static let drainMilliseconds = 3_000
@@ -60,9 +60,9 @@ final class OperatorConsole: @unchecked Sendable {
         try? await cluster.clients.sleep(for: .milliseconds(milliseconds))
     }
 
-    /// Calls `obstacle` until it returns nil instead of a reason.
+    /// Polls `obstacle` until it returns nil instead of a reason.
     ///
-    /// - Throws: `OperatorFailure` when that takes too long.
+    /// - Throws: `OperatorFailure` on timeout.
     func wait(until goal: String, _ obstacle: () async throws -> String?) async throws {
         let deadline: UInt64 = clock.nanoseconds + OperatorConsole.patienceSeconds * 1_000_000_000
         var pause = 100
@@ -85,7 +85,7 @@ final class OperatorConsole: @unchecked Sendable {
 
     // MARK: Faults
 
-    /// Runs `body` while a few faults happen, and returns when both are over.
+    /// Runs `body` during a few faults, and returns when both have finished.
     func underFaults(seconds: Int = 4, _ body: () async throws -> Void) async throws {
         guard hasFaults else {
             try await body()
@@ -113,7 +113,7 @@ final class OperatorConsole: @unchecked Sendable {
         await waitForFaultsToEnd()
     }
 
-    /// Slows down what one node sends to another for a few seconds, without waiting for that.
+    /// Delays messages from one node to another for a few seconds, and returns immediately.
     func delayMessages(from source: Int, to target: Int) {
         note("messages from node\(source + 1) to node\(target + 1) take 500 ms")
         let (sender, receiver) = (cluster.nodes[source].machine, cluster.nodes[target].machine)
@@ -129,7 +129,7 @@ final class OperatorConsole: @unchecked Sendable {
         }
     }
 
-    /// Whether a split has left a node only with nodes that a warning names, itself included, from a time until now.
+    /// Whether a split has isolated a node since `start` with only nodes that the warning names, itself included.
     func isCutOff(_ node: Int, namedIn warning: String, sinceNanoseconds start: UInt64) -> Bool {
         faults.contains { event in
             guard case .split(let side) = event.fault, event.startMilliseconds <= start / 1_000_000,
@@ -149,8 +149,8 @@ final class OperatorConsole: @unchecked Sendable {
 
     /// Runs a statement in the keyspace `sim` until it is acknowledged.
     ///
-    /// An attempt with an unknown outcome may still be on its way, so the next one waits until it cannot be. No attempt
-    /// takes effect after this returns.
+    /// An attempt with an unknown outcome may still be in flight, so the next attempt waits until it cannot be. No
+    /// attempt takes effect after this returns.
     func execute(_ statement: String, avoiding avoided: [Int] = [], isNoted: Bool = true) async throws {
         if isNoted { note(statement) }
         try await wait(until: "\(statement) succeeds") {
@@ -168,7 +168,7 @@ final class OperatorConsole: @unchecked Sendable {
         }
     }
 
-    /// Runs a query until it is answered.
+    /// Retries a query until it succeeds.
     func read(_ statement: String, at node: Int? = nil, _ level: Consistency = .one) async throws -> [Row] {
         var rows: [Row] = []
         try await wait(until: "\(statement) succeeds at \(level)") {
@@ -190,7 +190,7 @@ final class OperatorConsole: @unchecked Sendable {
         return try await connection.query(statement, options: QueryOptions(consistency: level))
     }
 
-    /// A node that is up, if there is one.
+    /// Picks a random node, preferring those that are up.
     func someNode(avoiding avoided: [Int] = []) -> Int {
         let allowed: [Int] = cluster.present.filter { !avoided.contains($0) }
         let up: [Int] = allowed.filter { cluster.nodes[$0].isUp }
@@ -199,7 +199,7 @@ final class OperatorConsole: @unchecked Sendable {
 
     // MARK: The admin port
 
-    /// Sends one request. If ranges that may have been retained prevent it, follows the advice of the error.
+    /// Sends one request. If possibly retained ranges make it fail, runs the rebuild that the error recommends.
     func request(
         _ method: SimulatedNode.AdminMethod, _ path: String, _ parameters: [(String, String)] = [], at node: Int
     ) async throws -> JSONValue {
@@ -218,7 +218,7 @@ final class OperatorConsole: @unchecked Sendable {
         }
     }
 
-    /// Runs a command on some nodes, by default on all, one after the other and each until it succeeds.
+    /// Runs a command sequentially on some nodes, by default on all, retrying on each until it succeeds.
     func command(
         _ method: SimulatedNode.AdminMethod, _ path: String, _ parameters: [(String, String)] = [],
         on nodes: [Int]? = nil
@@ -233,7 +233,7 @@ final class OperatorConsole: @unchecked Sendable {
         }
     }
 
-    /// The ring changes that a node reports, each with what it waits for, or an empty text.
+    /// Returns the ring changes that a node reports, each with what it is waiting for or an empty string.
     func ringChanges(at node: Int) async throws -> [(kind: String, waitsFor: String)] {
         try await request(.get, "/ring/changes", at: node)["changes"].elements.map { change in
             (change["kind"].plainText, change["waits_for"] == .null ? "" : change["waits_for"].plainText)

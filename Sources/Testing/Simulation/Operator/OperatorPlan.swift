@@ -14,7 +14,7 @@ package enum OperatorAction: String, Sendable, CaseIterable {
     case loseVoters = "lose-voters"
     case abort, unstreamed
 
-    /// Whether it may destroy what one node of a datacenter has stored.
+    /// Whether the action may destroy the data of one node in a datacenter.
     var destroysData: Bool {
         [.removeDatacenter, .remove, .replace, .loseFiles, .loseLog, .abort, .unstreamed].contains(self)
     }
@@ -50,20 +50,20 @@ package enum OperatorLayout: String, Sendable, CaseIterable {
     }
 }
 
-/// What an operator run is told besides its seed. The seed decides whatever is nil.
+/// The options of an operator run. The seed determines those that are nil.
 package struct OperatorOptions: Sendable {
     /// The steps, in order.
     package var actions: [OperatorAction]?
-    /// How many steps are drawn when `actions` is nil.
+    /// The number of steps to generate if `actions` is nil.
     package var stepCount = 4
     package var layout: OperatorLayout?
-    /// What clients do besides the ledger; a subset of `OperatorOptions.supportedWorkloads`, `changes` and `transactions`.
+    /// The workloads besides the ledger: any of `OperatorOptions.supportedWorkloads`, `changes` and `transactions`.
     package var workloads: [WorkloadKind]?
     /// Whether random faults accompany the steps.
     package var hasFaults = true
     /// Whether the tables have materialized views.
     package var hasViews: Bool = false
-    /// Whether the report has all lines.
+    /// Whether the report includes the full trace.
     package var keepsLines = false
     /// Keys of `conf/martlet.yaml`, for all nodes.
     package var settings: [String: String] = [:]
@@ -76,12 +76,12 @@ package struct OperatorOptions: Sendable {
     package init() {}
 }
 
-/// The layout, workloads and steps of an operator run: a value that follows from a seed.
+/// The layout, workloads and steps of an operator run: a value derived from a seed.
 struct OperatorPlan: Sendable {
     let layout: OperatorLayout
     let actions: [OperatorAction]
     let workloads: [WorkloadKind]
-    /// Hints hide many missing rows, so some runs have none.
+    /// Hints mask many missing rows, so some runs disable them.
     let storesHints: Bool
     let shardCount: Int
 
@@ -104,14 +104,14 @@ struct OperatorPlan: Sendable {
         self.workloads = options.workloads ?? Array(kinds.prefix(2))
     }
 
-    /// The datacenter of each node that is there from the start.
+    /// The datacenter of each initial node.
     var places: [String] { layout.datacenters.flatMap { Array(repeating: $0.name, count: $0.nodeCount) } }
 
-    /// The nodes of the start and spare machines: a step adds at most two nodes.
+    /// The number of initial nodes plus spare machines. A step adds at most two nodes.
     var machineCount: Int { places.count + 2 * actions.count }
 }
 
 extension SeededGenerator {
-    /// Draws one element of an array that is not empty.
+    /// Picks a random element of a nonempty array.
     mutating func pick<Element>(_ elements: [Element]) -> Element { elements[below(elements.count)] }
 }

@@ -8,10 +8,10 @@ import SimulatedHost
 
 /// The cluster as the operator knows it, and the routines that all actions share.
 ///
-/// Every step begins and ends with all nodes up and the ring stable. The checkers rely on that: data is destroyed only when
-/// the previous loss has been made good.
+/// Every step starts and ends with all nodes up and the ring stable. The checkers rely on that: data is destroyed only
+/// after the previous loss has been repaired.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class OperatorSite: @unchecked Sendable {
     let cluster: SimulatedCluster
     let console: OperatorConsole
@@ -29,15 +29,15 @@ final class OperatorSite: @unchecked Sendable {
     var hasMovedRanges = false
     /// Whether hints for the ledger may expire within a step.
     var hasShortenedGrace: Bool = false
-    /// What actions have found besides the workloads' checkers.
+    /// The violations found by actions, as opposed to the workloads' checkers.
     var violations: [Violation] = []
     /// The datacenter of each machine that was ever a node.
     private(set) var places: [String] = []
     private var areHintsPaused = false
 
-    /// With fewer nodes, the loss of one is the loss of the majority of the metadata voters.
+    /// With fewer nodes, losing one loses the majority of the metadata voters.
     static let leastNodeCount = 3
-    /// Longer than nodes wait before they clean up by themselves.
+    /// Longer than the delay before nodes run their automatic cleanup.
     static let cleanupMilliseconds = 65_000
 
     init(
@@ -69,7 +69,7 @@ final class OperatorSite: @unchecked Sendable {
 
     func nodes(in datacenter: String) -> [Int] { cluster.present.filter { places[$0] == datacenter } }
 
-    /// Some different nodes of those that are present.
+    /// Picks `count` distinct nodes of the cluster.
     func pickNodes(_ count: Int) -> [Int] {
         Array(cluster.present.shuffled(using: &generator).prefix(count)).sorted()
     }
@@ -98,7 +98,7 @@ final class OperatorSite: @unchecked Sendable {
         return places.count - 1
     }
 
-    /// Ends a node's process, and keeps the keeper from starting it again.
+    /// Kills a node's process and keeps the keeper from restarting it.
     func retire(_ node: Int) {
         cluster.sendAway(node)
         cluster.nodes[node].kill()
@@ -116,7 +116,7 @@ final class OperatorSite: @unchecked Sendable {
 
     // MARK: Routines
 
-    /// Has a node miss a few seconds of writes. In half of the cases its hints are held back until `resumeHints`.
+    /// Makes a node miss a few seconds of writes. In half of the cases, its hints are held back until `resumeHints`.
     @discardableResult
     func letReplicaFallBehind(holdingHints: Bool? = nil) async throws -> Int {
         if holdingHints ?? generator.oneIn(2) { try await pauseHints() }
@@ -156,7 +156,7 @@ final class OperatorSite: @unchecked Sendable {
         try await traffic.paused { await console.rest(milliseconds: milliseconds) }
     }
 
-    /// Whether every write at QUORUM, and the majority of the metadata voters, survive the loss of so many nodes.
+    /// Whether every QUORUM write and the majority of the metadata voters survive the loss of `count` nodes.
     func survivesLoss(of count: Int) -> Bool {
         let voterCount: Int = VoterChoice.count(forMembers: cluster.present.count)
         return count < replicaCount / 2 + 1 && count <= voterCount / 2

@@ -3,7 +3,7 @@ import Driver
 
 /// Materialized views on the workloads' tables, and the check that they converge without an operator.
 ///
-/// Each table gets one view keyed by its value column, and one of its reversed primary key that selects nothing else.
+/// Each table gets one view keyed by its value column, and one keyed by its reversed primary key with no other columns.
 struct OperatorViews {
     private struct View {
         let name: String

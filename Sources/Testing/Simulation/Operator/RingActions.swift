@@ -11,7 +11,7 @@ struct RingActions {
 
     private static let largestFactor = 4
     private static let datacenterNames: [String] = ["east", "west", "north", "south"]
-    /// Long enough for faults to hit a change that begins only once a dead node counts as down.
+    /// Long enough for faults to hit a change that starts only once a dead node counts as down.
     static let removalSeconds = 12
 
     // MARK: Replication
@@ -60,7 +60,7 @@ struct RingActions {
         }
     }
 
-    /// Takes a datacenter out of the replication and then out of the ring. A datacenter of one node may be dead.
+    /// Removes a datacenter from the replication and then from the ring. A single-node datacenter may be dead by then.
     func removeDatacenter() async throws {
         let candidates: [String] = site.datacenters.filter {
             cluster.present.count - site.nodes(in: $0).count >= OperatorSite.leastNodeCount
@@ -89,7 +89,7 @@ struct RingActions {
         try await console.execute("ALTER KEYSPACE sim WITH replication = \(site.replication)")
     }
 
-    // MARK: Nodes that come and go
+    // MARK: Joining and leaving nodes
 
     func join() async throws {
         try await console.underFaults {
@@ -99,9 +99,9 @@ struct RingActions {
         }
     }
 
-    /// Has a node take tokens without their data, and takes that back after the others have had time to clean up.
+    /// Joins a node without streaming, and decommissions it after its peers have had time to clean up.
     ///
-    /// Reads promise nothing while the node owns tokens, so clients are paused. Afterwards no row may be missing.
+    /// Reads have no guarantees while the node owns tokens, so clients are paused. Afterward, no row may be missing.
     func joinWithoutData() async throws {
         site.traffic.expectRecovery()
         try await site.traffic.paused {
@@ -115,7 +115,7 @@ struct RingActions {
         }
     }
 
-    /// Decommissions one node, or two at once. If no node can be spared, one joins first.
+    /// Decommissions one node, or two concurrently. If no node can be spared, one joins first.
     func decommission() async throws {
         try await makeNodeDispensable()
         var leaving: [Int] = [site.generator.pick(dispensableNodes())]
@@ -126,7 +126,7 @@ struct RingActions {
         try await console.underFaults { try await decommission(leaving, firstID: firstID) }
     }
 
-    /// Removes a dead node. With one replica the command must be refused, and the node comes back.
+    /// Removes a dead node. With one replica, the command must be rejected, and the node returns.
     func remove() async throws {
         try await makeNodeDispensable()
         let node: Int = site.generator.pick(dispensableNodes())
@@ -151,7 +151,7 @@ struct RingActions {
         try await removeNode(id)
     }
 
-    /// Replaces one dead node, or two at once where every quorum survives that.
+    /// Replaces one dead node, or two concurrently if every quorum survives that.
     func replace() async throws {
         guard site.survivesLoss(of: 1) else { return site.skip("there is one replica") }
         try await site.prepareForLoss()
@@ -169,7 +169,7 @@ struct RingActions {
         }
     }
 
-    /// Only the data disk was lost, and the successor finds the commit log on the other one.
+    /// Simulates the loss of only the data disk: the successor finds the old commit log on the other disk.
     private func copyCommitLog(from dead: Int, to successor: Int) {
         console.note("node\(successor + 1) has the commit log of node\(dead + 1)")
         let disk: SimulatedDisk = cluster.nodes[dead].machine.disk
@@ -211,7 +211,7 @@ struct RingActions {
         try await console.waitForStableRing()
     }
 
-    /// Returns the host IDs of the nodes.
+    /// Destroys nodes with their disks, and returns their host IDs.
     func destroy(_ nodes: [Int]) -> [UUID] {
         console.note("\(OperatorConsole.names(nodes)) lost with the disk")
         let ids: [UUID] = nodes.compactMap { cluster.nodes[$0].running?.hostID }
@@ -219,9 +219,9 @@ struct RingActions {
         return ids
     }
 
-    /// Gives the command again until it has worked: it is refused while a conflicting change runs.
+    /// Retries the command until it succeeds, because it is rejected while a conflicting change is running.
     ///
-    /// - Parameter firstID: the host ID of the first node, if it may have left already: then it does not start again.
+    /// - Parameter firstID: the host ID of the first node, if it may have left already and therefore does not restart.
     private func decommission(_ nodes: [Int], firstID: UUID? = nil) async throws {
         console.note("decommission \(OperatorConsole.names(nodes))")
         site.hasMovedRanges = true
@@ -249,7 +249,7 @@ struct RingActions {
         }
     }
 
-    /// Starts a ring change without waiting for its end, and describes the state of the node's changes.
+    /// Starts a ring change without waiting for it, and describes the state of the node's changes.
     func begin(_ path: String, _ parameters: [(String, String)], at node: Int) async -> String {
         do {
             _ = try await console.request(.post, path, parameters + [("wait", "false")], at: node)
@@ -257,7 +257,7 @@ struct RingActions {
         } catch { return "\(error)" }
     }
 
-    /// Asks the node with the newest metadata.
+    /// Whether a node has left the ring, according to the peer with the newest metadata.
     func hasLeft(_ id: UUID) -> Bool {
         let others: [Node] = cluster.present.compactMap { cluster.nodes[$0].running }.filter { $0.hostID != id }
         return others.max { $0.metadataEpoch < $1.metadataEpoch }.map { !$0.owners.contains(id) } ?? false
@@ -265,7 +265,7 @@ struct RingActions {
 
     // MARK: Checks
 
-    /// Begins a decommission while another node is down. If it has not ended after a while, it must say why.
+    /// Starts a decommission while another node is down. If it has not finished after a while, it must report why.
     private func checkThatWaitIsExplained(_ node: Int) async throws {
         try await site.traffic.paused {
             try await site.whileDown([console.someNode(avoiding: [node])]) {

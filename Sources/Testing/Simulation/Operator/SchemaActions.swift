@@ -10,7 +10,7 @@ struct SchemaActions {
     private var console: OperatorConsole { site.console }
     private var ledger: LedgerWorkload { site.traffic.ledger }
 
-    /// Truncates while hints are on their way to a replica, and are held up until after the truncation.
+    /// Truncates while hints to a replica are in flight and are delayed until after the truncation.
     func truncate() async throws {
         let lagging: Int = try await site.letReplicaFallBehind(holdingHints: true)
         await console.rest(milliseconds: 2_000)
@@ -25,7 +25,7 @@ struct SchemaActions {
         }
     }
 
-    /// Drops a table and creates it again, in half of the cases with its ID, and often while a node is down or paused.
+    /// Drops and recreates a table, in half of the cases with the same ID, and often while a node is down or paused.
     func recreate() async throws {
         let keepsID: Bool = site.generator.oneIn(2)
         let absent: [Int] = site.generator.oneIn(3) ? [] : site.pickNodes(1)
@@ -46,7 +46,7 @@ struct SchemaActions {
         }
     }
 
-    /// Drops a column and adds it again, while a node does not hear of it but goes on serving clients afterwards.
+    /// Drops and re-adds a column while one node misses the changes and then resumes serving clients.
     func recreateColumn() async throws {
         let stale: Int = site.generator.pick(site.cluster.present)
         let machine: SimulatedMachine = site.cluster.nodes[stale].machine
@@ -75,9 +75,9 @@ struct SchemaActions {
         try await console.underFaults { try await console.execute("ALTER TYPE note ADD IF NOT EXISTS \(field) text") }
     }
 
-    /// Lowers `gc_grace_seconds` while hints are held back, has the tombstones purged, and then lets the hints go.
+    /// Lowers `gc_grace_seconds` while hints are held back, purges the tombstones, and then releases the hints.
     ///
-    /// Only tables whose clients never write behind a tombstone get a short grace period.
+    /// Only tables whose clients never write data older than a tombstone get a short grace period.
     func shortenGrace(minimumSeconds: Int) async throws {
         site.hasShortenedGrace = true
         try await site.letReplicaFallBehind(holdingHints: true)
@@ -98,7 +98,7 @@ struct SchemaActions {
         await console.rest(milliseconds: 2_000)
     }
 
-    /// Empties the ledger while clients use it, or the tables of another workload, which then starts again.
+    /// Empties the ledger while clients use it, or empties the tables of another workload and restarts that workload.
     ///
     /// - Parameter isKnownAtOnce: whether every node has taken part by the time `body` returns.
     private func wipe(
@@ -140,7 +140,7 @@ struct SchemaActions {
         return result
     }
 
-    /// Sends writes to a suspended node, which finds them beside the news of the schema change when it resumes.
+    /// Sends writes to a suspended node, which receives them together with the schema change when it resumes.
     private func insertWhileResuming(_ node: Int) async {
         let site: OperatorSite = self.site
         let disk: SimulatedDisk = site.cluster.nodes[node].machine.disk

@@ -3,7 +3,7 @@ import Driver
 import Primitives
 import SimulatedHost
 
-/// What happens to the files of nodes: they are lost, restored from snapshots, expire, or have no commit log.
+/// The operator's storage scenarios: lost files, snapshot restores, expiration, and writes without a commit log.
 struct StorageActions {
     let site: OperatorSite
 
@@ -11,12 +11,12 @@ struct StorageActions {
     private var cluster: SimulatedCluster { site.cluster }
     private var ledger: LedgerWorkload { site.traffic.ledger }
 
-    /// A node that fails to start this often after a loss is replaced, as docs/operating/faults.md says.
+    /// A node that fails to start this many times after a loss is replaced, as docs/operating/faults.md prescribes.
     private static let startAttemptCount = 3
 
     // MARK: Losses
 
-    /// Removes SSTables or a whole shard folder from one node, or SSTables from two nodes after a repair.
+    /// Removes SSTables or an entire shard directory from one node, or SSTables from two nodes after a repair.
     func loseFiles() async throws {
         guard site.survivesLoss(of: 1) else { return site.skip("there is one replica") }
         try await site.prepareForLoss()
@@ -41,7 +41,7 @@ struct StorageActions {
         ledger.releaseUnreplicatedRows()
     }
 
-    /// Cuts off the end of the newest commit log segment that has records, or removes that segment.
+    /// Truncates or removes the newest commit log segment that has records.
     func loseLog() async throws {
         guard site.survivesLoss(of: 1) else { return site.skip("there is one replica") }
         try await site.prepareForLoss()
@@ -76,11 +76,11 @@ struct StorageActions {
         }
     }
 
-    /// Kills nodes, lets `damage` change their disks, and returns when they count toward ALL again.
+    /// Kills nodes, lets `damage` modify their disks, and returns when they count toward ALL again.
     private func lose(on nodes: [Int], _ damage: (Int) -> Void) async throws {
         try await site.whileDown(nodes) {
             for node in nodes { damage(node) }
-            // No write that the node has confirmed is still waiting for its quorum when the node heals itself.
+            // No write that the node has acknowledged may still be waiting for its quorum when the node heals.
             await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
         }
         let failureCount: Int = site.keeper.failedStarts.count
@@ -111,7 +111,7 @@ struct StorageActions {
 
     // MARK: Snapshots
 
-    /// Takes a snapshot of the ledger, truncates it and imports the snapshot. The checker is not told: it must not notice.
+    /// Snapshots the ledger, truncates it and imports the snapshot. The checker is not notified and must not notice.
     func restore() async throws {
         let tag = "backup\(site.generator.below(1_000_000))"
         // An import by rows would also spread rows of ranges that a node no longer owns, which may be deleted by now.
@@ -148,7 +148,7 @@ struct StorageActions {
         }
         try await site.traffic.paused {
             var counts: [String] = []
-            // A repair can itself write SSTables, which need the next repair. Nodes look at tables once a minute.
+            // A repair can itself write SSTables, which need the next repair. Nodes recheck tables once a minute.
             for _ in 0..<3 {
                 await console.rest(milliseconds: LedgerWorkload.propagationMilliseconds + 4_000)
                 try await site.repair()
@@ -181,9 +181,9 @@ struct StorageActions {
 
     // MARK: durable_writes = false
 
-    /// Has a replica receive deletions only by repair, lets the others purge them, and then kills that replica.
+    /// Makes a replica receive deletions only by repair, lets its peers purge them, and then kills that replica.
     ///
-    /// Such a keyspace promises only what was flushed, so every change is flushed before any process ends.
+    /// Such a keyspace guarantees only flushed data, so every change is flushed before any process is terminated.
     func repairWithoutCommitLog() async throws {
         guard site.replicaCount >= 3 else { return site.skip("QUORUM needs every replica") }
         let drill = LedgerWorkload(site.clock, keyspace: "cache\(site.generator.below(1_000_000))")
@@ -211,9 +211,9 @@ struct StorageActions {
         try await console.execute("DROP KEYSPACE IF EXISTS \(drill.keyspace)")
     }
 
-    /// Turns the commit log on and kills a counter leader. Its next updates must not erase the counts that it has lost.
+    /// Enables the commit log and kills a counter leader. Its next updates must not erase the counts that it has lost.
     ///
-    /// No faults happen meanwhile, because the other replicas have those counts only in memory.
+    /// There are no faults meanwhile, because the other replicas have those counts only in memory.
     private func loseUnloggedCounts(in keyspace: String, on node: Int) async throws {
         let drill: CounterWorkload = CounterWorkload(site.clock, keyspace: keyspace)
         func perform(_ action: CounterAction) async throws {

@@ -10,7 +10,7 @@ struct UnusualRingActions {
     private var console: OperatorConsole { site.console }
     private var ring: RingActions { RingActions(site: site) }
 
-    /// Begins a move, a decommission or a removal and aborts it at a random moment, which may be too late.
+    /// Starts a move, a decommission or a removal and aborts it at a random moment, which may be too late.
     func abort() async throws {
         site.traffic.expectRecovery()
         let variant: Int = site.generator.below(site.survivesLoss(of: 1) ? 3 : 2)
@@ -33,7 +33,8 @@ struct UnusualRingActions {
             }
         }
         try await site.waitForHealing()
-        // As the manual says. Until then the successors retain the ranges that they had taken over, and refuse a cleanup.
+        // Rebuild, as the manual prescribes. Until then the successors retain the ranges that they took over, and
+        // reject a cleanup.
         if variant == 2, !ring.hasLeft(id) { try await console.command(.work, "/ring/rebuild") }
     }
 
@@ -47,10 +48,10 @@ struct UnusualRingActions {
             await console.rest(milliseconds: site.generator.below(8 << site.generator.below(8)))
             console.note("abort: \(await ring.begin("/ring/abort", [("node", "\(subject.id)")], at: driver))")
         }
-        // A command with an unknown outcome may still be on its way.
+        // A command with an unknown outcome may still be in flight.
         await console.rest(milliseconds: OperatorConsole.drainMilliseconds)
         try await console.wait(until: "the change ends") {
-            // Only its driver knows of a change that waits to begin.
+            // Only its driver knows of a change that is waiting to start.
             let isDriving: Bool = driver == subject.node && !ring.hasLeft(subject.id)
             for node in site.cluster.present where node != subject.node || isDriving {
                 if let change = try await console.ringChanges(at: node).first { return "\(change)" }
@@ -62,9 +63,9 @@ struct UnusualRingActions {
         site.retire(subject.node)
     }
 
-    /// Assassinates a node, or has one join with `auto_bootstrap: false` and rebuilds it.
+    /// Assassinates a node, or joins one with `auto_bootstrap: false` and rebuilds it.
     ///
-    /// Consistency levels do not hold meanwhile, so clients are paused. Afterwards no row may be missing.
+    /// Consistency levels do not hold meanwhile, so clients are paused. Afterward, no row may be missing.
     func skipStreaming() async throws {
         site.traffic.expectRecovery()
         let assassinates: Bool = site.survivesLoss(of: 1) && site.generator.oneIn(2)

@@ -3,11 +3,11 @@ import Driver
 import Primitives
 import SimulatedHost
 
-/// A run in which a cluster is backed up, archived and restored, while clients write and faults happen.
+/// A run in which a cluster is backed up, archived and restored, while clients write and faults occur.
 ///
 ///     schedule ─▶ clients, jobs, faults and ring changes ─▶ all heal ─▶ audit ─▶ jobs without faults ─▶ another cluster
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class BackupRun: @unchecked Sendable {
     private let options: RunOptions
     private let plan: BackupRunPlan
@@ -26,7 +26,7 @@ package final class BackupRun: @unchecked Sendable {
     private var areFaultsOver: Bool = false
 
     private static let clientCount: Int = 3
-    /// Longer than it takes a node's archive to count again after a gap.
+    /// Longer than a node's archive needs to become restorable again after a gap.
     private static let quietMilliseconds: Int = 12_000
 
     private var nowMilliseconds: Int64 { clock.wallMicroseconds / 1_000 }
@@ -55,7 +55,7 @@ package final class BackupRun: @unchecked Sendable {
         return SimulationRun.settings(seed).merging(own) { $1 }.merging(options.settings) { $1 }
     }
 
-    /// Runs it all.
+    /// Executes the run and returns its report.
     package func report() -> RunReport {
         let other: BackupSession = recovery.session
         do {
@@ -114,7 +114,7 @@ package final class BackupRun: @unchecked Sendable {
     private func workUnderFaults() async {
         for event in plan.faults.events { console.note("fault in \(event)") }
         await withTaskGroup(of: Void.self) { group in
-            // Errors are recorded, because cancelled tasks would no longer sleep.
+            // Record errors instead of throwing, because canceled tasks would no longer sleep.
             func start(_ body: @escaping @Sendable () async throws -> Void) {
                 group.addTask { [self] in
                     do { try await body() } catch { record(error) }

@@ -3,11 +3,11 @@ import Driver
 import Primitives
 import SimulatedHost
 
-/// A run in which an operator changes the cluster step by step, while clients work and faults happen.
+/// A run in which an operator changes the cluster step by step, while clients work and faults occur.
 ///
 ///     start ─▶ schema ─▶ (action under faults ─▶ stable ring ─▶ audit) for each step ─▶ repair ─▶ last reads ─▶ checkers
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class OperatorRun: @unchecked Sendable {
     private let plan: OperatorPlan
     private let site: OperatorSite
@@ -29,7 +29,7 @@ package final class OperatorRun: @unchecked Sendable {
         let clock = HistoryClock(cluster.world, keepsLines: options.keepsLines)
         let keeper = NodeKeeper(cluster, clock)
         let driver = FaultDriver(cluster, keeper, clock)
-        // Datacenters come and go, so the workloads are told of none and use QUORUM and SERIAL.
+        // Datacenters are added and removed, so the workloads are unaware of them and use QUORUM and SERIAL.
         let shape = ClusterShape(nodeCount: plan.machineCount, copyCount: 1)
         let traffic = ClientTraffic(cluster, clock, &generator, kinds: plan.workloads) {
             SimulationRun.make($0, clock, cluster, driver, shape, FaultPlan([]))
@@ -42,7 +42,7 @@ package final class OperatorRun: @unchecked Sendable {
         self.views = options.hasViews ? OperatorViews(site: site) : nil
     }
 
-    /// Runs it all.
+    /// Executes the run and returns its report.
     package func report() -> RunReport {
         let cluster: SimulatedCluster = site.cluster
         do {
@@ -107,7 +107,7 @@ package final class OperatorRun: @unchecked Sendable {
         try await console.waitForStableRing()
         let hinted: HintedWrites = HintedWrites(site: site, action: action)
         let mustSurvive: Bool = writesAtAny ? try await hinted.write() : false
-        // Views prevent these actions. They are built again afterwards, under load.
+        // Views block these actions, so drop them and rebuild them afterward, under load.
         let obstacles: OperatorViews? = action == .recreate || action == .columns ? views : nil
         try await obstacles?.drop()
         try await perform(action)
@@ -115,7 +115,7 @@ package final class OperatorRun: @unchecked Sendable {
         try await site.resumeHints()
         try await console.waitForStableRing()
         if console.mayRetainRanges {
-            // The audit comes first, since the rebuild that a cleanup may ask for would bring lost rows back.
+            // Audit first, because the rebuild that a cleanup may require would bring lost rows back.
             try await site.audit(site.traffic.ledger, at: [.quorum])
             try await console.command(.work, "/cleanup")
             console.mayRetainRanges = false
@@ -159,7 +159,7 @@ package final class OperatorRun: @unchecked Sendable {
         }
     }
 
-    /// Reads after a repair, so that whatever is missing now is lost for good.
+    /// Reads everything after a repair, so that any missing data is permanently lost.
     private func readEverything() async throws {
         console.note("== last reads")
         try await site.repair()

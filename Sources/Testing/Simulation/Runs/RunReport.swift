@@ -1,4 +1,4 @@
-/// What came of a run.
+/// The outcome of a run.
 package struct RunReport: Sendable {
     package let seed: UInt64
     package let shape: ClusterShape
@@ -6,24 +6,24 @@ package struct RunReport: Sendable {
     package let operationCount: Int
     package let plan: FaultPlan
     package let violations: [Violation]
-    /// Questions that were left open, for want of time.
+    /// Checks that were inconclusive because they reached their limit.
     package let undecided: [String]
-    /// A digest of everything that happened: the same on every run of the same seed.
+    /// A digest of all events, identical for every run of the same seed.
     package let trace: UInt64
-    /// What clients did and saw and what went wrong, in order, when that was asked for.
+    /// The client operations, results and faults, in order. Empty unless requested.
     package let lines: [String]
-    /// Virtual time.
+    /// The virtual duration of the run.
     package let nanoseconds: UInt64
     /// The steps of an operator run; empty for other runs.
     package var actions: [OperatorAction] = []
     /// What the operator did and which faults happened meanwhile.
     package var journal: [String] = []
-    /// How many restores of backups and to points in time succeeded; nil unless it is a backup run.
+    /// The number of successful restores of backups and to points in time. Nil unless this is a backup run.
     package var restoreCounts: (backups: Int, times: Int)?
 
     package var isGood: Bool { violations.isEmpty }
 
-    /// One line about the run.
+    /// A one-line summary.
     package var summary: String {
         let digits = String(trace, radix: 16)
         let padded: String = String(repeating: "0", count: 16 - digits.count) + digits
@@ -34,7 +34,7 @@ package struct RunReport: Sendable {
             + "work \(kinds) \(steps)\(restores)operations \(operationCount) faults \(plan.events.count) trace \(padded)"
     }
 
-    /// The line, and after it what was violated, and how.
+    /// The summary, followed by the details of each violation.
     package var text: String {
         var lines: [String] = [summary] + violations.map(\.description) + undecided.map { "  undecided: " + $0 }
         if !isGood, !journal.isEmpty { lines += ["operator:"] + journal.map { "    " + $0 } }

@@ -3,12 +3,12 @@ import DataModel
 import Driver
 import SimulatedHost
 
-/// What happens once the faults are over.
+/// The phase after the faults have ended.
 extension SimulationRun {
-    /// Longer than it takes to notice that a node is back and to bring it what it missed.
+    /// Longer than it takes to detect that a node is back and to deliver its hints.
     private static let hintMilliseconds = 20_000
     private static let tryCount = 40
-    /// A node that died for good is down for a while before it counts as such.
+    /// More attempts for ring changes, because a permanently dead node takes a while to be marked as down.
     private static let ringTryCount = 240
 
     func settle() async {
@@ -20,8 +20,8 @@ extension SimulationRun {
         clock.note("all nodes are up")
         await rest(milliseconds: SimulationRun.hintMilliseconds)
         let client: WorkloadClient = clients[0]
-        // Where every process lived through it, hints alone must have brought everything everywhere. A hint is not for
-        // whoever takes over from the node that it was written for.
+        // If no process was terminated, hints alone must have updated all replicas. This excludes ring changes, because
+        // a hint is not delivered to a node that takes over from its target.
         if !plan.endsNodes, cluster.nodes.count > 1, mover == nil {
             for rows in rows {
                 guard await untilDone("replicas answer", { await self.readReplicas(of: rows) }) else { return }
@@ -66,7 +66,7 @@ extension SimulationRun {
         return false
     }
 
-    /// Asks each node for its tokens.
+    /// Queries each node for its tokens.
     private func observeRing() async throws -> ObservedRing {
         var tokens: [(token: Int64, node: Int)] = []
         for index in cluster.present {
@@ -82,7 +82,7 @@ extension SimulationRun {
         return ObservedRing(tokens, shape)
     }
 
-    /// Asks each replica for what it holds itself.
+    /// Queries each replica for its local data.
     private func readReplicas(of rows: RowWorkload) async -> Bool {
         rows.forgetReadings()
         var options = QueryOptions(consistency: .nodeLocal)

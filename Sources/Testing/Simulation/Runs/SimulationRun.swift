@@ -3,25 +3,25 @@ import Driver
 import Primitives
 import SimulatedHost
 
-/// What a run is told beside its seed.
+/// The options of a run, in addition to its seed.
 package struct RunOptions: Sendable {
-    /// How many nodes; the seed says when nil.
+    /// The number of nodes. If nil, the seed decides.
     package var nodeCount: Int?
-    /// Where nodes stand and how many copies there are; the seed says when nil.
+    /// The topology and replication factors. If nil, the seed decides.
     package var layout: ClusterShape.Layout?
-    /// How long clients work and faults happen.
+    /// The duration of the phase with clients and faults.
     package var lengthMilliseconds = 20_000
     package var clientCount = 6
-    /// How many nodes more there are, which come and go while clients work; the seed says when nil and nothing is said of
-    /// the other nodes either.
+    /// The number of extra nodes that join and leave while clients work. If nil, the seed decides, unless `nodeCount`
+    /// or `layout` is set.
     package var spareCount: Int?
-    /// What goes wrong; the seed says when nil.
+    /// The faults. If nil, the seed decides.
     package var plan: FaultPlan?
-    /// Whether files of a node are damaged, where others have copies; the seed says when nil.
+    /// Whether one node's files are corrupted, provided that other replicas exist. If nil, the seed decides.
     package var isDamaging: Bool?
-    /// What clients do; the seed says when nil.
+    /// The workloads. If nil, the seed decides.
     package var workloads: [WorkloadKind]?
-    /// Whether the report has all lines.
+    /// Whether the report includes the full trace.
     package var keepsLines = false
     /// Keys of `conf/martlet.yaml`, for all nodes.
     package var settings: [String: String] = [:]
@@ -29,11 +29,11 @@ package struct RunOptions: Sendable {
     package init() {}
 }
 
-/// One run: a cluster with clients, faults, a time of quiet, and the judgement.
+/// One simulation run: a cluster with clients and faults, a quiet period, and the final checks.
 ///
-///     start ─▶ schema ─▶ clients and faults ─▶ all heal ─▶ hints ─▶ reads at ALL ─▶ everything is looked at ─▶ checkers
+///     start ─▶ schema ─▶ clients and faults ─▶ all heal ─▶ hints ─▶ reads at ALL ─▶ final reads ─▶ checkers
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class SimulationRun: @unchecked Sendable {
     package let cluster: SimulatedCluster
     package let plan: FaultPlan
@@ -41,28 +41,28 @@ package final class SimulationRun: @unchecked Sendable {
     let clock: HistoryClock
     let keeper: NodeKeeper
     let driver: FaultDriver
-    /// Nil when all nodes stay.
+    /// Nil if the run has no ring changes.
     let mover: RingMover?
     let shape: ClusterShape
     let kinds: [WorkloadKind]
-    /// The work of which replicas can be asked one by one.
+    /// The workloads whose replicas can be queried individually.
     let rows: [RowWorkload]
-    /// Nil when the run has no such work.
+    /// Nil if the run has no schema workload.
     let schema: SchemaWorkload?
     let workloads: [any Workload]
-    /// What a client draws its next operation from: some kinds of work are more frequent than others.
+    /// The weighted list from which a client picks its next workload.
     private let lots: [any Workload]
     var clients: [WorkloadClient] = []
-    /// What was found to be wrong before the histories are judged.
+    /// Violations found before the histories are checked.
     var violations: [Violation] = []
     private var isStopping = false
 
     package init(seed: UInt64, options: RunOptions = RunOptions()) throws {
         var generator = SeededGenerator(seed: seed)
-        // What a run is about is drawn apart from what happens in it.
+        // A separate generator chooses the configuration, independently of the run's events.
         var choices = SeededGenerator(seed: seed ^ 0x5EED_0F5A_4A7E_5EED)
         var nodeCount: Int = options.nodeCount ?? 3 + [0, 0, 0, 1, 2, 2, 4][generator.below(7)]
-        // Four and seven nodes often: there most coordinators are no replica.
+        // Favor four and seven nodes, where coordinators are often not replicas.
         if options.nodeCount == nil, options.layout == nil, choices.oneIn(3) { nodeCount = choices.oneIn(2) ? 4 : 7 }
         var spareCount: Int = options.spareCount ?? 0
         var settings: [String: String] = SimulationRun.settings(seed)
@@ -101,7 +101,7 @@ package final class SimulationRun: @unchecked Sendable {
             : RingMover(cluster, shape, clock, SeededGenerator(seed: seed ^ 0x4164_6421), spareCount: spareCount)
         let driver = FaultDriver(cluster, keeper, clock)
         self.driver = driver
-        // The lots of a client are in the order of the kinds.
+        // The weighted list follows the order of the kinds.
         let made: [(kind: WorkloadKind, workload: any Workload)] = WorkloadKind.allCases.filter(kinds.contains).map {
             ($0, SimulationRun.make($0, clock, cluster, driver, shape, plan))
         }
@@ -143,20 +143,20 @@ package final class SimulationRun: @unchecked Sendable {
         }
     }
 
-    /// In some runs ranges are verified all the time.
+    /// The settings for runs with continuous repair.
     private static let repairing: [String: String] = [
         "continuous_repair": "true", "continuous_repair_window": "30s", "repair_throughput": "0MiB/s",
     ]
 
-    /// Tables are compacted in one of several ways.
+    /// Returns the node settings, with a compaction strategy chosen by the seed.
     static func settings(_ seed: UInt64) -> [String: String] {
         var compactions = SeededGenerator(seed: seed ^ 0xC0_4BAC_7104)
         return settings.merging(["default_compaction": DrawnCompaction.setting(&compactions)]) { $1 }
     }
 
-    /// Time limits of a second, so that a run sees many of them pass; little memory, so that files are written.
+    /// Short timeouts, so that many of them fire in a run, and little memory, so that memtables are flushed.
     private static let settings: [String: String] = [
-        // What hints alone achieve is to be seen in most runs; RepairRunTests are about repair.
+        // Most runs test what hints alone achieve. RepairRunTests cover repair.
         "continuous_repair": "false",
         "write_request_timeout": "1000ms", "read_request_timeout": "1000ms", "range_request_timeout": "1500ms",
         "counter_write_request_timeout": "1000ms", "cas_contention_timeout": "1000ms", "request_timeout": "2000ms",
@@ -164,9 +164,9 @@ package final class SimulationRun: @unchecked Sendable {
         "hints_flush_period": "1s", "truncate_request_timeout": "2000ms",
     ]
 
-    /// Runs it all.
+    /// Executes the run and returns its report.
     ///
-    /// - Throws: when the world stands still, which is a fault of the harness or a node that hangs.
+    /// - Throws: if the world stalls, which indicates a harness bug or a hung node.
     package func report() throws -> RunReport {
         do {
             try cluster.run(timeLimit: .seconds(600)) { [self] _ in try await run() }
@@ -183,7 +183,7 @@ package final class SimulationRun: @unchecked Sendable {
             nanoseconds: cluster.world.nowNanoseconds)
     }
 
-    /// What the nodes have written into their logs.
+    /// The log lines of all nodes.
     private var nodeLines: [String] {
         cluster.nodes.flatMap { node in node.logLines.map { "\(node.machine.name): \($0)" } }
     }
@@ -200,7 +200,7 @@ package final class SimulationRun: @unchecked Sendable {
                     for client in clients { inner.addTask { await self.work(client) } }
                     inner.addTask { await self.driver.run(self.plan) }
                     inner.addTask { await self.rest(milliseconds: self.options.lengthMilliseconds) }
-                    // The clients go on until the faults are over and the time has passed.
+                    // The clients continue until both the faults and the configured duration have ended.
                     var left: Int = 2
                     for await _ in inner {
                         left -= 1
@@ -236,7 +236,7 @@ package final class SimulationRun: @unchecked Sendable {
     private func work(_ client: WorkloadClient) async {
         while !isStopping {
             if !lots.isEmpty { await lots[client.generator.below(lots.count)].act(client) }
-            // One of the clients is the one that changes the schema.
+            // Only one client changes the schema.
             if let schema, client.number == 1, lots.isEmpty || client.generator.oneIn(12) { await schema.act(client) }
             await client.rest(40)
         }

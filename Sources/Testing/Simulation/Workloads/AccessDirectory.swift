@@ -1,6 +1,6 @@
 import Primitives
 
-/// The roles of a run and what administrators believe of them: draws what they say next.
+/// The roles of a run as the administrators believe them to be. Generates the next administrator statement.
 struct AccessDirectory: Sendable {
     static let users = ["user1", "user2", "user3"]
     static let groups = ["group1", "group2"]
@@ -12,7 +12,7 @@ struct AccessDirectory: Sendable {
     private(set) var facts: [AccessFact: Int] = [:]
     private var passwordCount = 0
 
-    /// What makes the tables and the roles.
+    /// The statements that create the tables and the roles.
     private(set) var schema: [String] = AccessDirectory.tables.map { "CREATE TABLE \($0) (k int PRIMARY KEY, v int)" }
 
     init() {
@@ -25,13 +25,13 @@ struct AccessDirectory: Sendable {
 
     static func text(ofPassword number: Int) -> String { "password\(number)" }
 
-    /// The password that a user has, as far as administrators know.
+    /// Returns a user's password, as far as the administrators know.
     func password(of user: String) -> Int { facts[.password(user)] ?? -1 }
 
-    /// Whether a user is likely to be let in.
+    /// Whether a user's login is likely to succeed.
     func admits(_ user: String) -> Bool { isSo(.exists(user)) && isSo(.mayLogIn(user)) }
 
-    /// A statement was carried out.
+    /// Records that a statement was executed.
     mutating func took(_ statement: AccessStatement) {
         facts.merge(statement.effects) { $1 }
     }
@@ -42,7 +42,7 @@ struct AccessDirectory: Sendable {
         let role: String = generator.oneIn(2) ? user : group
         let right: AccessRight = AccessDirectory.rights[generator.below(AccessDirectory.rights.count)]
         let draw: Int = generator.below(20)
-        // Who is out comes back soon, or nobody would do anything.
+        // Restore dropped and disabled roles quickly, or users would have nothing to do.
         if !isSo(.exists(role)) { return create(role) }
         if role == user, !isSo(.mayLogIn(user)) { return setLogin(of: user) }
         switch draw {
@@ -95,7 +95,7 @@ struct AccessDirectory: Sendable {
             "ALTER ROLE \(user) WITH PASSWORD = '\(text)'", [.password(user): passwordCount], isRestricting: true)
     }
 
-    /// A role that is made anew has none of the rights that one of its name had before.
+    /// A recreated role has none of the permissions of the earlier role with its name.
     private mutating func create(_ role: String) -> AccessStatement {
         var effects: [AccessFact: Int] = nothing(of: role)
         effects[.exists(role)] = 1
@@ -114,7 +114,7 @@ struct AccessDirectory: Sendable {
         AccessStatement("DROP ROLE \(role)", nothing(of: role), isRestricting: true)
     }
 
-    /// What is so of a role that there is not.
+    /// Returns the facts about a role that does not exist.
     private func nothing(of role: String) -> [AccessFact: Int] {
         var effects: [AccessFact: Int] = [
             .exists(role): 0, .mayLogIn(role): 0, .isSuperuser(role): 0, .password(role): -1,

@@ -4,9 +4,9 @@ import Driver
 import Environment
 import Primitives
 
-/// What users do who are no administrators: they log in on nodes, stay, and use tables.
+/// The activity of ordinary users: they log in to nodes, keep their connections, and use tables.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class AccessVisits: @unchecked Sendable {
     private struct Place: Hashable {
         let node: Int
@@ -15,10 +15,10 @@ final class AccessVisits: @unchecked Sendable {
 
     private let cluster: SimulatedCluster
     private let recorder: HistoryRecorder<AccessAttempt, AccessAnswer>
-    /// Connections that stay, whatever happens to the rights of those who have made them.
+    /// Connections that stay open, regardless of changes to their users' permissions.
     private var connections: [Place: CQLConnection] = [:]
     private var statements: [Place: [String: PreparedStatement]] = [:]
-    /// Where somebody is logging in to stay.
+    /// The persistent logins that are in progress.
     private var arriving: Set<Place> = []
     private var loginCount = 0
     private let keyCount = 20
@@ -28,19 +28,19 @@ final class AccessVisits: @unchecked Sendable {
         self.recorder = HistoryRecorder("access", clock)
     }
 
-    /// All that was tried, in the order in which it was.
+    /// All attempts, in order of invocation.
     var attempts: AccessChecker.Attempts {
         recorder.keys.flatMap { recorder.history(of: $0) }.sorted { $0.invoked < $1.invoked }
     }
 
-    /// Whether nobody is logging in.
+    /// Whether no login is in progress.
     var isQuiet: Bool { loginCount == 0 }
 
     // MARK: Logging in
 
-    /// Has a user log in, in the background: who is refused waits for the answer.
+    /// Logs a user in. It runs in the background, because the response to a rejected login is delayed.
     ///
-    /// - Parameter stays: whether the connection is used from then on; otherwise it is for one look.
+    /// - Parameter stays: whether to keep and use the connection. Otherwise it only tests the login.
     func logIn(_ user: String, password: Int, at node: Int, client: Int, stays: Bool) {
         let place = Place(node: node, user: user)
         if stays, !arriving.insert(place).inserted { return }
@@ -80,10 +80,10 @@ final class AccessVisits: @unchecked Sendable {
 
     // MARK: Using tables
 
-    /// Has a user read a table or write to it.
+    /// Reads or writes a table as a user.
     ///
-    /// - Parameter way: how it is asked for: 0 as text, 1 in a batch where it is a write, else prepared.
-    /// - Returns: whether there was a connection to do it with, and an answer.
+    /// - Parameter way: 0 sends the statement as text, 1 sends a write in a batch, and higher values prepare it.
+    /// - Returns: whether there was a connection and a response.
     @discardableResult
     func use(_ right: AccessRight, _ user: String, at node: Int, _ client: WorkloadClient, way: Int) async -> Bool {
         let place = Place(node: node, user: user)
@@ -97,7 +97,7 @@ final class AccessVisits: @unchecked Sendable {
             ? "INSERT INTO sim.\(right.table) (k, v) VALUES (?, ?)" : "SELECT v FROM sim.\(right.table) WHERE k = ?"
         let values: [(any CQLEncodable)?] = right.isWrite ? [key, key] : [key]
         var options = QueryOptions(consistency: .one)
-        // A node whose clock is wrong gives none.
+        // Supply a timestamp, because a node with a wrong clock does not assign one.
         if right.isWrite { options.timestamp = 1 }
         var prepared: PreparedStatement?
         do {

@@ -3,11 +3,11 @@ import Driver
 import Environment
 import Primitives
 
-/// Administrators who change roles and rights on any node, and users who try on any node what they may do.
+/// Administrators change roles and permissions on any node, while users test their access on any node.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class AccessWorkload: Workload, @unchecked Sendable {
-    /// What nodes are told, so that there is somebody who can log in at first.
+    /// The node settings that enable authentication with an initial superuser.
     static let settings = ["authenticator": "PasswordAuthenticator", "initial_password": administrator.password]
     static let administrator = Credentials(user: "cassandra", password: "first")
 
@@ -19,7 +19,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     private let initial: AccessDirectory
     private var hasAsked = false
 
-    /// - Parameter settlingMilliseconds: how long something may be under way that its client has given up.
+    /// - Parameter settlingMilliseconds: how long a request that its client has abandoned may still be in flight.
     package init(_ clock: HistoryClock, _ cluster: SimulatedCluster, settlingMilliseconds: Int) {
         self.cluster = cluster
         self.recorder = HistoryRecorder("roles", clock)
@@ -31,7 +31,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
     package var schema: [String] { initial.schema }
 
     package func act(_ client: WorkloadClient) async {
-        // A change waits for nodes that do not answer: not all clients are to do so at once.
+        // A change waits for unresponsive nodes, so only some clients make changes, or all could block at once.
         if client.number % 2 == 1, client.generator.oneIn(4) { return await administer(client) }
         let present: [Int] = cluster.present
         let node: Int = present[client.generator.below(present.count)]
@@ -68,7 +68,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         return checker.violation(visits.attempts).map { [$0] } ?? []
     }
 
-    /// Mostly with the newest password, now and then with an older one.
+    /// Logs in, usually with the newest password and occasionally with an older one.
     private func logIn(_ user: String, at node: Int, _ client: WorkloadClient, stays: Bool) {
         var password: Int = directory.password(of: user)
         if password < 1 || client.generator.oneIn(6) { password = 1 + client.generator.below(max(1, password)) }
@@ -89,7 +89,7 @@ package final class AccessWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    /// The nodes that a change does not hold on yet, as the server says.
+    /// Returns the nodes on which a change is not yet in effect, according to the server's warning.
     private func missing(_ warnings: [String]) -> [Int] {
         guard let warning = warnings.first(where: { $0.contains("in effect on all nodes except") }) else { return [] }
         let names: [String] = cluster.nodes.map { " \($0.address.hostText):" }

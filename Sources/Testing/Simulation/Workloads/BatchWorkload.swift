@@ -3,11 +3,11 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that write logged batches over several partitions, some of which take back an earlier one.
+/// Clients that write multi-partition logged batches, some of which delete the rows of an earlier batch.
 ///
-/// A batch inserts a row of its own into each of its partitions, so that what came of it is seen for ever.
+/// Each batch inserts a unique row into each of its partitions, so that its outcome stays observable.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class BatchWorkload: Workload, @unchecked Sendable {
     private struct Batch {
         let number: Int
@@ -17,15 +17,15 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
     private let recorder: HistoryRecorder<RowAction, RowResult>
     private let timestamps: ClientTimestamps
     private var batches: [Batch] = []
-    /// For each batch, whether its row is in its partitions, as it was last looked at.
+    /// For each batch, whether each of its partitions had its row at the last check.
     private var atTheEnd: [Int: [BatchReading]] = [:]
     private var lookCount = 0
 
-    /// Partitions that batches of a time share; after so many batches others take their place, so that reads stay small.
+    /// The batches of an era share a few partitions. Each new era uses new ones, so that reads stay small.
     private static let partitionsOfEra = 4
     private static let batchesOfEra = 12
-    /// How often all is looked at before what is not whole is taken to stay so: a batch that is written again has to
-    /// wait for clocks that were set back.
+    /// The number of final checks before a partial batch counts as a violation. Batch log replay may have to wait for
+    /// clocks that were set back.
     private static let lookLimit = 36
 
     package init(_ clock: HistoryClock) {
@@ -69,7 +69,7 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
         return rows.isEmpty ? parts() : rows
     }
 
-    /// The batches of which only a part is there.
+    /// Returns a violation for each partially applied batch.
     private func parts() -> [Violation] {
         batches.compactMap { batch in
             var history: [String] = []
@@ -105,7 +105,7 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
         let earlier: [Batch] = batches.dropLast().filter { $0.number / BatchWorkload.batchesOfEra == era }
         let removed: Batch? =
             client.generator.oneIn(4) && !earlier.isEmpty ? earlier[client.generator.below(earlier.count)] : nil
-        // The row of an earlier batch is older than what takes it away: it came with an earlier timestamp.
+        // Ordered timestamps ensure that the deletion is newer than the earlier batch's rows.
         let timestamp: Int64 = timestamps.nextInOrder()
         let node: Int = client.nextNode()
         var tickets: [HistoryRecorder<RowAction, RowResult>.Ticket] = []
@@ -139,7 +139,7 @@ package final class BatchWorkload: Workload, @unchecked Sendable {
         recorder.settle(tickets, answer, .acknowledged)
     }
 
-    /// - Returns: the batches that have a row in the partition; nil when that could not be seen.
+    /// - Returns: the batches that have a row in the partition, or nil if the read failed.
     @discardableResult
     private func read(_ partition: Int, _ client: WorkloadClient) async -> Set<Int>? {
         let node: Int = client.nextNode()

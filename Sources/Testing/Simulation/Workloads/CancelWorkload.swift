@@ -3,14 +3,14 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that read a constant table, and meanwhile cancel the read through `system_views.running_statements`.
+/// Clients that read a constant table and concurrently cancel the read through `system_views.running_statements`.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class CancelWorkload: Workload, @unchecked Sendable {
     private let clock: HistoryClock
     private let cluster: SimulatedCluster
     private var isFilled: Bool = false
-    /// Of a read that has ended. Cancelling it again must not affect another read.
+    /// The ID of a finished read. Canceling it again must not affect another read.
     private var staleID: UUID = UUID(high: 0, low: 0)
     private var found: [Violation] = []
 
@@ -56,7 +56,7 @@ final class CancelWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    /// All reads have passed their timeout by now.
+    /// Checks that no read is still running, because all have exceeded their timeout by now.
     func lookAgain(_ client: WorkloadClient) async -> Bool {
         for node in cluster.present {
             guard let texts: [String] = await listed(client, node)?.map(\.text) else { return false }

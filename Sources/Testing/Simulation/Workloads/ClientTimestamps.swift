@@ -1,9 +1,9 @@
 import Primitives
 
-/// Timestamps that clients give, each once, from clocks that may be seconds off: what is newest is then not always what
-/// came last.
+/// Generates unique client-side timestamps from clocks that may be off by seconds, so that timestamp order can differ
+/// from arrival order.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class ClientTimestamps: @unchecked Sendable {
     private let clock: HistoryClock
     private var used: Set<Int64> = []
@@ -12,14 +12,14 @@ final class ClientTimestamps: @unchecked Sendable {
         self.clock = clock
     }
 
-    /// Draws the next one, in microseconds since 1970.
+    /// Returns the next timestamp, in microseconds since 1970.
     func next(_ client: WorkloadClient) -> Int64 {
         var timestamp: Int64 = clock.wallMicroseconds
         if client.generator.oneIn(4) { timestamp += Int64(client.generator.below(4_000_000)) - 2_000_000 }
         return unused(timestamp)
     }
 
-    /// One that is larger than all that were given earlier by right clocks.
+    /// Returns a timestamp that is greater than all earlier ones from correct clocks.
     func nextInOrder() -> Int64 { unused(clock.wallMicroseconds) }
 
     private func unused(_ wanted: Int64) -> Int64 {

@@ -3,24 +3,24 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that write and read rows whose columns one of them drops and adds again.
+/// Clients that write and read rows while one of them drops and re-adds columns.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class ColumnWorkload: Workload, @unchecked Sendable {
     private let recorder: HistoryRecorder<ColumnAction, ColumnResult>
     private let clock: HistoryClock
     private let timestamps: ClientTimestamps
     private let learningMilliseconds: Int
-    /// For each column that comes and goes, when it was dropped.
+    /// The drops of each alterable column.
     private var drops: [Int: [ColumnDrop]] = [:]
-    /// Whether each column is there, as far as the client knows that changes them.
+    /// Whether each column exists, as far as the client that alters them knows.
     private var isThere: [Bool] = [false, false, false]
     private var nextValue: Int64 = 0
     private let keyCount = 5
-    /// The column that is always there has the number 0.
+    /// Column 0 is never dropped.
     private var columns: Range<Int> { 0..<(isThere.count + 1) }
 
-    /// - Parameter learningMilliseconds: how long a node may not know of a change.
+    /// - Parameter learningMilliseconds: how long a node may take to learn of a schema change.
     package init(_ clock: HistoryClock, learningMilliseconds: Int) {
         self.recorder = HistoryRecorder("column", clock)
         self.clock = clock
@@ -71,7 +71,7 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
             if isDrop { drops[column, default: []].append(ColumnDrop(invoked: invoked, returned: clock.now)) }
             isThere[index].toggle()
         case .refused:
-            // An earlier change whose outcome was not known may have been made.
+            // An earlier change with an unknown outcome may have been applied.
             isThere[index].toggle()
         case .unknown:
             if isDrop { drops[column, default: []].append(ColumnDrop(invoked: invoked)) }
@@ -119,7 +119,7 @@ package final class ColumnWorkload: Workload, @unchecked Sendable {
         let row: Row? = result.rows.first { _ in true }
         for (column, ticket) in zip(columns, tickets) {
             guard let row else {
-                // Nobody has written the row: the column that is always there says that. Of others a node may not know.
+                // A missing row proves null only for column 0, because the node may not know the other columns.
                 if column == 0 { recorder.end(ticket, .value(nil)) } else { recorder.forget(ticket, because: "no row") }
                 continue
             }

@@ -3,27 +3,27 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that change and read registers by lightweight transactions only, each register at SERIAL or, where there are
-/// several data centres, at LOCAL_SERIAL in one of them.
+/// Clients that change and read registers only with lightweight transactions. Each register uses SERIAL or, with
+/// several datacenters, possibly LOCAL_SERIAL in one of them.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class ConditionalWorkload: Workload, @unchecked Sendable {
     private typealias Register = ConditionalRegister
 
     private let recorder: HistoryRecorder<ConditionalRegister.Action, ConditionalRegister.Result>
-    /// The registers that clients work on.
+    /// The registers currently in use.
     private var present: [Int]
     private let operationLimit: Int
     private let shape: ClusterShape
-    /// What some client has last seen in each register, so that conditions hold now and then.
+    /// The value that any client last saw in each register, so that conditions sometimes hold.
     private var lastSeen: [Int: Int64] = [:]
     private var nextValue: Int64 = 0
     package private(set) var undecided: [String] = []
 
     /// - Parameters:
-    ///   - keyCount: how many registers there are at a time.
-    ///   - operationLimit: how many operations a register gets before another takes its place; the time to judge them
-    ///     grows with their number.
+    ///   - keyCount: the number of registers in use at a time.
+    ///   - operationLimit: the number of operations after which a register is replaced, because checking time grows
+    ///     with it.
     package init(_ clock: HistoryClock, _ shape: ClusterShape, keyCount: Int = 4, operationLimit: Int = 120) {
         self.shape = shape
         self.recorder = HistoryRecorder("register", clock)
@@ -78,8 +78,8 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
         return violations
     }
 
-    /// The data centre whose nodes alone decide on a register; nil when all do. Of three registers each data centre has
-    /// one.
+    /// Returns the datacenter in which a register uses LOCAL_SERIAL, or nil if it uses SERIAL. Each datacenter gets one
+    /// of every three registers.
     private func home(of key: Int) -> String? {
         guard shape.knowsDatacenters, key % 3 > 0 else { return nil }
         return shape.datacenters[(key % 3 - 1) % shape.datacenters.count]
@@ -115,7 +115,7 @@ package final class ConditionalWorkload: Workload, @unchecked Sendable {
             return true
         case .refused(let reason): recorder.forget(ticket, because: reason)
         case .unknown(let reason):
-            // A read that failed has changed nothing.
+            // A failed read has no effect.
             if action == .read {
                 recorder.forget(ticket, because: reason)
             } else {

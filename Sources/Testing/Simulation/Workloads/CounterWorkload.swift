@@ -3,9 +3,9 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that add to counters and read them.
+/// Clients that increment and read counters.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class CounterWorkload: Workload, @unchecked Sendable {
     private let recorder: HistoryRecorder<CounterAction, CounterResult>
     private let keyCount: Int
@@ -24,7 +24,7 @@ package final class CounterWorkload: Workload, @unchecked Sendable {
     package func act(_ client: WorkloadClient) async {
         let key: Int = client.generator.below(keyCount)
         let isRead: Bool = client.generator.oneIn(3)
-        // Amounts of different sizes, so that a sum says which of them are in it.
+        // Use different powers of two, so that a sum reveals which increments it includes.
         let amount: Int64 = 1 << Int64(client.generator.below(20))
         await perform(isRead ? .read : .add(client.generator.oneIn(4) ? -amount : amount), on: key, client)
     }
@@ -41,7 +41,7 @@ package final class CounterWorkload: Workload, @unchecked Sendable {
         recorder.keys.compactMap { CounterChecker().violation(recorder.history(of: $0), of: "counter \($0)") }
     }
 
-    /// Sends one request, by default to the client's next node, and returns whether it was answered.
+    /// Sends one request, by default to the client's next node, and returns whether it succeeded.
     @discardableResult
     func perform(
         _ action: CounterAction, on key: Int, _ client: WorkloadClient, at coordinator: Int? = nil,

@@ -3,11 +3,11 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that write values with a time to live, and look whether they are there for so long.
+/// Clients that write values with a TTL and check that they are visible for exactly that long.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class ExpiryWorkload: Workload, @unchecked Sendable {
-    /// What clients did, before it is known what clocks have shown.
+    /// A client operation as recorded, before the clock readings are added.
     private enum Action: Sendable, CustomStringConvertible {
         case write(value: Int64, timestamp: Int64, seconds: Int32?)
         case delete(timestamp: Int64)
@@ -26,7 +26,7 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
     private let recorder: HistoryRecorder<Action, RowResult>
     private let timestamps: ClientTimestamps
     private let clock: HistoryClock
-    /// What the clocks of nodes have shown, by their index.
+    /// Returns the recorded wall clock of each node, by index.
     private let clocks: () -> [WallClockRecord]
     private var nextValue: Int64 = 0
     private let keyCount = 6
@@ -65,7 +65,7 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    /// An operation with what clocks may have shown to whoever carried it out; nil when that is not known.
+    /// Adds the possible clock readings of its coordinator to an operation. Returns nil if they are unknown.
     private func judged(
         _ operation: Operation<Action, RowResult>, _ clocks: [WallClockRecord]
     ) -> Operation<ExpiringAction, RowResult>? {
@@ -76,7 +76,7 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
         let action: ExpiringAction
         switch operation.action {
         case .write(let value, let timestamp, let seconds):
-            // A slow clock that is outvoted gives way to the others.
+            // A node whose slow clock is outvoted uses its peers' time, so the upper bound is the latest clock.
             let expires: ClosedRange<Int64>? = seconds.map {
                 shown.lowerBound + Int64($0)...latest + Int64($0)
             }
@@ -141,7 +141,7 @@ package final class ExpiryWorkload: Workload, @unchecked Sendable {
             return false
         }
         var found = RowResult.absent
-        // A row whose value has expired may have a key that stays.
+        // The row's key may remain after its value has expired.
         if let row = result.rows.first(where: { _ in true }), let value = try? row["v", as: Int64.self],
             let timestamp = try? row[1, as: Int64.self]
         {

@@ -5,11 +5,11 @@ import Primitives
 
 /// Clients that insert each row once, delete some rows later, and scan the table at ONE and QUORUM.
 ///
-/// Every row is a partition of its own, so all token ranges hold data. A row is deleted only after its insert was
+/// Every row is a separate partition, so all token ranges hold data. A row is deleted only after its insert was
 /// acknowledged, so no client write can legitimately follow a tombstone, however short `gc_grace_seconds` is. Read
-/// repair is off, because the scans would otherwise restore what a replica has lost before anybody sees it.
+/// repair is off, because the scans would otherwise restore a replica's lost data before it is detected.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class LedgerWorkload: Workload, @unchecked Sendable {
     typealias Reach = LedgerChecker.Reach
 
@@ -20,12 +20,12 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
         case column
     }
 
-    /// The delay is longer than the faults of one step can hold a message back.
+    /// The propagation delay is longer than the faults of one step can delay a message.
     static let tombstoneOptions = "tombstone_gc = {'mode': 'repair', 'propagation_delay_in_seconds': '10'}"
     static let propagationMilliseconds = 10_000
 
     let keyspace: String
-    /// Whether a node cannot have heard that `extra` was dropped. Its inserts then need not keep that column.
+    /// Whether a node cannot have learned that `extra` was dropped. Its inserts then need not keep that column.
     var isCutOffFromColumnDrop: (Int) -> Bool = { _ in false }
     private let clock: HistoryClock
     private var rows = LedgerChecker()
@@ -96,9 +96,9 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
         update { $0.acknowledgeDeletion(row, at: $1) }
     }
 
-    /// Reads the whole table and checks the result.
+    /// Reads the entire table and checks the result.
     ///
-    /// - Returns: why the table could not be read; nil when it was.
+    /// - Returns: the reason that the read failed, or nil if it succeeded.
     func scan(_ reach: Reach, at node: Int, _ client: WorkloadClient) async -> String? {
         _ = clock.nextOperation()
         let start: Moment = clock.now
@@ -111,7 +111,7 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
             var withColumn: Set<Int> = []
             for row in result.rows {
                 guard let key = try? row[0, as: Int32.self] else { continue }
-                // A row with a wrong value counts as one that nobody wrote.
+                // A row with a wrong value counts as a row that was never written.
                 present.insert((try? row[2, as: Int32.self]) == key ? Int(key) : -Int(key))
                 if let extra = try? row[1, as: Int32.self] { withColumn.insert(extra == key ? Int(key) : -Int(key)) }
             }
@@ -129,7 +129,7 @@ final class LedgerWorkload: Workload, @unchecked Sendable {
         }
     }
 
-    // MARK: What the operator reports
+    // MARK: Operator notifications
 
     func beginWipe(_ statement: String, of extent: Extent) { update(extent) { $0.beginWipe(statement, at: $1) } }
 

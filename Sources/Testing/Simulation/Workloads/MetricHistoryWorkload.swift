@@ -6,9 +6,9 @@ import SimulatedHost
 
 /// Polls `GET /history` during the faults, as a dashboard does, and then compares a node's history across an outage.
 ///
-/// The outage is its own, because the faults of a run are over before a node saves its history for the first time.
+/// It causes the outage itself, because the faults of a run end before a node first saves its history.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class MetricHistoryWorkload: Workload, @unchecked Sendable {
     private typealias Series = MetricHistoryChecker.Series
 
@@ -23,7 +23,7 @@ final class MetricHistoryWorkload: Workload, @unchecked Sendable {
     private static let outageMilliseconds: Int = 20_000
     /// A node saves once a minute.
     private static let saveTime: Duration = .seconds(66)
-    /// Long enough for a whole sampling interval.
+    /// Long enough for a full sampling interval.
     private static let resumeTime: Duration = .seconds(11)
 
     init(_ clock: HistoryClock, _ cluster: SimulatedCluster, _ driver: FaultDriver) {

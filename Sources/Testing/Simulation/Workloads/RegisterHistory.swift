@@ -1,7 +1,7 @@
-/// What clients know of registers that only grow: one writer each, every value larger than the last.
+/// The client-side model of monotonic registers: each has one writer, and every value is larger than the last.
 ///
-/// A register may hold the value acknowledged last, or one that was sent later and never answered; nothing else. It is a
-/// pure value, and `Register` in it is what a checker would need of a single row.
+/// A register may hold only the last acknowledged value, or a later one that got no response. This is a pure value, and
+/// `Register` is all that a checker needs for a single row.
 package struct RegisterHistory: Sendable {
     private struct Register {
         var begun: Int64 = 0
@@ -13,13 +13,13 @@ package struct RegisterHistory: Sendable {
 
     package init() {}
 
-    /// The value to write next; it may be in the register from now on.
+    /// Returns the next value to write. The register may hold it from now on.
     package mutating func begin(_ key: Int32) -> Int64 {
         registers[key, default: Register()].begun += 1
         return registers[key]?.begun ?? 0
     }
 
-    /// The write of `value` was acknowledged: from now on no smaller one may be seen.
+    /// Records that `value` was acknowledged. No smaller value may be read from now on.
     package mutating func acknowledge(_ key: Int32, _ value: Int64) {
         let known: Int64 = registers[key]?.acknowledged ?? 0
         registers[key, default: Register()].acknowledged = max(known, value)
@@ -29,9 +29,9 @@ package struct RegisterHistory: Sendable {
     /// The smallest value that may be read from now on.
     package func floor(_ key: Int32) -> Int64 { registers[key]?.acknowledged ?? 0 }
 
-    /// What is wrong about a value that was read, nil standing for no row; nil when nothing is.
+    /// Checks a value that was read, where nil means no row. Returns a description of the violation, or nil.
     ///
-    /// - Parameter floor: what `floor` was when the read began.
+    /// - Parameter floor: the value of `floor` when the read started.
     package func fault(_ key: Int32, found: Int64?, floor: Int64) -> String? {
         let value: Int64 = found ?? 0
         let begun: Int64 = registers[key]?.begun ?? 0

@@ -1,14 +1,14 @@
 import CQL
 package import Driver
 
-/// Clients that write and read registers until they are told to stop, and come back when their connections break.
+/// Clients that write and read registers until they are stopped, and reconnect when their connections break.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class RegisterLoad: @unchecked Sendable {
     package private(set) var history = RegisterHistory()
-    /// What was seen that may not be.
+    /// The violations observed.
     package private(set) var faults: [String] = []
-    /// Requests that failed or were not answered.
+    /// The number of requests that failed or got no response.
     package private(set) var failureCount = 0
     private let cluster: SimulatedCluster
     private let options: ConnectionOptions
@@ -28,7 +28,7 @@ package final class RegisterLoad: @unchecked Sendable {
         isStopping = true
     }
 
-    /// Makes the table.
+    /// Creates the keyspace and the table.
     package func prepare() async throws {
         let connection = try await cluster.clients.connect(to: cluster.node)
         _ = try await connection.query(RegisterLoad.keyspace)
@@ -36,7 +36,7 @@ package final class RegisterLoad: @unchecked Sendable {
         connection.close()
     }
 
-    /// Runs `writerCount` writers with registers of their own; returns when all have stopped.
+    /// Runs `writerCount` writers, each with its own registers, and returns when all have stopped.
     package func run(writerCount: Int) async {
         await withTaskGroup(of: Void.self) { group in
             for writer in 0..<writerCount {
@@ -45,7 +45,7 @@ package final class RegisterLoad: @unchecked Sendable {
         }
     }
 
-    /// Reads every register once and notes what may not be.
+    /// Reads every register once and records any violation.
     package func check() async throws {
         let connection = try await cluster.clients.connect(to: cluster.node)
         for key in history.keys {

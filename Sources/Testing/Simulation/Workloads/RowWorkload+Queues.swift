@@ -2,8 +2,8 @@ import CQL
 import Driver
 import Primitives
 
-/// Partitions that are queues: rows are put in and deleted by the hundred, and somebody always wants the first one. So most of
-/// what a read comes to is dead, and some of it was alive again meanwhile.
+/// Partitions used as queues: rows are inserted and deleted by the hundred, and clients read the first live row. Most
+/// rows that a read encounters are therefore deleted, and some of them have been reinserted in between.
 extension RowWorkload {
     static let rowsOfQueue = 160
 
@@ -19,7 +19,7 @@ extension RowWorkload {
         }
     }
 
-    /// Writes or deletes rows one by one, all at once.
+    /// Writes or deletes a run of individual rows in one batch.
     private func changeRun(_ partition: Int, _ rows: Range<Int>, isDeleted: Bool, _ client: WorkloadClient) async {
         let value: Int64 = takeValue()
         let timestamp: Int64 = timestamps.next(client)
@@ -34,7 +34,7 @@ extension RowWorkload {
             "BEGIN UNLOGGED BATCH \(changes.joined(separator: "; ")); APPLY BATCH", [], timestamp, client)
     }
 
-    /// Reads the first row that is alive, which says that there is none before it.
+    /// Reads the first live row, which also shows that all rows before it are absent.
     private func readFirst(_ partition: Int, _ client: WorkloadClient) async {
         let course: Course = course(client, isRead: true)
         let tickets = begin((0..<rowsOfPartition).map { key(partition, $0) }, .read, course, client)

@@ -3,14 +3,14 @@ import DataModel
 package import Driver
 import Primitives
 
-/// Clients that write, delete, read and scan rows of small partitions, with levels whose quorums meet.
+/// Clients that write, delete, read and scan rows of small partitions, at consistency levels whose quorums intersect.
 ///
-/// Or, where partitions are queues, long ones: see `RowWorkload+Queues`.
+/// In queue mode the partitions are long; see `RowWorkload+Queues`.
 ///
-/// Every write brings a timestamp of its own, from a clock that may be seconds off: so that what is newest is not always
-/// what came last.
+/// Every write has a unique timestamp from a clock that may be off by seconds, so timestamp order can differ from
+/// arrival order.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class RowWorkload: Workload, @unchecked Sendable {
     let recorder: HistoryRecorder<RowAction, RowResult>
     let timestamps: ClientTimestamps
@@ -18,14 +18,14 @@ package final class RowWorkload: Workload, @unchecked Sendable {
     let partitionCount: Int
     let rowsOfPartition: Int
     let table: String
-    /// Whether partitions have a static row as well; it is the one after the others.
+    /// Whether partitions also have a static row, which is numbered after the regular rows.
     let hasStatic: Bool
-    /// Whether rows are put in and deleted in runs.
+    /// Whether rows are inserted and deleted in runs.
     let isQueue: Bool
-    /// For each operation, by its number, who is sure to see what it did, or who it looked for.
+    /// By operation number, the domains that are guaranteed to see a write, or that a read queried.
     private var domains: [Int: Set<ReadDomain>] = [:]
     private var nextValue: Int64 = 0
-    /// With which timestamp each value was written.
+    /// The write timestamp of each value.
     private var writeTimes: [Int64: Int64] = [:]
     private var readCount = 0
     private var atTheEnd: [Int: [ReplicaReading]] = [:]
@@ -73,7 +73,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         return true
     }
 
-    /// Reads every partition at ALL, which makes replicas equal.
+    /// Reads every partition at ALL, so that read repair makes the replicas equal.
     package func repair(_ client: WorkloadClient) async -> Bool {
         for partition in 0..<partitionCount {
             let isSeen: Bool = await scan(partition, pageSize: nil, client, level: .all)
@@ -100,7 +100,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         return violations
     }
 
-    /// Takes what one replica holds of a partition, once everything is quiet.
+    /// Records one replica's local contents of a partition, once the cluster is quiet.
     package func note(_ result: QueryResult, of partition: Int, heldBy node: Int) throws {
         let found: [Int: RowResult] = try rows(of: result)
         for row in 0..<rowsOfPartition + (hasStatic ? 1 : 0) {
@@ -115,10 +115,10 @@ package final class RowWorkload: Workload, @unchecked Sendable {
 
     package var partitions: Range<Int> { 0..<partitionCount }
 
-    /// What a replica is asked for a partition.
+    /// The query that reads a partition from one replica.
     package var selectPartition: String { selectAll + " WHERE p = ?" }
 
-    /// What a client asks for a partition: every second time plain columns alone, which the hot path serves.
+    /// Returns a client's partition query. Every second one selects only plain columns, which the hot path serves.
     func nextSelection() -> String {
         readCount += 1
         return readCount % 2 == 0
@@ -136,16 +136,16 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         return "row \(partition)/\(row == rowsOfPartition ? "static" : "\(row)") of \(table)"
     }
 
-    // MARK: Levels
+    // MARK: Consistency levels
 
     private var allDomains: [ReadDomain] {
         [.cluster] + (shape.knowsDatacenters ? shape.datacenters.map { .datacenter($0) } : [])
     }
 
-    /// Where a request goes, at which level, and whose quorums it meets.
+    /// A request's coordinator, its consistency level, and the domains whose quorums it intersects.
     struct Course {
         let node: Int
-        /// The nodes of which any may be asked to go on.
+        /// The nodes that may coordinate later pages.
         let nodes: [Int]
         let level: Consistency
         let domains: Set<ReadDomain>
@@ -180,7 +180,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
 
     // MARK: Changes
 
-    /// A value that nobody has written.
+    /// Returns a value that has not been written before.
     func takeValue() -> Int64 {
         nextValue += 1
         return nextValue
@@ -201,7 +201,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
             client)
     }
 
-    /// - Parameter rows: which rows; the whole partition when nil.
+    /// - Parameter rows: the rows to delete, or nil for the entire partition.
     private func delete(_ partition: Int, _ rows: ClosedRange<Int>?, _ client: WorkloadClient) async {
         let timestamp: Int64 = timestamps.next(client)
         let keys: [Int] = (rows ?? 0...(rowsOfPartition - (hasStatic ? 0 : 1))).map { key(partition, $0) }
@@ -235,7 +235,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
             tickets, await client.send(text, values, options, to: course.node, isPrepared: isPrepared), .acknowledged)
     }
 
-    /// Changes or reads the static row; deletes some of the others between two bounds.
+    /// Changes or reads the static row, or deletes a range of regular rows.
     private func actOnStatic(_ partition: Int, _ client: WorkloadClient) async {
         let p = Int32(truncatingIfNeeded: partition)
         let own: Int = key(partition, rowsOfPartition)
@@ -294,9 +294,9 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         for ticket in tickets { recorder.end(ticket, found[ticket.key] ?? .absent) }
     }
 
-    /// Reads a partition, or the whole table, page after page, each from any node.
+    /// Reads a partition or the entire table page by page, each page from any node.
     ///
-    /// - Returns: whether all pages came.
+    /// - Returns: whether all pages were received.
     @discardableResult
     func scan(
         _ partition: Int?, pageSize: Int32?, _ client: WorkloadClient, level wanted: Consistency? = nil
@@ -338,12 +338,12 @@ package final class RowWorkload: Workload, @unchecked Sendable {
         return failure == nil
     }
 
-    /// What an answer says of each row in it.
+    /// Returns the result for each row in a response.
     func rows(of result: QueryResult) throws -> [Int: RowResult] {
         var found: [Int: RowResult] = [:]
         let hasTimes: Bool = result.rows.columns.count > (hasStatic ? 4 : 3)
         for row in result.rows {
-            /// A value that nobody has written gets a time at which nobody has.
+            /// A value that was never written gets a timestamp that was never used.
             func time(of value: Int64, at place: Int) throws -> Int64? {
                 hasTimes ? try row[place, as: Int64.self] : writeTimes[value] ?? 0
             }
@@ -353,7 +353,7 @@ package final class RowWorkload: Workload, @unchecked Sendable {
             if hasStatic, let value = try row["s", as: Int64.self], let timestamp = try time(of: value, at: 5) {
                 found[key(Int(p), rowsOfPartition)] = .found(value: value, timestamp: timestamp)
             }
-            // The static row alone comes without a clustering key.
+            // A partition with only a static row returns it without a clustering key.
             guard let c = try row["c", as: Int32.self] else {
                 if hasStatic { continue }
                 throw ClientError.malformedResponse("a row without its key")

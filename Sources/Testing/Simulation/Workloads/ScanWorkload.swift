@@ -3,12 +3,12 @@ import DataModel
 import Driver
 import Primitives
 
-/// Clients that fill a table and read all of it, page after page, from node after node.
+/// Clients that fill a table and scan all of it page by page, switching nodes between pages.
 ///
-/// Rows are numbered; every one is written once, and deleted at most once. Where there is an index, rows are read by it, and a
-/// row whose indexed value has changed is as good as deleted.
+/// Rows are numbered. Each is written once and deleted at most once. If there is an index, scans use it, and a row
+/// whose indexed value has changed counts as deleted.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class ScanWorkload: Workload, @unchecked Sendable {
     package enum Kind: Sendable {
         case plain, truncating, indexed, searched
@@ -20,14 +20,14 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
     private let kind: Kind
     private let settlingMilliseconds: Int
     private var rowCount = 0
-    /// Rows that were acknowledged and that nobody has tried to delete, ascending.
+    /// The acknowledged rows that no client has tried to delete, ascending.
     private var deletable: [Int] = []
 
     private static let rowsOfPartition = 3
-    /// So that a scan stays short.
+    /// Keeps scans short.
     private static let rowLimit = 500
 
-    /// - Parameter settlingMilliseconds: how long what is under way may stay so.
+    /// - Parameter settlingMilliseconds: how long a request may stay in flight.
     package init(_ clock: HistoryClock, _ kind: Kind, settlingMilliseconds: Int) {
         let name: String =
             switch kind {
@@ -54,15 +54,15 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         return kind == .indexed ? [create, "CREATE INDEX ON \(table) (v) USING 'sai'"] : [create]
     }
 
-    /// What rows have in the indexed column while they are wanted.
+    /// The indexed value of the rows that scans must return.
     private static let indexedValue: Int64 = 7
-    /// Each finds the texts of the wanted rows, and not those that replace them.
+    /// Each search matches the original texts of the rows, but not their replacements.
     private static let searches: [String] = [
         " WHERE v : 'swift nest'", " WHERE v : PHRASE 'nesting swifts'", " WHERE v : ANY 'swift martin'",
         " WHERE v : PREFIX 'swi ne'", " ORDER BY v BM25 OF 'swift martin' LIMIT 1000",
     ]
 
-    /// The condition that the wanted rows meet; nil without an index.
+    /// The condition that the expected rows satisfy, or nil without an index.
     private var condition: String? { kind == .indexed ? "v = 7" : kind == .searched ? "v : 'swift'" : nil }
 
     private func value(of row: Int) -> any CQLEncodable {
@@ -126,7 +126,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         let node: Int = client.nextNode()
         let ticket = recorder.begin(0, action, client: client.number, node: node + 1)
         var options = QueryOptions(consistency: .quorum)
-        // In order, so that a deletion is newer than its row.
+        // Use ordered timestamps, so that a deletion is newer than its row.
         options.timestamp = timestamps.nextInOrder()
         let answer = await client.send(text, values, options, to: node, isPrepared: isPrepared)
         recorder.settle([ticket], answer, .acknowledged)
@@ -157,7 +157,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
         return end(ticket, [answer])
     }
 
-    /// Reads range after range of tokens, as those do that read a table in parallel.
+    /// Reads the table by token ranges, as parallel scanners do.
     private func scanTokens(_ client: WorkloadClient) async {
         var bounds: [Int64] = (0..<(1 + client.generator.below(4))).map { _ in
             Int64(bitPattern: client.generator.next())
@@ -201,7 +201,7 @@ package final class ScanWorkload: Workload, @unchecked Sendable {
 
     private func pageSize(_ client: WorkloadClient) -> Int32? {
         let sizes: [Int32?] = [nil, 7, 20, 50, 100]
-        // Single rows only while there are few.
+        // Use single-row pages only while there are few rows.
         return rowCount < 40 && client.generator.oneIn(3) ? 1 : sizes[client.generator.below(sizes.count)]
     }
 

@@ -3,16 +3,16 @@ import DataModel
 import Driver
 import Primitives
 
-/// A client that creates, alters and drops tables through whatever node it likes, the same table at two nodes at once
-/// now and then.
+/// A client that creates, alters and drops tables through random nodes, occasionally the same table through two nodes
+/// concurrently.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class SchemaWorkload: Workload, @unchecked Sendable {
-    /// What must be so of a table.
+    /// The expected state of a table.
     private struct Table {
         var exists = false
         var columns: [String] = []
-        /// Whether nothing is sure, because a change may yet be made, after others that are known.
+        /// Whether the state is uncertain, because a change with an unknown outcome may still apply after known ones.
         var isUnsure = false
     }
 
@@ -20,10 +20,10 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
     private let cluster: SimulatedCluster
     private var tables: [Int: Table] = [:]
     private var columnCount = 0
-    /// Tables that others work with, whose compaction is changed now and then.
+    /// Tables of other workloads, whose compaction options are changed occasionally.
     package var busyTables: [String] = []
     private var found: [Violation] = []
-    /// For each node, what it says the schema is.
+    /// The schema that each node reports.
     private var seen: [(node: Int, lines: [String])] = []
 
     package init(_ clock: HistoryClock, _ cluster: SimulatedCluster) {
@@ -59,7 +59,7 @@ package final class SchemaWorkload: Workload, @unchecked Sendable {
             }
             seen.append((node + 1, lines.sorted()))
         }
-        // The last word comes to everybody, if not at the same moment.
+        // The last change reaches all nodes, but not at the same time, so the caller retries until they agree.
         return seen.allSatisfy { $0.lines == seen[0].lines }
     }
 

@@ -4,11 +4,11 @@ import Driver
 import Primitives
 import SimulatedHost
 
-/// Clients that write twice to a row of their own and look which of the two it has: with timestamps of their own, which are
-/// right, with those of nodes, whose clocks may be wrong, and with conditions. In between some clients write rows from the
-/// future, with conditions on them.
+/// Clients that write twice to their own row and check which write wins. Writes use correct client timestamps, node
+/// timestamps from possibly wrong clocks, or conditions. Some clients write rows with future timestamps, followed by
+/// conditional writes.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class TimeWorkload: Workload, @unchecked Sendable {
     private let clock: HistoryClock
     private let timestamps: ClientTimestamps
@@ -17,10 +17,10 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
     private var pairs: [(key: Int, pair: WritePair)] = []
     private var lastKey = 0
 
-    /// How far ahead a client is whose clock is wrong.
+    /// The offset of a client whose clock is ahead.
     private static let futureMicroseconds: Int64 = 20_000_000
 
-    /// - Parameter isQuiet: whether nothing goes wrong but clocks.
+    /// - Parameter isQuiet: whether there are only clock faults.
     init(_ clock: HistoryClock, isQuiet: Bool, clocks: @escaping () -> [WallClockRecord]) {
         self.isQuiet = isQuiet
         self.clock = clock
@@ -67,7 +67,7 @@ package final class TimeWorkload: Workload, @unchecked Sendable {
         return pairs.compactMap { checker.violation($0.pair, of: "row \($0.key) of sim.times") }
     }
 
-    /// Writes and says where and when; nil when it was not acknowledged.
+    /// Performs a write and returns its coordinator and time span, or nil if it was not acknowledged.
     private func write(
         _ text: String, _ key: Int, _ time: WritePair.Time, _ client: WorkloadClient, ahead: Int64 = 0
     ) async -> WritePair.Write? {

@@ -4,16 +4,16 @@ import Driver
 import Primitives
 
 /// Clients that read and append to lists with transactions, conditional writes and serial reads, and that move money
-/// between accounts. The table of the odd lists has a `transactional_mode`, and gets plain statements too.
-/// With several datacenters, some groups of lists are used at LOCAL_SERIAL in one of them.
+/// between accounts. The table of the odd lists has a `transactional_mode`, and also receives plain statements. With
+/// several datacenters, some groups of lists are used at LOCAL_SERIAL in one of them.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 final class TransactionWorkload: Workload, @unchecked Sendable {
     private typealias Transaction = ListAppendChecker.Transaction
     private typealias Request = (text: String, values: [(any CQLEncodable)?])
 
     private static let groupSize: Int = 4
-    /// After this many operations, clients turn to the next group of lists.
+    /// After this many operations, clients move on to the next group of lists.
     private static let operationsPerGroup: Int = 100
     private static let accountCount: Int = 4
     private static let openingBalance: Int = 100
@@ -114,9 +114,9 @@ final class TransactionWorkload: Workload, @unchecked Sendable {
         return (request.text + "COMMIT TRANSACTION", request.values)
     }
 
-    /// Sends a request, and with an ID sends it again after a failure and sometimes after a success.
+    /// Sends a request. One with an ID is resent after a failure, and sometimes after a success.
     ///
-    /// - Returns: whether it has succeeded.
+    /// - Returns: whether it succeeded.
     private func perform(
         reading reads: [Int], appending appends: [Int], hasID: Bool = false, _ client: WorkloadClient,
         _ request: (_ number: Int) -> Request

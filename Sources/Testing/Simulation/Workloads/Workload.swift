@@ -1,16 +1,16 @@
 package import Primitives
 
-/// The kinds of work that a run can have.
+/// The workloads that a run can include.
 package enum WorkloadKind: String, Sendable, CaseIterable {
     case rows, registers, counters, schema, statics, batches, expiry, scans, truncation, columns, times, access, queues,
         indexes, cancels, metrics
-    /// These run only when they are asked for.
+    /// These run only on request.
     case changes, transactions, search
 
-    /// Kinds that accompany the others in a few runs, and never take their place.
+    /// Kinds that are added to a few runs and never displace the others.
     private static let occasional: [WorkloadKind] = [.cancels, .metrics]
 
-    /// How many of the lots a client draws from are of this kind; the schema is changed by one client, beside its work.
+    /// The weight with which clients pick this kind. It is 0 for schema changes, which one client makes on the side.
     var lotCount: Int {
         switch self {
         case .rows, .changes, .transactions, .search: 5
@@ -21,7 +21,7 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
         }
     }
 
-    /// Draws what a run is about: a few kinds, so that each is worked at.
+    /// Chooses the workloads of a run: only a few, so that each gets enough operations.
     package static func drawn(_ generator: inout SeededGenerator) -> [WorkloadKind] {
         var kinds: [WorkloadKind] = allCases.filter { !(occasional + [.changes, .transactions, .search]).contains($0) }
         kinds.shuffle(using: &generator)
@@ -30,23 +30,23 @@ package enum WorkloadKind: String, Sendable, CaseIterable {
     }
 }
 
-/// What clients do in a run, and what must be true of what they saw.
+/// The client operations of a run, and the checks on their results.
 package protocol Workload: AnyObject, Sendable {
-    /// The statements that make its tables, in the keyspace that the run has made.
+    /// The statements that create its tables in the run's keyspace.
     var schema: [String] { get }
 
-    /// Does one thing, and notes what came of it.
+    /// Performs one operation and records its outcome.
     func act(_ client: WorkloadClient) async
 
-    /// Looks at everything once more when all faults have healed.
+    /// Reads everything once more after all faults have healed.
     ///
-    /// - Returns: whether all of it could be seen; if not it is tried again.
+    /// - Returns: whether everything could be read. If not, the call is retried.
     func lookAgain(_ client: WorkloadClient) async -> Bool
 
-    /// What of the history may not be.
+    /// Returns the violations in the history.
     func violations() -> [Violation]
 
-    /// Questions that were left open, for want of time.
+    /// Checks that were inconclusive because they reached their limit.
     var undecided: [String] { get }
 }
 

@@ -2,20 +2,20 @@ import CQL
 import Driver
 package import Primitives
 
-/// How a request has ended, as far as its client can know.
+/// The outcome of a request, as far as its client can know.
 package enum Attempt<Value: Sendable>: Sendable {
     case done(Value)
-    /// Nothing was done, and nothing will be.
+    /// The request had no effect and never will.
     case refused(String)
-    /// It was done, will be done, or never.
+    /// The request may have taken effect, may do so later, or may never do so.
     case unknown(String)
 }
 
-/// One client of a workload: what it draws at random, and its connections to nodes, made when they are first needed.
+/// One client of a workload: its random generator and its lazily opened connections to nodes.
 ///
-/// It never sends a request again: whether that is safe is for the workload to say.
+/// It never retries a request, because only the workload knows whether that is safe.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class WorkloadClient: @unchecked Sendable {
     package let number: Int
     package var generator: SeededGenerator
@@ -24,7 +24,7 @@ package final class WorkloadClient: @unchecked Sendable {
     private var connections: [Int: CQLConnection] = [:]
     private var statements: [Int: [String: PreparedStatement]] = [:]
     private var preferredNode = 0
-    /// How many requests in a row have failed.
+    /// The number of consecutive failed requests.
     private var failureCount = 0
 
     package init(_ number: Int, _ cluster: SimulatedCluster, _ generator: SeededGenerator, timeout: Duration) {
@@ -37,14 +37,14 @@ package final class WorkloadClient: @unchecked Sendable {
         self.options = options
     }
 
-    /// The node to ask next: mostly the one that was asked before, so that its connection is used; another after failures.
+    /// Returns the next coordinator: usually the last one, to reuse its connection, or a random one after a failure.
     func nextNode() -> Int {
         let present: [Int] = cluster.present
         if failureCount > 0 || generator.oneIn(4) { preferredNode = present[generator.below(present.count)] }
         return preferredNode
     }
 
-    /// The node to ask next of some.
+    /// Returns the next coordinator from among `nodes`.
     func nextNode(in nodes: [Int]) -> Int {
         let node: Int = nextNode()
         let nodes: [Int] = nodes.filter(cluster.present.contains)
@@ -77,7 +77,7 @@ package final class WorkloadClient: @unchecked Sendable {
 
     /// Sends a statement to a node.
     ///
-    /// - Parameter isPrepared: whether it is prepared first, as drivers do with what they send often.
+    /// - Parameter isPrepared: whether to prepare it first, as drivers do for frequent statements.
     func send(
         _ text: String, _ values: [(any CQLEncodable)?] = [], _ options: QueryOptions, to node: Int,
         isPrepared: Bool = true
@@ -106,7 +106,7 @@ package final class WorkloadClient: @unchecked Sendable {
         }
     }
 
-    /// Waits for a request and says how it has ended.
+    /// Waits for a request and classifies its outcome.
     private func ended(_ request: () async throws -> QueryResult) async -> Attempt<QueryResult> {
         do {
             let result: QueryResult = try await request()
@@ -118,7 +118,7 @@ package final class WorkloadClient: @unchecked Sendable {
         }
     }
 
-    /// Waits for as long as the generator says, so that clients are not in step.
+    /// Sleeps for a random time, so that clients do not run in lockstep.
     func rest(_ milliseconds: Int) async {
         try? await cluster.clients.sleep(for: .microseconds(100 + generator.below(milliseconds * 2_000)))
     }
@@ -148,7 +148,7 @@ package final class WorkloadClient: @unchecked Sendable {
         return made
     }
 
-    /// Whether an error says that nothing was done.
+    /// Whether an error guarantees that the request had no effect.
     static func isRefusal(_ error: any Error) -> Bool {
         switch error {
         case let error as CQLError:

@@ -1,9 +1,9 @@
 import Environment
 import Primitives
 
-/// A digest of the bytes that clients were shown, and when.
+/// A digest of the bytes that clients received, and of their arrival times.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class ByteRecord: @unchecked Sendable {
     package private(set) var hash: UInt64 = 0xCBF2_9CE4_8422_2325
     package private(set) var byteCount = 0
@@ -34,7 +34,7 @@ package final class ByteRecord: @unchecked Sendable {
     }
 }
 
-/// A network whose connections write what arrives into a record.
+/// A network whose outgoing connections add all received bytes to a record.
 struct RecordedNetwork: Network {
     let network: any Network
     let record: ByteRecord
@@ -62,7 +62,7 @@ struct RecordedNetwork: Network {
     }
 }
 
-/// Stands between a connection and its owner.
+/// Wraps a connection's handler and records the bytes that it consumes.
 private final class RecordedHandler: ConnectionHandler {
     private let owner: any ConnectionHandler
     private let record: ByteRecord

@@ -1,16 +1,16 @@
 package import Primitives
 
-/// Which nodes a cluster has, where they stand, and how many copies its keyspace keeps: a value that follows from a seed.
+/// The nodes, topology and replication factors of a cluster: a value derived from a seed.
 package struct ClusterShape: Sendable, Equatable {
-    /// Kinds of shapes, each with ways of its own that requests take.
+    /// The kinds of shapes. Each exercises different request paths.
     package enum Layout: String, Sendable, CaseIterable {
-        /// One data centre with up to three copies.
+        /// One datacenter with a replication factor of up to 3.
         case plain
-        /// One copy on several nodes: most coordinators hold nothing of what they are asked for.
+        /// Replication factor 1 on several nodes, so most coordinators are not replicas.
         case single
-        /// Two or five copies, as the number of nodes allows.
+        /// Replication factor 2 or 5, as the number of nodes allows.
         case many
-        /// Two data centres with up to three copies each.
+        /// Two datacenters, each with a replication factor of up to 3.
         case datacenters
     }
 
@@ -24,11 +24,11 @@ package struct ClusterShape: Sendable, Equatable {
         }
     }
 
-    /// For each node, by its index.
+    /// The location of each node, by index.
     package let places: [Place]
-    /// Copies in each data centre, ascending by name.
+    /// The replication factor of each datacenter, ascending by name.
     package let factors: [Factor]
-    /// Whether the keyspace's strategy knows data centres.
+    /// Whether the keyspace uses NetworkTopologyStrategy.
     package let knowsDatacenters: Bool
 
     package struct Factor: Sendable, Equatable {
@@ -42,16 +42,16 @@ package struct ClusterShape: Sendable, Equatable {
         self.knowsDatacenters = knowsDatacenters
     }
 
-    /// One data centre with one rack.
+    /// One datacenter with one rack.
     package init(nodeCount: Int, copyCount: Int) {
         self.init(
             places: Array(repeating: Place(datacenter: "datacenter1", rack: "rack1"), count: nodeCount),
             factors: [Factor(datacenter: "datacenter1", count: min(copyCount, nodeCount))], knowsDatacenters: false)
     }
 
-    /// Two data centres, the first of which has the odd node.
+    /// Two datacenters. If the node count is odd, the first has the extra node.
     ///
-    /// - Parameter rackCount: how many racks the nodes of each data centre are divided between.
+    /// - Parameter rackCount: the number of racks in each datacenter.
     package init(twoDatacentersOf nodeCount: Int, copyCount: Int, rackCount: Int) {
         let first: Int = (nodeCount + 1) / 2
         let places: [Place] = (0..<nodeCount).map { node in
@@ -68,11 +68,11 @@ package struct ClusterShape: Sendable, Equatable {
     }
 
     /// - Parameters:
-    ///   - nodeCount: as it was asked for; a shape with two data centres has at least four nodes, and six when nothing
-    ///     was asked.
-    ///   - spareCount: how many nodes more there are.
-    ///   - isFixed: whether the number was asked for, and is not just what was drawn.
-    ///   - layout: drawn as well when nil.
+    ///   - nodeCount: the number of nodes. A shape with two datacenters has at least four, or at least six unless
+    ///     `isFixed`.
+    ///   - spareCount: the number of additional nodes.
+    ///   - isFixed: whether `nodeCount` was requested explicitly instead of generated.
+    ///   - layout: generated if nil.
     package static func drawn(
         _ generator: inout SeededGenerator, nodeCount: Int, spareCount: Int = 0, isFixed: Bool,
         layout: Layout? = nil
@@ -88,7 +88,7 @@ package struct ClusterShape: Sendable, Equatable {
         case .many: return ClusterShape(nodeCount: nodeCount + spareCount, copyCount: nodeCount >= 5 ? 5 : 2)
         case .datacenters:
             let count: Int = isFixed ? nodeCount : 6 + oddLot
-            // Spares are taken from both in turn, so that as many as without them stay in each.
+            // Spares come from both datacenters alternately, so each keeps as many nodes as without spares.
             let copyCount: Int = min(3, count / 2)
             return ClusterShape(
                 twoDatacentersOf: count + spareCount, copyCount: copyCount, rackCount: rackLot + 1)
@@ -97,7 +97,7 @@ package struct ClusterShape: Sendable, Equatable {
 
     package var nodeCount: Int { places.count }
 
-    /// So many nodes that are not there at first: the last ones of the data centre that has the most, one after the other.
+    /// Picks the nodes that are initially absent, by repeatedly taking the last node of the largest datacenter.
     package func spares(_ count: Int) -> [Int] {
         var spares: [Int] = []
         for _ in 0..<count {
@@ -108,18 +108,18 @@ package struct ClusterShape: Sendable, Equatable {
         return spares
     }
 
-    /// Whether a node may die with its disk and a majority of the copies of each row stays.
+    /// Whether a majority of each row's replicas survives the loss of one node with its disk.
     package var survivesLoss: Bool { factors.allSatisfy { $0.count >= 3 } }
 
-    /// The names of the data centres, ascending.
+    /// The names of the datacenters, ascending.
     package var datacenters: [String] { factors.map(\.datacenter) }
 
-    /// The nodes of a data centre, by their index.
+    /// Returns the indexes of a datacenter's nodes.
     package func nodes(in datacenter: String) -> [Int] {
         places.indices.filter { places[$0].datacenter == datacenter }
     }
 
-    /// What CREATE KEYSPACE is told.
+    /// The replication map for CREATE KEYSPACE.
     package var replication: String {
         guard knowsDatacenters else {
             return "{'class': 'SimpleStrategy', 'replication_factor': \(factors.first?.count ?? 1)}"
@@ -128,7 +128,7 @@ package struct ClusterShape: Sendable, Equatable {
         return "{'class': 'NetworkTopologyStrategy', \(copies.joined(separator: ", "))}"
     }
 
-    /// How many copies there are where, in a word.
+    /// The replication factors in compact form, for reports.
     package var copies: String {
         knowsDatacenters
             ? factors.map { "\($0.datacenter):\($0.count)" }.joined(separator: ",") : "\(factors.first?.count ?? 1)"

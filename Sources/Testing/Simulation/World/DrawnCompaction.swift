@@ -1,6 +1,6 @@
 import Primitives
 
-/// Ways in which tables are compacted: some cut every result into pieces, however small it is.
+/// The compaction options that runs choose from. Some split every output into pieces, however small it is.
 enum DrawnCompaction {
     private static let options: [[String]] = [
         ["UnifiedCompactionStrategy"],
@@ -11,12 +11,12 @@ enum DrawnCompaction {
         ["SizeTieredCompactionStrategy", "min_threshold=2"],
     ]
 
-    /// As the setting `default_compaction` has it.
+    /// Returns random options in the syntax of the `default_compaction` setting.
     static func setting(_ generator: inout SeededGenerator) -> String {
         options[generator.below(options.count)].joined(separator: "; ")
     }
 
-    /// As a statement has it.
+    /// Returns random options as a CQL map literal.
     static func map(_ generator: inout SeededGenerator) -> String {
         let words: [String] = options[generator.below(options.count)]
         let entries: [String] = ["class=" + words[0]] + words.dropFirst()

@@ -1,18 +1,18 @@
 import DataModel
 
-/// Who holds what, computed from the tokens that nodes show and by nothing of what nodes compute themselves.
+/// Replica placement computed only from the tokens that nodes report, independently of the nodes' own placement code.
 package struct ObservedRing {
-    /// Tokens in their order, each with the number of its node.
+    /// The tokens in ascending order, each with the number of its node.
     private let tokens: [(token: Int64, node: Int)]
     private let shape: ClusterShape
 
-    /// - Parameter tokens: of each node, by its number, which is its index in the shape and one more.
+    /// - Parameter tokens: each token with its node's number, which is the node's index in the shape plus 1.
     package init(_ tokens: [(token: Int64, node: Int)], _ shape: ClusterShape) {
         self.tokens = tokens.sorted { $0.token < $1.token }
         self.shape = shape
     }
 
-    /// The numbers of the nodes that hold the partition with an `int` as its key, ascending.
+    /// Returns the numbers of the replicas of a partition with an `int` key, ascending.
     package func replicas(of partition: Int) -> [Int] {
         let number = UInt32(bitPattern: Int32(truncatingIfNeeded: partition))
         let key: [UInt8] = [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: number >> UInt32($0)) }
@@ -31,7 +31,7 @@ package struct ObservedRing {
 
     private func place(of node: Int) -> ClusterShape.Place { shape.places[node - 1] }
 
-    /// The first nodes of the walk, those on racks that have no copy yet before all others.
+    /// Picks the first nodes of the ring walk, preferring racks that have no replica yet.
     private func chooseOnRacks(_ walk: [Int], count: Int) -> [Int] {
         var racks: [String] = []
         var nodes: [Int] = []

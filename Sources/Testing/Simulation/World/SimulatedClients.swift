@@ -3,15 +3,15 @@ package import Driver
 package import Environment
 package import SimulatedHost
 
-/// A machine of clients. Every byte that reaches it goes into a record, with the time at which it came.
+/// The client machine. Every byte that it receives is recorded with its arrival time.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class SimulatedClients: @unchecked Sendable {
     package let machine: SimulatedMachine
     package let record = ByteRecord()
-    /// What clients are given.
+    /// The host environment for clients.
     package let host: Host
-    /// Who connects that does not say who he is; nil for nobody in particular.
+    /// The default credentials for connections that specify none; nil for anonymous access.
     package var credentials: Credentials?
 
     package init(in world: SimulatedWorld, name: String = "clients", loopCount: Int = 2) {
@@ -33,12 +33,12 @@ package final class SimulatedClients: @unchecked Sendable {
             to: node.address, on: host.loops[loop], network: host.network, options: options)
     }
 
-    /// Connects for whoever wants to choose every byte; nothing has been said yet.
+    /// Opens a raw protocol connection without sending anything.
     package func open(to node: SimulatedNode, version: ProtocolVersion = .newest) async throws -> WireClient {
         try await WireClient.open(to: node.address, version: version, host: host)
     }
 
-    /// Connects for whoever wants to choose every byte, and says STARTUP.
+    /// Opens a raw protocol connection and sends STARTUP.
     package func start(
         on node: SimulatedNode, version: ProtocolVersion = .newest, compression: Compression = .none,
         options: [String: String] = [:]

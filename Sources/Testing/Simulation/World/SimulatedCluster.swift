@@ -2,34 +2,34 @@ import Environment
 import NodeCore
 package import SimulatedHost
 
-/// A world with nodes and with a machine of clients that use them.
+/// A simulated world with nodes and a client machine.
 ///
 ///     let cluster = try SimulatedCluster(seed: 42)
 ///     try cluster.start()
 ///     let rows = try cluster.run { try await $0.clients.connect(to: $0.nodes[0]).query("SELECT …").rows.count }
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class SimulatedCluster: @unchecked Sendable {
     package let world: SimulatedWorld
     package let nodes: [SimulatedNode]
     package let clients: SimulatedClients
-    /// What befalls messages between nodes; nothing until somebody says so.
+    /// The faults of internode messages. There are none by default.
     package let unreliability: Unreliability
-    /// When something was wrong with nodes or between them, as far as whoever does that has said so.
+    /// The periods in which a node or link was faulty, as reported by the code that injects the faults.
     package private(set) var troubles = TroubleRecord()
-    /// Nodes that are no part of the cluster yet, or no longer.
+    /// Nodes that have not joined the cluster yet, or have left it.
     private var absent: Set<Int> = []
 
     /// The nodes that are part of the cluster, ascending.
     package var present: [Int] { nodes.indices.filter { !absent.contains($0) } }
 
-    /// A node is to run from now on.
+    /// Marks a node as a member, which should be running from now on.
     func letIn(_ node: Int) {
         absent.remove(node)
         noteTrouble()
     }
 
-    /// A node is no part of the cluster.
+    /// Marks a node as not being a member.
     func sendAway(_ node: Int) {
         absent.insert(node)
         noteTrouble()
@@ -40,7 +40,7 @@ package final class SimulatedCluster: @unchecked Sendable {
     func noteTrouble() { troubles.note(at: world.nowNanoseconds) }
 
     /// - Parameters:
-    ///   - shape: where nodes stand; all in the same data centre when nil.
+    ///   - shape: the topology. If nil, all nodes are in one datacenter.
     ///   - settings: keys of `conf/martlet.yaml`, for all nodes.
     package init(
         seed: UInt64, nodeCount: Int = 1, shape: ClusterShape? = nil, shardCount: Int = 2,
@@ -70,23 +70,23 @@ package final class SimulatedCluster: @unchecked Sendable {
         self.clients = SimulatedClients(in: world)
     }
 
-    /// The first node, for worlds with one.
+    /// The first node, for single-node clusters.
     package var node: SimulatedNode { nodes[0] }
 
-    /// Starts all nodes, one after the other.
+    /// Starts all nodes sequentially.
     package func start() throws {
         try run { cluster in
             for node in cluster.nodes { try await node.start() }
         }
     }
 
-    /// Runs `body`, and the world with it, until it has returned.
+    /// Runs the world until `body` returns.
     package func run<Value: Sendable>(
         timeLimit: Duration = .seconds(3_600), _ body: @escaping @Sendable (SimulatedCluster) async throws -> Value
     ) throws -> Value {
         try world.run(timeLimit: timeLimit) { try await body(self) }
     }
 
-    /// What everybody saw and did so far: the same seed and the same program give the same value.
+    /// A digest of all events so far. The same seed and the same test code give the same value.
     package var fingerprint: [UInt64] { [world.traceHash, clients.record.hash, world.nowNanoseconds] }
 }

@@ -14,25 +14,25 @@ extension SimulatedNode {
     package enum AdminMethod: Sendable {
         case get
         case post
-        /// A POST that starts an operation, which is followed to its end.
+        /// A POST that starts an operation and waits for it to finish.
         case work
     }
 
     private static let adminPort: UInt16 = 7_199
     private static let adminPatienceMilliseconds = 100_000
 
-    /// Sends a request and discards the answer.
+    /// Sends a request and discards the response.
     package func command(
         _ method: AdminMethod, _ path: String, _ parameters: [(String, String)] = [], from clients: SimulatedClients
     ) async throws {
         _ = try await request(method, path, parameters, from: clients)
     }
 
-    /// Sends a request and returns the answer, or the result of the operation.
+    /// Sends a request and returns the response, or the result of the operation.
     ///
-    /// The request runs in the background, because nothing that waits on a machine returns once its process has ended.
+    /// The request runs in the background, because a wait on a machine never returns once its process has terminated.
     ///
-    /// - Throws: `AdminRequestFailure`, also when the process ends or the operation takes too long.
+    /// - Throws: `AdminRequestFailure`, also if the process terminates or the operation times out.
     func request(
         _ method: AdminMethod, _ path: String, _ parameters: [(String, String)] = [], from clients: SimulatedClients
     ) async throws -> JSONValue {
@@ -57,9 +57,9 @@ extension SimulatedNode {
     }
 }
 
-/// One request and what is known of it so far.
+/// One admin request and its state so far.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 private final class AdminCall: @unchecked Sendable {
     private(set) var answer: JSONValue?
     private(set) var failure: String?

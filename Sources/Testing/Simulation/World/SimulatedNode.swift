@@ -7,24 +7,24 @@ import Server
 package import SimulatedHost
 import Storage
 
-/// A whole node on a machine of a simulated world: started, stopped, killed, struck by a power cut, started again.
+/// A complete node on a simulated machine, which can be started, stopped, killed, powered off and restarted.
 ///
-/// What the machine's disk holds stays from one start to the next, as on a real machine. Everything here is called while
-/// the world is run; a start that a crash interrupts never returns.
+/// The machine's disk persists across restarts. All methods must be called while the world is running. A start that is
+/// interrupted by a crash never returns.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class SimulatedNode: @unchecked Sendable {
     package let machine: SimulatedMachine
-    /// What the next start is told.
+    /// The configuration for the next start.
     package var configuration: NodeConfiguration
     /// Whether clients can connect.
     package private(set) var isUp = false
-    /// Whether a process runs that is not up yet, or that is being stopped.
+    /// Whether the process is starting or stopping.
     package private(set) var isChanging = false
-    /// What the node has written into its log, in all its lives.
+    /// The node's log lines, across all restarts.
     package private(set) var logLines: [String] = []
     private var node: Node?
-    /// Counts processes, so that what comes late from a former one is told apart.
+    /// Numbers the processes, so that late results from an earlier one can be ignored.
     private var lifeNumber = 0
 
     private let unreliability: Unreliability
@@ -48,13 +48,13 @@ package final class SimulatedNode: @unchecked Sendable {
         for (key, value) in settings { try configuration.set(key, value) }
     }
 
-    /// Where clients connect.
+    /// The address that clients connect to.
     package var address: SocketAddress { machine.address(port: SimulatedNode.nativePort) }
 
-    /// Has the node that runs trace so many requests of its own accord, from 0 to 1.
+    /// Sets the running node's trace probability, from 0 to 1.
     package func traceRequests(withProbability probability: Double) { node?.traceProbability = probability }
 
-    /// Starts the node; returns when clients can connect.
+    /// Starts the node and returns when clients can connect.
     package func start() async throws {
         let configuration: NodeConfiguration = self.configuration
         let plain: Host = machine.host
@@ -80,7 +80,7 @@ package final class SimulatedNode: @unchecked Sendable {
         isUp = node != nil
     }
 
-    /// Stops the node as an operator does: what is in memory is written.
+    /// Stops the node cleanly, flushing its memtables.
     package func stop() async {
         let stopping: Node? = node
         let life: Int = beginLife()
@@ -90,23 +90,23 @@ package final class SimulatedNode: @unchecked Sendable {
         if life == lifeNumber { kill() }
     }
 
-    /// Ends the process as SIGKILL does.
+    /// Terminates the process, like SIGKILL.
     package func kill() {
         end { machine.kill() }
     }
 
-    /// Takes the power of the machine away: what was not durable is kept, lost or torn.
+    /// Simulates a power failure: data that was not durable is kept, lost or torn.
     package func crash() {
         end { machine.crash() }
     }
 
-    /// Starts the next process on the same disk; one that runs is killed first.
+    /// Starts a new process on the same disk, killing the running one first.
     package func restart() async throws {
         end { machine.restart() }
         try await start()
     }
 
-    /// Flushes the node and compacts some tables with their change logs, without waiting for the end of it.
+    /// Flushes the node and compacts some tables with their change logs, in the background.
     package func tidy(merging tables: [UUID]) {
         guard let engine = node?.engine, let schema = node?.parts.metadata.current?.schema else { return }
         let logs: [UUID] = schema.sortedKeyspaces.flatMap(\.sortedTables).compactMap {
@@ -119,14 +119,14 @@ package final class SimulatedNode: @unchecked Sendable {
                 try await engine.flush()
                 for table in tables + logs { try await engine.compact(table: table) }
             } catch {
-                // The disk fails, or the node ends: it goes on as it is, as after an operator's command that failed.
+                // The disk is failing or the node is stopping. Ignore it, like a failed operator command.
             }
         }
     }
 
-    /// Has the node's process do something with the ring, and waits for it, however long that takes.
+    /// Runs a ring operation in the node's process and waits for it without a timeout.
     ///
-    /// - Throws: what `body` throws, and `CancellationError` when the process ends before it does.
+    /// - Throws: any error from `body`, or `CancellationError` if the process terminates first.
     package func carryOut<Value: Sendable>(
         _ body: @escaping @Sendable (Node) async throws -> Value
     ) async throws -> Value {
@@ -140,7 +140,7 @@ package final class SimulatedNode: @unchecked Sendable {
         return try result.get()
     }
 
-    /// What the node knows of itself and of the ring; nil when it does not run.
+    /// The running node, or nil if it is down.
     package var running: Node? { node }
 
     private func beginLife() -> Int {
@@ -155,14 +155,14 @@ package final class SimulatedNode: @unchecked Sendable {
         lifeNumber += 1
         isUp = false
         isChanging = false
-        // The lanes of the process die first, so that nothing of it runs while its objects go.
+        // Kill the process's lanes first, so that none of its code runs while its objects are deallocated.
         body()
         node = nil
     }
 
-    /// Where the start puts its result.
+    /// Holds the result of a start.
     ///
-    /// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+    /// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
     private final class Outcome: @unchecked Sendable {
         var result: Result<Node, any Error>?
     }

@@ -2,7 +2,7 @@ package import CQL
 package import Environment
 package import Primitives
 
-/// One message of a server.
+/// One message from a server.
 package struct WireAnswer: Sendable {
     package let header: FrameHeader
     package let body: [UInt8]
@@ -11,25 +11,25 @@ package struct WireAnswer: Sendable {
 
     package func decoded() throws -> Response { try Response.decode(header, body.span.bytes).response }
 
-    /// What went in front of the message.
+    /// The optional fields that precede the message body.
     package func prefix() throws -> ResponsePrefix { try Response.decode(header, body.span.bytes).prefix }
 
-    /// The rows of a result; empty for other answers.
+    /// Returns the rows of a result, or no rows for other responses.
     package func rows() throws -> [[[UInt8]?]] {
         guard case .rows(let rows) = try decoded() else { return [] }
         return rows.rows(in: body.span.bytes)
     }
 
-    /// The error that it is; nil for other answers.
+    /// The error, or nil if the response is not an error.
     package var error: CQLError? {
         guard case .error(let error)? = try? decoded() else { return nil }
         return error
     }
 }
 
-/// A client that decides about every byte: what is sent in one piece, what is torn, what is wrong.
+/// A raw protocol client that controls every byte, for sending coalesced, fragmented or malformed messages.
 ///
-/// `Sendable` is unchecked because a world and all that belongs to it is used by one thread at a time.
+/// `Sendable` is unchecked because a simulated world and everything in it is used by one thread at a time.
 package final class WireClient: ConnectionHandler, @unchecked Sendable {
     package struct Closed: Error {}
     package struct NotStarted: Error {
@@ -37,11 +37,10 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
     }
 
     package let version: ProtocolVersion
-    /// What has come, in the order in which it came, events included.
+    /// All received messages in order, including events.
     package private(set) var answers: [WireAnswer] = []
-    /// Whether the connection has ended.
     package private(set) var isClosed = false
-    /// Why what came could not be read as messages; nil while it could.
+    /// The reason that the received bytes could not be parsed, or nil if they could.
     package private(set) var confusion: String?
     private let loop: any Loop
     private var connection: (any Connection)?
@@ -64,7 +63,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
 
     // MARK: Sending
 
-    /// Says STARTUP and waits for READY.
+    /// Sends STARTUP and waits for READY.
     package func start(compression: Compression = .none, options: [String: String] = [:]) async throws {
         send(message(.startup, stream: 0) { $0.writeStartup(compression: compression, options: options) })
         let answer: WireAnswer = try await next()
@@ -73,7 +72,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         frames.startFraming(version: version, compression: compression)
     }
 
-    /// The bytes of a message by itself, in the framing of the connection.
+    /// Encodes a single message in the connection's framing.
     package func message(
         _ opcode: Opcode, stream: Int16, flags: FrameFlags = [], _ body: (inout ByteWriter) -> Void = { _ in }
     ) -> [UInt8] {
@@ -87,7 +86,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
 
     package typealias MessageWriter = (Opcode, Int16, FrameFlags, (inout ByteWriter) -> Void) -> Void
 
-    /// The bytes of messages that are sent together: in v5 they share segments.
+    /// Encodes messages that are sent together. In protocol v5 they share segments.
     package func messages(_ write: (MessageWriter) -> Void) -> [UInt8] {
         var output = ByteWriter()
         write { opcode, stream, flags, body in
@@ -99,7 +98,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         return output.array()
     }
 
-    /// Sends bytes in one piece.
+    /// Sends bytes in a single write.
     package func send(_ bytes: [UInt8]) {
         loop.execute { [self] in
             var writer = ByteWriter()
@@ -108,7 +107,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         }
     }
 
-    /// Sends a statement's text and waits for its answer, which must be the next.
+    /// Sends a query and waits for its response, which must be the next message.
     package func query(_ text: String, stream: Int16 = 0, options: QueryOptions = QueryOptions()) async throws
         -> WireAnswer
     {
@@ -126,7 +125,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         return result
     }
 
-    /// Says that nothing more will be sent, and goes on reading.
+    /// Half-closes the connection: stops sending and continues reading.
     package func endSending() {
         loop.execute { [self] in connection?.endSending() }
     }
@@ -135,28 +134,28 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         loop.execute { [self] in connection?.close() }
     }
 
-    /// Takes nothing from the server any more, or goes on.
+    /// Pauses or resumes reading from the server.
     package func pause(_ isPaused: Bool) {
         loop.execute { [self] in
             if isPaused { connection?.pauseReading() } else { connection?.resumeReading() }
         }
     }
 
-    /// Bytes that the other side has not taken yet.
+    /// The number of bytes that the server has not accepted yet.
     package var unsentByteCount: Int { connection?.unsentByteCount ?? 0 }
 
     // MARK: Waiting
 
-    /// The next answer.
+    /// Returns the next response.
     ///
-    /// - Throws: `Closed` when the connection ends first.
+    /// - Throws: `Closed` if the connection closes first.
     package func next() async throws -> WireAnswer {
         try await next(1)[0]
     }
 
-    /// The next answers.
+    /// Returns the next `count` responses.
     ///
-    /// - Throws: `Closed` when the connection ends first.
+    /// - Throws: `Closed` if the connection closes first.
     package func next(_ count: Int) async throws -> [WireAnswer] {
         let end: Int = taken + count
         await wait { [unowned self] in answers.count >= end || isClosed }
@@ -165,7 +164,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         return Array(answers[taken..<end])
     }
 
-    /// Returns when the connection has ended.
+    /// Returns when the connection has closed.
     package func waitUntilClosed() async {
         await wait { [unowned self] in isClosed }
     }
@@ -181,7 +180,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
         for entry in done { entry.continuation.resume() }
     }
 
-    // MARK: The network's calls
+    // MARK: ConnectionHandler
 
     package func opened(_ connection: any Connection) {
         self.connection = connection
@@ -198,7 +197,7 @@ package final class WireClient: ConnectionHandler, @unchecked Sendable {
             case .rejected(let fault, _, _), .broken(let fault, _): confusion = fault.error.message
             case .unsupportedVersion(let server): confusion = "an answer of version \(server.number)"
             }
-            // Behind READY another framing begins, which `start` sets before anything more is asked for.
+            // The framing changes after READY. `start` switches it before any further request is sent.
             wake()
         }
         return bytes.count
