@@ -4,7 +4,7 @@ import Environment
 import Simulation
 import SystemHost
 
-/// Runs seeds of the simulation and says what came of each.
+/// Runs the simulation for a range of seeds and prints the outcome of each.
 @main
 struct SimulateCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -158,7 +158,7 @@ struct SimulateCommand: ParsableCommand {
     }
 
     func run() throws {
-        // Sets and dictionaries have another order in each process otherwise, and what follows it another trace.
+        // Otherwise the order of sets and dictionaries, and therefore the trace, would differ between processes.
         OwnProcess.restart(setting: "SWIFT_DETERMINISTIC_HASHING", to: "1")
         if listPlants { return printPlants() }
         if let plant { try switchOn(plant) }
@@ -203,12 +203,12 @@ struct SimulateCommand: ParsableCommand {
         return try run.report()
     }
 
-    /// What nodes were about when a world ended stays in memory, so a process runs only so many.
+    /// The number of seeds per process is limited, because the nodes' unfinished tasks leak when a world ends.
     private static let seedsOfAProcess: UInt64 = 50
-    /// Set in the environment when a seed of a former process has failed.
+    /// An environment variable that is set if a seed failed in an earlier process.
     private static let failure = "MARTLET_SIMULATION_FAILED"
 
-    /// Goes on in a new process.
+    /// Continues with the remaining seeds in a new process.
     private func goOn(at next: UInt64, _ rest: UInt64, _ hasFailed: Bool) throws {
         var kept: [String] = []
         var arguments: ArraySlice<String> = CommandLine.arguments.dropFirst()
