@@ -166,7 +166,7 @@ package final class SimulationRun: @unchecked Sendable {
 
     /// Executes the run and returns its report.
     ///
-    /// - Throws: if the world stalls, which indicates a harness bug or a hung node.
+    /// A stalled world, caused by a harness bug or a hung node, is reported as a violation.
     package func report() throws -> RunReport {
         do {
             try cluster.run(timeLimit: .seconds(600)) { [self] _ in try await run() }
