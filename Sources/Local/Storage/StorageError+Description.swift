@@ -1,5 +1,5 @@
 extension StorageError: CustomStringConvertible {
-    /// What is wrong, as part of a sentence.
+    /// A lowercase description, suitable for use within a sentence.
     public var description: String {
         switch self {
         case .disk(let disk): "the disk failed (\(disk))"

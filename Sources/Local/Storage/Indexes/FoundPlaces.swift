@@ -1,11 +1,11 @@
 import DataModel
 import Primitives
 
-/// The first of the places that a search comes to, in order.
+/// Collects the first `limit` distinct row keys that a search finds, in ring order.
 struct FoundPlaces {
     let limit: Int
     private var places: [[UInt8]] = []
-    /// Set once there are more than are wanted: nothing from here on is.
+    /// The exclusive upper bound for further row keys. It is set once there are more than `limit` matches.
     private var end: [UInt8]?
 
     init(limit: Int) {
@@ -18,7 +18,7 @@ struct FoundPlaces {
         if places.count > 4 * limit + 1_000 { sort() }
     }
 
-    /// Adds a place that may be outside of what is searched; whether it was inside.
+    /// Adds a row key if it is within `slice`, and returns whether it is.
     mutating func add(_ place: [UInt8], from slice: ClusteringSlice) -> Bool {
         guard !ByteOrder.precedes(place, slice.start), ByteOrder.precedes(place, slice.end) else { return false }
         add(place)

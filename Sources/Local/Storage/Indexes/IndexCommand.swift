@@ -1,13 +1,13 @@
 import DataModel
 import Environment
 
-/// A run of terms that a condition admits, or some of its rows at least.
+/// A term or range of terms whose rows may satisfy a condition.
 public enum IndexTerms: Hashable, Sendable {
     case one([UInt8])
-    /// From `start`, which belongs to it, to `end`, which does not; nil for the last term.
+    /// From `start` (inclusive) to `end` (exclusive). A nil `end` is unbounded.
     case range(start: [UInt8], end: [UInt8]?, IndexPattern? = nil)
 
-    /// Before all of them, or the first.
+    /// The inclusive lower bound.
     var start: [UInt8] {
         switch self {
         case .one(let term): term
@@ -15,7 +15,7 @@ public enum IndexTerms: Hashable, Sendable {
         }
     }
 
-    /// Whether a term that is not before the start may be one of these, or be followed by one.
+    /// Whether a scan from `start` that has reached `term` can still find matches.
     func reaches(_ term: UnsafeRawBufferPointer) -> Bool {
         switch self {
         case .one(let wanted): wanted.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
@@ -23,7 +23,7 @@ public enum IndexTerms: Hashable, Sendable {
         }
     }
 
-    /// What the bytes of a term are to be like.
+    /// Whether `term` matches.
     func admits(_ term: UnsafeRawBufferPointer) -> Bool {
         switch self {
         case .one(let wanted): return wanted.withUnsafeBytes { ByteOrder.compare($0, term) } == 0
@@ -34,7 +34,7 @@ public enum IndexTerms: Hashable, Sendable {
         }
     }
 
-    /// The terms as partitions of an index's files: their first bytes stand for tokens.
+    /// The terms as a partition range of an index file, where a term's first bytes serve as its token.
     var partitions: PartitionRange {
         switch self {
         case .one(let term): .one(token: IndexTerms.token(of: term), key: term)
@@ -50,11 +50,11 @@ public enum IndexTerms: Hashable, Sendable {
     }
 }
 
-/// A text that terms have in them.
+/// A substring or suffix that terms must contain.
 public struct IndexPattern: Hashable, Sendable {
-    /// As terms have it (`IndexTerm.beginning`).
+    /// Encoded as in terms (`IndexTerm.beginning`).
     public var bytes: [UInt8]
-    /// Whether they have it at their end.
+    /// Whether the pattern is a suffix.
     public var isEnd: Bool
 
     public init(bytes: [UInt8], isEnd: Bool) {
@@ -62,10 +62,10 @@ public struct IndexPattern: Hashable, Sendable {
         self.isEnd = isEnd
     }
 
-    /// Of a term that was cut nobody knows how it goes on.
+    /// A truncated term always matches, because its remainder is unknown.
     func admits(_ term: UnsafeRawBufferPointer) -> Bool {
         if term.count >= IndexTerm.byteLimit { return true }
-        // Texts end with two zeros.
+        // Encoded text ends with two zero bytes.
         let text: Slice<UnsafeRawBufferPointer> = term.dropLast(2)
         guard text.count >= bytes.count else { return false }
         if isEnd { return text.suffix(bytes.count).elementsEqual(bytes) }
@@ -79,25 +79,25 @@ public struct IndexPattern: Hashable, Sendable {
     }
 }
 
-/// A search for the rows that an index has under some terms.
+/// A request for the keys of the rows that an index lists under the given terms.
 public struct IndexCommand: Hashable, Sendable {
-    /// The index's id.
+    /// The index ID.
     public var index: UInt64
-    /// Rows under any of these are wanted.
+    /// A row matches if it is listed under any of these.
     public var terms: [IndexTerms]
-    /// Where they are to be.
+    /// The partitions to search.
     public var partitions: PartitionRange
-    /// Only what comes after this place is wanted.
+    /// The exclusive lower bound of the row keys to return.
     public var after: IndexPlace?
-    /// How many places one answer has at most.
+    /// The maximum number of row keys in one response.
     public var placeLimit: Int
-    /// Set where the places of what is nearest are wanted, instead of those of terms. `after` has no meaning then.
+    /// The query vector of a nearest-neighbor search. If it is set, `terms` and `after` are ignored.
     public var nearestTo: [UInt8]?
     /// Set for a search of a full-text index, instead of `terms`.
     package var text: TextSearch?
-    /// How many entries are looked at before it is said that there are too many.
+    /// The maximum number of entries to examine before responding with `.tooMany`.
     public var entryLimit: Int
-    /// When a search for terms gives up, on this node's monotonic clock. It is not sent to replicas.
+    /// The deadline of a term search, on this node's monotonic clock. It is not sent to replicas.
     public var deadlineNanoseconds: UInt64 = .max
 
     public init(
@@ -112,17 +112,17 @@ public struct IndexCommand: Hashable, Sendable {
         self.entryLimit = internalLimit(entryLimit, small: 25)
     }
 
-    /// Whether the wanted places are the first in the order of the ring, and not the best wherever they are.
+    /// Whether the search returns the first matches in ring order, rather than the best-ranked matches.
     package var isInOrder: Bool { nearestTo == nil && (text == nil || text?.goal == .matches) }
 
-    /// The bytes of the wanted places.
+    /// The range of encoded row keys to search.
     var places: ClusteringSlice {
         var start: [UInt8] = IndexPlace.bound(partitions.start)
         if let after, ByteOrder.precedes(start, after.bytes + [0]) { start = after.bytes + [0] }
         return ClusteringSlice(start: start, end: IndexPlace.bound(partitions.end))
     }
 
-    /// Reads the indexed column where the wanted places can be.
+    /// Returns a command that reads the indexed column of the partitions to search.
     func rows(of target: IndexTarget) -> ReadCommand {
         var wanted: PartitionRange = partitions
         if let after, case .range(_, let end) = partitions {
@@ -132,18 +132,19 @@ public struct IndexCommand: Hashable, Sendable {
     }
 }
 
-/// What a search has found.
+/// The result of an index search.
 public enum IndexAnswer: Hashable, Sendable {
-    /// In order. Of these rows some may not be as the condition wants them, or be there no more.
+    /// Row keys in ring order. Some of the rows may no longer exist or satisfy the condition.
     ///
-    /// - isComplete: whether there are no further ones.
-    /// - horizon: of a search for the nearest, the distance (as `NearVector` measures it) up to which no place was left out.
+    /// - isComplete: whether there are no further matches.
+    /// - horizon: for a nearest-neighbor search, the distance (as `NearVector` measures it) up to which no row was
+    ///   omitted.
     case places([IndexPlace], isComplete: Bool, horizon: Float = .infinity)
-    /// For `TextSearch.Goal.best`: the best places of each source that was searched (`RankedPlace.best`).
+    /// For `TextSearch.Goal.best`: the best-ranked rows of each searched source (`RankedPlace.best`).
     case ranked([RankedPlace])
     case statistics(TextStatistics)
-    /// Reading the table takes less: there are very many places, or the node does not know the index.
+    /// A table scan is cheaper because there are too many matches, or the node does not know the index.
     case tooMany
-    /// The index is still being made here, and what it lacks is too much to be looked at.
+    /// The index is still being built on this node, and there is too much unindexed data to scan.
     case notReady
 }

@@ -1,12 +1,12 @@
 import DataModel
 import Primitives
 
-/// Files of indexes of vectors: the vectors of a file of the table, put into lists of those that are near each other.
+/// Writes vector index files, which group an SSTable's vectors into lists of nearby vectors.
 extension IndexFileWriter {
-    /// Bytes of vectors from which the centres of lists are worked out.
+    /// The size of the sample from which the list centroids are computed.
     private static let sampleByteCount = 48 << 20
 
-    /// Reads the file twice: for the centres, and for the vectors of each list.
+    /// Reads the SSTable twice: to compute the centroids, then to assign the vectors to lists.
     func list(_ file: SSTable, _ runs: inout [SSTable]) async throws(StorageError) -> SSTable {
         let (lists, form): (VectorLists, VectorGroup.Form) = try await makeLists(for: file)
         let isNormal: Bool = index.target.similarity == .cosine
@@ -36,12 +36,12 @@ extension IndexFileWriter {
             merging: runs.map { $0.makeCursor(ReadCommand(partitions: .all), cache: nil) }, as: name)
     }
 
-    /// Whether a search may return a vector. An invalid one can be older than the index.
+    /// Whether a search may return the vector. Invalid vectors may have been written before the index was created.
     private func isValid(_ value: UnsafeRawBufferPointer) -> Bool {
         index.target.similarity.flatMap { NearVector([UInt8](value), $0) } != nil
     }
 
-    /// Divides the vectors of a file into lists by some of them, which lie evenly in it.
+    /// Computes the lists from an evenly spaced sample of the SSTable's vectors.
     private func makeLists(for file: SSTable) async throws(StorageError) -> (VectorLists, VectorGroup.Form) {
         let vectorCount: Int = file.statistics.rowCount + file.statistics.staticRowCount
         var sample: [Float] = []
@@ -71,7 +71,7 @@ extension IndexFileWriter {
         return (lists, await VectorGroup.Form.chosen(for: sample, in: lists))
     }
 
-    /// Writes what was sorted so far, a term for each list; then the sorter is empty.
+    /// Writes the sorter's contents, one term per list, and empties the sorter.
     private func write(
         _ sorter: inout VectorSorter, hasCentres: Bool, as name: String
     ) async throws(StorageError) -> SSTable {
@@ -82,7 +82,7 @@ extension IndexFileWriter {
                 var centres: VectorSorter.Groups = (0..<lists.count).map { list in
                     (VectorEntries.centrePlace(list), VectorMath.value(lists.centre(list)))
                 }
-                // No file is empty.
+                // An index file is never empty.
                 if centres.isEmpty { centres = [(IndexPlace.none, [])] }
                 try IndexFileWriter.add(centres, under: VectorEntries.centres, to: writer)
             }
@@ -103,7 +103,7 @@ extension IndexFileWriter {
 }
 
 extension SSTableWriter {
-    /// Begins a partition of an index.
+    /// Starts the partition for `term` in an index file.
     func beginPartition(_ term: [UInt8]) {
         term.withUnsafeBytes { beginPartition(token: IndexTerms.token(of: term), key: $0, deletion: .none) }
     }

@@ -2,33 +2,33 @@ import DataModel
 import Environment
 import Primitives
 
-/// Makes the file that an index has for a file of its table.
+/// Writes the index file for one index and one SSTable.
 struct IndexFileWriter {
-    /// What entries may take in memory until they are written to a file of their own.
+    /// The memory that entries may use before they are spilled to a temporary file.
     static let sortedByteCount = 32 << 20
-    /// Rows between two turns of others on the loop.
+    /// The number of rows processed between yields to other tasks on the event loop.
     static let rowsPerTurn = 128
 
     let shard: ShardStore
     let table: TableStore
     let index: TableIndex
     let generation: UInt64
-    /// Limits how much of the table's file is read in a second; nil where others wait for the index.
+    /// Limits the rate at which the SSTable is read. Nil if another operation is waiting for the index.
     var throttle: CompactionThrottle?
 
     var name: String { index.fileName(generation) }
 
-    /// Writes what a memtable that has become the file knows.
+    /// Writes the in-memory entries of the memtable that was flushed to the SSTable.
     func write(_ entries: MemtableIndex) async throws(StorageError) -> SSTable {
         try await write(PlaceRunCursor(entries.runs))
     }
 
-    /// Writes what the index has for the files that were merged.
+    /// Merges the index files of the compacted SSTables.
     func merge(_ files: [SSTable]) async throws(StorageError) -> SSTable {
         try await write(merging: files.map { $0.makeCursor(ReadCommand(partitions: .all), cache: nil) }, as: name)
     }
 
-    /// Reads the file, and sorts what the index wants of it.
+    /// Builds the index file by reading the SSTable and sorting its entries.
     func write(from file: SSTable) async throws(StorageError) -> SSTable {
         if let analyzers = index.target.analyzers { return try await invert(file, analyzers.index) }
         var runs: [SSTable] = []
@@ -78,7 +78,7 @@ struct IndexFileWriter {
 
     // MARK: Files
 
-    /// The name of a file that has a part of the entries, for as long as the others are sorted.
+    /// The name of a temporary file that holds one sorted run of entries.
     func runName(_ number: Int) -> String { "\(name)-\(number).run" }
 
     private func remove(_ runs: [SSTable]) async {
@@ -87,12 +87,12 @@ struct IndexFileWriter {
             do throws(DiskError) {
                 try await shard.host.disk.remove(run.path)
             } catch {
-                // The next start removes it.
+                // The file is removed at the next startup.
             }
         }
     }
 
-    /// Writes a file with what `fill` puts into it.
+    /// Writes and opens a file whose contents `fill` supplies.
     func write(
         as name: String, _ fill: (SSTableWriter) async throws(StorageError) -> Void
     ) async throws(StorageError) -> SSTable {
@@ -115,7 +115,7 @@ struct IndexFileWriter {
         try await write(as: name ?? self.name) { (writer) throws(StorageError) in
             var rowCount = 0
             var hasPartition: Bool = entries.nextPartition() == .ready
-            // No file is empty. The term is before all others, and may be one of them.
+            // An index file is never empty. The empty term sorts first, and may also occur among the entries.
             writer.beginPartition(IndexTerm.empty)
             let none: [UInt8] = IndexPlace.none
             try none.span.bytes.withUnsafeBytes { (place) throws(StorageError) in
@@ -140,7 +140,7 @@ struct IndexFileWriter {
         }
     }
 
-    /// Lets others on the loop work, and writes what waits for the disk.
+    /// Drains the writer's buffer if necessary and yields to other tasks on the event loop.
     func takeTurns(_ writer: SSTableWriter) async throws(StorageError) {
         if shard.isClosed { throw .closed }
         if writer.needsDrain { try await writer.drain() }
@@ -172,7 +172,7 @@ struct IndexFileWriter {
     }
 }
 
-/// Lets others work while a file of a table is read for an index, and keeps to the rate.
+/// Yields periodically and applies the throttle while an SSTable is read to build an index.
 struct IndexingTurn {
     private let writer: IndexFileWriter
     private let byteCountPerRow: Int
@@ -183,9 +183,9 @@ struct IndexingTurn {
         self.byteCountPerRow = file.byteCount / max(1, file.statistics.rowCount + file.statistics.partitionCount)
     }
 
-    /// Counts a step; whether others have their turn now.
+    /// Counts a cursor step and returns whether it is time to yield.
     ///
-    /// Hot: once for each row.
+    /// Hot: once per row.
     mutating func isOver() -> Bool {
         rowCount += 1
         return rowCount % IndexFileWriter.rowsPerTurn == 0
@@ -200,14 +200,14 @@ struct IndexingTurn {
     }
 }
 
-/// Ends a turn early where rows are large, since the cost of their terms grows with their size.
+/// Triggers an early yield for large rows, since the cost of computing terms grows with row size.
 struct TermWork {
-    /// Bytes of rows plus comparisons of terms: a few milliseconds of text analysis.
+    /// Row bytes plus term comparisons. This is a few milliseconds of text analysis.
     static let unitsPerTurn: Int = 32_768
 
     private var unitCount: Int = 0
 
-    /// Counts what a cursor has come to; whether others have their turn now.
+    /// Counts the work for the cursor's current step and returns whether it is time to yield.
     mutating func endsTurn(_ cursor: ReadCursor, at step: ReadCursor.Step, comparisonCount: Int = 0) -> Bool {
         switch step {
         case .partition: unitCount += cursor.key.count + cursor.staticRow.count + comparisonCount
@@ -221,7 +221,7 @@ struct TermWork {
 }
 
 extension IndexTarget {
-    /// The terms of what a cursor has come to.
+    /// Returns the terms of the cursor's current partition or row.
     func terms(of cursor: ReadCursor, at step: ReadCursor.Step) throws(StorageError) -> [[UInt8]] {
         do throws(DecodingError) {
             switch step {
@@ -238,7 +238,7 @@ extension IndexTarget {
         } catch { throw .decoding(error) }
     }
 
-    /// The vector or text of what a cursor has come to; nil when it has none.
+    /// Returns the vector or text at the cursor's position, or nil if there is none.
     func value(of cursor: ReadCursor, at step: ReadCursor.Step) throws(StorageError) -> UnsafeRawBufferPointer? {
         let row: UnsafeRawBufferPointer
         switch step {
@@ -252,7 +252,7 @@ extension IndexTarget {
         } catch { throw .decoding(error) }
     }
 
-    /// The place under which the index has that.
+    /// Returns the encoded row key for the cursor's position.
     func place(of cursor: ReadCursor) -> [UInt8] {
         var writer = ByteWriter(capacity: 64)
         let clustering: UnsafeRawBufferPointer =

@@ -1,7 +1,6 @@
 import DataModel
 
-/// Merges what several files of an index have. Nothing is deleted there, and rows at one place are the same, so that less has to
-/// be looked at than in the rows of tables.
+/// Merges the files of one index. Unlike table data, they have no tombstones, and rows with equal keys are identical.
 struct IndexMerge {
     private enum Step { case wanted, reached, ended }
 
@@ -12,11 +11,11 @@ struct IndexMerge {
     }
 
     private var sources: [Source]
-    /// The sources that have the term.
+    /// The sources that contain the current term.
     private var active: [Int] = []
-    /// The source of the row.
+    /// The source of the current row.
     private var current = 0
-    /// The source whose block is missing.
+    /// The source that is waiting for a block.
     private var blocked: (any SourceCursor)?
 
     init(_ cursors: [any SourceCursor]) {
@@ -28,10 +27,10 @@ struct IndexMerge {
     var place: UnsafeRawBufferPointer { sources[current].cursor.clustering }
     var row: UnsafeRawBufferPointer { sources[current].cursor.row }
 
-    /// After `.blocked`: brings what is missing into memory.
+    /// Loads the missing block. Call it after `.blocked`.
     func load() async throws(StorageError) { try await blocked?.load() }
 
-    /// Moves to the next term. All rows of the last one have been read.
+    /// Advances to the next term. All rows of the previous term must have been read.
     mutating func nextTerm() throws(StorageError) -> SourceStep {
         for index in active { sources[index].term = .wanted }
         active.removeAll(keepingCapacity: true)
@@ -60,9 +59,9 @@ struct IndexMerge {
         return a.token == b.token ? ByteOrder.compare(a.key, b.key) : a.token < b.token ? -1 : 1
     }
 
-    /// Moves to the next row of the term.
+    /// Advances to the next row of the current term.
     ///
-    /// Hot: once for each entry that is merged.
+    /// Hot: once per merged entry.
     mutating func nextRow() throws(StorageError) -> SourceStep {
         var first = -1
         for index in active {
@@ -79,7 +78,7 @@ struct IndexMerge {
             let order: Int =
                 first < 0
                 ? -1 : ByteOrder.compare(sources[index].cursor.clustering, sources[first].cursor.clustering)
-            // What two have comes once.
+            // Skip duplicates.
             if order == 0 { sources[index].row = .wanted }
             if order < 0 { first = index }
         }

@@ -1,15 +1,15 @@
 public import DataModel
 package import Primitives
 
-/// A row, or all of a partition, as an index names it.
+/// The key by which an index refers to a row or an entire partition.
 ///
-///     bytes := 03 · token with its sign flipped u64 · size of the key u16 · key · clustering key
+///     bytes := 03 · token with its sign flipped u64 · key length u16 · key · clustering key
 ///
-/// The bytes are in the order of the ring, as scans have rows.
+/// The encoded keys sort in ring order, like the rows of a scan.
 public struct IndexPlace: Hashable, Sendable {
     public var token: Token
     public var key: [UInt8]
-    /// Empty for the partition, and where rows have no clustering key.
+    /// Empty for a partition, and for tables without clustering columns.
     public var clustering: [UInt8]
 
     public init(token: Token, key: [UInt8], clustering: [UInt8]) {
@@ -18,9 +18,9 @@ public struct IndexPlace: Hashable, Sendable {
         self.clustering = clustering
     }
 
-    /// Before the bytes of every place.
+    /// The first byte of every encoded key.
     static let header: UInt8 = 0x03
-    /// What every file of an index has, so that none is empty.
+    /// The placeholder key that keeps an index file from being empty.
     static let none: [UInt8] = [0x01]
 
     package init(_ bytes: RawSpan) throws(DecodingError) {
@@ -51,7 +51,7 @@ public struct IndexPlace: Hashable, Sendable {
         writer.write(clustering)
     }
 
-    /// Before or after the places of partitions.
+    /// Encodes a partition position as a bound on encoded row keys.
     static func bound(_ position: PartitionPosition) -> [UInt8] {
         var writer = ByteWriter(capacity: 16)
         guard let key = position.key else {

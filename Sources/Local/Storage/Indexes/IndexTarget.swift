@@ -1,47 +1,48 @@
 package import DataModel
 package import Primitives
 
-/// Where an index takes its terms from. Worked out once for a table, and used for every row that is written.
+/// Extracts an index's terms from rows. It is computed once per table definition and used for every row written.
 package struct IndexTarget: Sendable {
     enum Source: Sendable {
-        /// A column of a partition key of several.
+        /// One column of a composite partition key.
         case partitionKey(position: Int, count: Int)
-        /// The forms and directions of the clustering columns up to the indexed one.
+        /// The encodings and sort orders of the clustering columns up to and including the indexed one.
         case clustering([(form: ComparableForm, isDescending: Bool)])
         case cells(column: UInt16)
     }
 
     enum Piece: Sendable {
         case value
-        /// What the path of a cell says, in its byte-comparable form: elements of sets and keys of maps.
+        /// The cell path in its byte-comparable encoding: a set element or a map key.
         case path
         case entry
     }
 
-    /// Names the index's files and searches. It is the ID of the definition, changed by the version of its terms if
-    /// they have one. A node whose analysis differs thus does not know the index: it removes such files and rebuilds its own,
-    /// and has the coordinator of such a search scan the table.
+    /// Identifies the index in file names and searches: the definition's ID combined with the version of the term
+    /// encoding, if any. A node with different text analysis therefore does not recognize the index. It deletes such
+    /// files and rebuilds its own, and makes the coordinator of such a search scan the table.
     package let id: UInt64
     let source: Source
     let piece: Piece
-    /// Of what is looked for; of an entry its value.
+    /// The encoding of the indexed value. For map entries, that of the entry's value.
     package let form: ComparableForm
-    /// Of an entry's key.
+    /// The encoding of a map entry's key.
     package let keyForm: ComparableForm?
     package let analysis: TextAnalysis?
-    /// Set for a full-text index, which has posting lists instead of terms with places.
+    /// Set for a full-text index, which stores posting lists instead of terms with row keys.
     package let analyzers: IndexAnalyzers?
-    /// Why this node cannot make the analyzers of a full-text index. The index then has another ID, so no node relies on it.
+    /// Why this node cannot create the analyzers of a full-text index. The index then has another ID, so no node uses
+    /// it.
     let analyzerFailure: String?
     private let isStatic: Bool
-    /// Whether a row has one term at most, that of a whole value (`writeTerm`).
+    /// Whether a row has at most one term, which encodes an entire value (`writeTerm`).
     package let isPlain: Bool
-    /// How vectors are compared; nil where they are not, and values are looked for as they are.
+    /// The similarity function of a vector index. Nil for other indexes.
     package let similarity: VectorSimilarity?
 
     private static let sortedTermsVersion: UInt64 = 0x736f_7274_0000_0001
 
-    /// Whether what is found are partitions, not rows.
+    /// Whether entries refer to partitions rather than rows.
     package var namesPartitions: Bool {
         if case .partitionKey = source { return true }
         return isStatic
@@ -82,11 +83,11 @@ package struct IndexTarget: Sendable {
         (self.analyzers, self.analyzerFailure) =
             isText && !column.type.isMultiCell ? IndexTarget.analyzers(of: index) : (nil, nil)
         self.analysis = isText && keyType == nil && analyzers == nil ? TextAnalysis(index) : nil
-        // Release 1.4 applied a named analyzer even with `analyzed` false.
+        // Index files written by release 1.4 applied a named analyzer even with `analyzed` false.
         let isVersioned: Bool = analysis != nil || isText && index.options["analyzer_class"] != nil
-        // Up to release 1.5, the terms of frozen sets and maps that release 1.0 had stored unsorted were unsorted too.
+        // Index files up to release 1.5 have unsorted terms for frozen sets and maps that release 1.0 stored unsorted.
         let isSorted: Bool = form.hasUnorderedParts || keyForm?.hasUnorderedParts == true
-        // Vectors that are elements of a collection had no terms then.
+        // Those files also have no terms for vectors that are collection elements.
         let isRevised: Bool = isSorted || hasVectors && column.type.isMultiCell
         let version: UInt64 = isVersioned ? TextAnalysis.version : isRevised ? IndexTarget.sortedTermsVersion : 0
         self.id = index.id ^ (analyzers == nil ? version : IndexAnalyzers.version)
@@ -101,12 +102,12 @@ package struct IndexTarget: Sendable {
         } catch { return (nil, error.description) }
     }
 
-    /// Whether its entries are terms with places, which can be written from memory and merged.
+    /// Whether the entries are terms with row keys, which can be flushed from memory and merged.
     var hasPlaces: Bool { similarity == nil && analyzers == nil }
 
-    /// The column whose cells are read; nil for columns of the key.
+    /// The column whose cells are indexed. Nil for primary key columns.
     package var column: UInt16? {
-        // Inlined, it crashes copy propagation in the Swift 6.3 optimiser.
+        // Inlining this crashes copy propagation in the Swift 6.3 optimizer.
         @inline(never) get {
             if case .cells(let column) = source { return column }
             return nil
@@ -115,7 +116,7 @@ package struct IndexTarget: Sendable {
 
     // MARK: Rows
 
-    /// The terms of a partition, which its key or its static row has.
+    /// Returns the terms from a partition's key or static row.
     package func partitionTerms(key: RawSpan, staticRow: RawSpan) throws(DecodingError) -> [[UInt8]] {
         switch source {
         case .partitionKey(let position, let count):
@@ -125,7 +126,6 @@ package struct IndexTarget: Sendable {
         }
     }
 
-    /// The terms of a row.
     package func rowTerms(clustering: RawSpan, row: RawSpan) throws(DecodingError) -> [[UInt8]] {
         switch source {
         case .partitionKey: return []
@@ -134,14 +134,14 @@ package struct IndexTarget: Sendable {
         }
     }
 
-    /// Appends a byte and the term of a value, for plain targets; false when it has none.
+    /// Appends a header byte and the value's term, for plain targets. Returns false if the value has no term.
     ///
-    /// Hot: once for each row that is written.
+    /// Hot: once per row written.
     package func writeTerm(of value: RawSpan, to writer: inout ByteWriter) -> Bool {
         do throws(InvalidValue) {
             try ComparableEncoder.append(value, form: form, descending: false, to: &writer)
         } catch {
-            // What is no value of its type is found by nobody.
+            // A value that is invalid for its type is not indexed.
             return false
         }
         if writer.count == 1 { writer.write(IndexTerm.empty[0]) }
@@ -163,7 +163,7 @@ package struct IndexTarget: Sendable {
         return terms(of: value.array())
     }
 
-    /// Whether a row has more than deletions.
+    /// Whether a row has a row marker or a cell that is not a tombstone.
     private static func isAlive(_ row: RawSpan) throws(DecodingError) -> Bool {
         var reader = try RowReader(row)
         if reader.marker != nil { return true }
@@ -202,7 +202,7 @@ package struct IndexTarget: Sendable {
             case .entry:
                 var writer = ByteWriter(capacity: path.byteCount + value.byteCount + 8)
                 writer.write(path)
-                // What is not a value of its type is found by nobody.
+                // A value that is invalid for its type is not indexed.
                 guard (try? ComparableEncoder.append(value, form: form, descending: false, to: &writer)) != nil else {
                     continue
                 }
@@ -212,7 +212,7 @@ package struct IndexTarget: Sendable {
         return found
     }
 
-    /// Where the vector or text of a row, or of a static row, is in its bytes; nil when it has none.
+    /// Returns the byte range of the vector or text within a row or static row, or nil if there is none.
     package func value(in row: RawSpan) throws(DecodingError) -> Range<Int>? {
         guard case .cells(let column) = source, !row.isEmpty else { return nil }
         var reader = try RowReader(row)
@@ -226,7 +226,7 @@ package struct IndexTarget: Sendable {
 
     // MARK: Values
 
-    /// The terms of a value: one, or as many as its text has words.
+    /// Returns the terms of a value: one, or one per word for analyzed text.
     package func terms(of value: [UInt8]) -> [[UInt8]] {
         let sorted: [UInt8]? = form.hasUnorderedParts ? try? form.normal(value.span.bytes) : nil
         return (analysis?.words(of: value) ?? [sorted ?? value]).compactMap { try? IndexTerm.of($0.span.bytes, form) }

@@ -1,11 +1,10 @@
 import DataModel
 import Primitives
 
-/// The rows of the files of vector and full-text indexes: each has one cell.
+/// Encodes the rows of vector and full-text index files, each of which has a single cell.
 enum IndexValue {
     private static let column: UInt16 = 0
 
-    /// A row that has one value.
     static func row(_ value: [UInt8]) -> [UInt8] {
         var writer = ByteWriter(capacity: value.count + 24)
         var row = RowWriter(marker: nil, baseTimestamp: 0, deletion: .none, to: &writer)
@@ -14,7 +13,7 @@ enum IndexValue {
         return writer.array()
     }
 
-    /// The value of a row of `file`.
+    /// Returns the value of a row read from `file`.
     static func value(of row: UnsafeRawBufferPointer, in file: SSTable) throws(StorageError) -> UnsafeRawBufferPointer {
         do throws(DecodingError) {
             var reader = try RowReader(unsafe RawSpan(_unsafeBytes: row))

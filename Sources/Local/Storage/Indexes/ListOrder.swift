@@ -1,8 +1,8 @@
-/// The numbers of lists by ascending distance. It is a heap, since a search takes only the first few.
+/// Yields list indexes by ascending distance. It is a heap, since a search consumes only the first few.
 struct ListOrder: Sequence, IteratorProtocol {
     private var heap: [(distance: Float, list: Int32)]
 
-    /// - Parameter distances: none is NaN.
+    /// - Parameter distances: must not contain NaN.
     init(_ distances: [Float]) {
         heap = distances.enumerated().map { ($1, Int32($0)) }
         for index in (0..<(heap.count / 2)).reversed() { sink(index) }

@@ -2,16 +2,16 @@ import DataModel
 import Environment
 import Primitives
 
-/// What an index has of the rows of a memtable.
+/// One index's entries for the rows of a memtable.
 ///
-/// `Sendable` is unchecked because every use is on the loop of its shard.
+/// `Sendable` is unchecked because it is only used on its shard's event loop.
 final class MemtableIndex: @unchecked Sendable {
     let id: UInt64
     let target: IndexTarget
     private var places = PlaceRuns()
-    /// Of an index of vectors, which has no places.
+    /// Used instead of `places` by a vector index.
     private(set) var vectors = VectorBatch()
-    /// Of a full-text index, which has no places either.
+    /// Used instead of `places` by a full-text index.
     private(set) var texts: MemorySegment?
     private var isClustering: Bool = false
     private var term = ByteWriter(capacity: 64)
@@ -22,7 +22,7 @@ final class MemtableIndex: @unchecked Sendable {
         self.texts = index.target.analyzers.map { MemorySegment($0.index, hasOverwrites: true) }
     }
 
-    /// Takes over the entries of an index that has had another target, and leaves that one empty.
+    /// Moves the entries out of `other`, which has an earlier target of the same index.
     func takeEntries(of other: MemtableIndex) {
         swap(&places, &other.places)
         swap(&vectors, &other.vectors)
@@ -31,10 +31,11 @@ final class MemtableIndex: @unchecked Sendable {
 
     var byteCount: Int { places.byteCount &+ vectors.byteCount &+ (texts?.byteCount ?? 0) }
 
-    /// The terms and places that were added so far.
+    /// The terms and row keys added so far.
     var runs: [PlaceRun] { places.all() }
 
-    /// Starts to cluster the newer vectors in the background, if they are many. Searches ask for it, so that a load pays nothing.
+    /// Clusters the recent vectors in the background if there are enough. Only searches call it, so bulk loads pay
+    /// nothing.
     func clusterVectors(on shard: ShardStore) {
         guard !isClustering, let similarity = target.similarity, let chunks = vectors.chunksToCluster else { return }
         isClustering = true
@@ -46,7 +47,7 @@ final class MemtableIndex: @unchecked Sendable {
         }
     }
 
-    /// Adds what a mutation has for the index. What it deletes stays: whoever finds a row looks at it.
+    /// Indexes a mutation. Entries for deleted data remain, because queries check every matching row.
     func add(_ mutation: RawSpan, _ place: inout ByteWriter) throws(DecodingError) {
         var reader = try MutationReader(mutation)
         let (token, key): (Token, RawSpan) = (reader.token, reader.key)
@@ -73,9 +74,9 @@ final class MemtableIndex: @unchecked Sendable {
         }
     }
 
-    /// Adds the value of a row's cell, for plain targets.
+    /// Indexes a cell value, for plain targets.
     ///
-    /// Hot: once for each row that is written.
+    /// Hot: once per row written.
     @inline(__always)
     func add(_ value: RawSpan, at place: borrowing ByteWriter) {
         term.removeAll()
@@ -107,10 +108,10 @@ final class MemtableIndex: @unchecked Sendable {
     }
 }
 
-/// The indexes of a table, as a memtable has them.
+/// The in-memory indexes of one memtable.
 struct MemtableIndexes {
     let all: [MemtableIndex]
-    /// Those that take one value of a row as it is, in the order of their columns.
+    /// The indexes with plain targets, sorted by column.
     private let plain: [(column: UInt16, index: MemtableIndex)]
     private let others: [MemtableIndex]
 
@@ -125,8 +126,8 @@ struct MemtableIndexes {
             .sorted { $0.column < $1.column }
     }
 
-    /// Goes on with the present targets of the table's indexes. New indexes are not added. Dropped ones are removed:
-    /// their targets could not decode a user-defined type that gains a field.
+    /// Switches to the current targets of the table's indexes. New indexes are not added. Dropped ones are removed,
+    /// because their targets could not decode a user-defined type that gains a field.
     mutating func takeTargets(of indexes: [TableIndex]) {
         self = MemtableIndexes(
             all: all.compactMap { old -> MemtableIndex? in
@@ -141,14 +142,14 @@ struct MemtableIndexes {
 
     var byteCount: Int { all.reduce(0) { $0 &+ $1.byteCount } }
 
-    /// Takes note of any mutation.
+    /// Indexes a mutation of any shape.
     func add(_ mutation: RawSpan, _ place: inout ByteWriter) throws(DecodingError) {
         for index in all { try index.add(mutation, &place) }
     }
 
-    /// Takes note of a mutation of one row.
+    /// Indexes a single-row mutation.
     ///
-    /// Hot: once for each row that is written. The row is read once, however many indexes there are.
+    /// Hot: once per row written. The row is decoded once, regardless of the number of indexes.
     func add(
         _ row: SingleRowMutation, _ mutation: UnsafeRawBufferPointer, _ place: inout ByteWriter
     ) throws(DecodingError) {

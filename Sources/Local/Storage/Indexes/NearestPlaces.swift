@@ -3,22 +3,22 @@ import Primitives
 
 typealias NearPlace = (distance: Float, place: IndexPlace)
 
-/// The nearest of the places that a search comes to, each once.
+/// Collects the nearest distinct row keys that a search finds.
 struct NearestPlaces {
     let limit: Int
-    /// Whether a row may come more than once.
+    /// Whether the same row may be added more than once.
     let hasDoubles: Bool
-    /// Others are not wanted.
+    /// Row keys outside this range are ignored.
     private let slice: ClusteringSlice
-    /// Numbers all places that were wanted when they came.
+    /// Assigns a number to each row key that was accepted.
     private var places: TermTable = TermTable()
-    /// For each number, its least distance, and whether it is in `kept`.
+    /// For each number, its smallest distance and whether it is in `kept`.
     private var distances: [Float] = []
     private var isKept: [Bool] = []
     private var kept: [Int] = []
-    /// What is farther is not wanted any more.
+    /// Candidates beyond this distance are rejected.
     private(set) var bound: Float = .infinity
-    /// Whether something was left out.
+    /// Whether any candidate was dropped.
     var isCut: Bool = false
 
     init(limit: Int, in slice: ClusteringSlice, hasDoubles: Bool) {
@@ -27,7 +27,7 @@ struct NearestPlaces {
 
     var isFull: Bool { kept.count >= limit }
 
-    /// Whether a place at this distance would be among the nearest so far.
+    /// Whether a candidate at this distance would be among the nearest so far.
     @inline(__always)
     mutating func wants(_ distance: Float) -> Bool {
         if distance < bound || !isFull { return true }
@@ -35,7 +35,7 @@ struct NearestPlaces {
         return false
     }
 
-    /// Whether the place is wanted, and one of the nearest so far.
+    /// Returns whether the row key is within the slice and among the nearest so far.
     @discardableResult
     mutating func add(_ distance: Float, _ place: UnsafeRawBufferPointer) -> Bool {
         guard wants(distance), slice.start.withUnsafeBytes({ ByteOrder.compare($0, place) }) <= 0,
@@ -46,7 +46,7 @@ struct NearestPlaces {
             distances.append(distance)
             isKept.append(false)
         }
-        // A row that was written several times comes with each of its vectors.
+        // A row that was overwritten is added once for each of its vectors.
         distances[number] = min(distances[number], distance)
         if !isKept[number] { kept.append(number) }
         isKept[number] = true
@@ -64,7 +64,7 @@ struct NearestPlaces {
         isCut = true
     }
 
-    /// All that were kept, the nearest first.
+    /// Returns the retained candidates, nearest first.
     mutating func nearest() throws(StorageError) -> [NearPlace] {
         sort()
         var found: [NearPlace] = []

@@ -1,34 +1,35 @@
 import DataModel
 import Primitives
 
-/// A search of an index of vectors for the places of those that are nearest: the newest vectors in memory, and in each file
-/// and cluster of a memtable the lists whose centres are nearest, until further ones bring nothing nearer.
+/// An approximate nearest-neighbor search of a vector index. It scans the newest vectors in memory. In each index file
+/// and memtable cluster, it probes lists by centroid distance until they stop yielding nearer vectors.
 ///
-/// The index keeps the former vectors of a row. Where there may be some, rows are ranked by the vectors that they have now.
+/// The index retains overwritten vectors. If there may be any, rows are reranked by their current vectors.
 struct NearestSearch {
-    /// What has the groups of some lists.
+    /// Where the vector groups of a set of lists are stored.
     private enum Source {
         case file(SSTable)
         case memory(VectorCluster)
     }
 
-    /// Vectors that are looked at before others on the loop have their turn.
+    /// The number of vectors examined between yields to other tasks on the event loop.
     private static let vectorsInATurn = 8_192
-    /// The same for rows that are read.
+    /// The number of rows read between yields.
     private static let rowsInATurn = 64
-    /// Lists that may bring nothing before a search of a file ends: at least, and a share of all.
+    /// Probing stops after this many consecutive unproductive lists: at least `least`, and 1/`share` of all lists.
     private static let patience: (least: Int, share: Int) = (12, 24)
-    /// A list whose vectors are all so many times farther than those that are kept lies in another cluster, as the following
-    /// lists probably do. It counts as several lists that bring nothing. Its centre must also be that much farther than the
-    /// first one: a source without a list for the query's cluster has the neighbours scattered over its other lists.
+    /// A list whose vectors are all `factor` times farther than the results belongs to another cluster, and the
+    /// following lists probably do too. It counts as `weight` unproductive lists. Its centroid must also be `factor`
+    /// times farther than the first one, because a source with no list for the query's cluster scatters the neighbors
+    /// over other lists.
     private static let remote: (factor: Float, weight: Int) = (1.5, 4)
-    /// How many of the nearest are kept at least, so that a search does not end before it has looked around.
+    /// The minimum number of candidates to keep, so that a search does not stop too early.
     private static let leastKept = 32
-    /// How many entries are kept at most while the nearest turn out to be obsolete.
+    /// The maximum number of candidates to keep when the search is widened because the nearest are obsolete.
     private static let mostKept = 32_768
-    /// The absolute rounding error that is allowed for in a cosine.
+    /// The absolute rounding error tolerated in a cosine.
     private static let cosineError: Float = 1e-6
-    /// The relative rounding error that is allowed for in any distance.
+    /// The relative rounding error tolerated in any distance.
     private static let roundingError: Float = 1e-5
 
     private let index: TableIndex
@@ -40,16 +41,16 @@ struct NearestSearch {
     private let placeLimit: Int
     private let entryLimit: Int
     private var seenCount = 0
-    /// The least distance of the quantised vectors that were left out of the current list.
+    /// The smallest distance among the rejected quantized vectors of the current list.
     private var leastInList: Float = 0
-    /// The largest quantisation step of the vectors that were kept; zero if all are exact.
+    /// The largest quantization step among the accepted vectors. Zero if all are exact.
     private var largestStep: Float = 0
 
-    /// The largest relative error that is allowed for in a distance that a file gives, since its vectors are quantised. Dot
-    /// products do not approach zero for near vectors, and differ much less than other distances do.
+    /// The largest relative quantization error tolerated in a distance from an index file. Dot products do not approach
+    /// zero for nearby vectors, and vary much less than other distances.
     private var tolerance: Float { sought.similarity == .dotProduct ? 0.0005 : 0.01 }
 
-    /// Nil when there is no distance to the vector.
+    /// Returns nil if the distance to `vector` is undefined.
     private init?(_ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore) {
         guard let similarity = index.target.similarity, NearVector(vector, similarity) != nil else { return nil }
         self.index = index
@@ -59,7 +60,7 @@ struct NearestSearch {
         self.sought = SoughtVector(vector, similarity)
         let slice = ClusteringSlice(
             start: IndexPlace.bound(command.partitions.start), end: IndexPlace.bound(command.partitions.end))
-        // Inside of a file no row comes twice.
+        // A row appears at most once per file.
         let hasDoubles: Bool = !view.vectors.isEmpty || view.files.count > 1 || !view.rows.isEmpty
         self.placeLimit = max(1, min(command.placeLimit, NearestSearch.mostKept))
         let keptCount: Int = placeLimit + (hasDoubles ? placeLimit / 4 : 0)
@@ -67,7 +68,7 @@ struct NearestSearch {
         self.entryLimit = command.entryLimit
     }
 
-    /// Searches, and again for more entries as long as too many of the nearest are obsolete.
+    /// Runs the search, and retries with more candidates while too many of the nearest are obsolete.
     static func answer(
         _ command: IndexCommand, _ vector: [UInt8], _ index: TableIndex, _ table: TableStore
     ) async throws(StorageError) -> IndexAnswer {
@@ -80,7 +81,7 @@ struct NearestSearch {
         return .tooMany
     }
 
-    /// Nil when too few of the entries that were kept are current.
+    /// Returns nil if too few of the candidates are current.
     private mutating func run(wanting count: Int) async throws(StorageError) -> IndexAnswer? {
         for (generation, entries, _) in view.files {
             try await search(.file(entries), try await index.lists(of: generation, entries, cache))
@@ -100,7 +101,7 @@ struct NearestSearch {
                 current.insert((distance, entry.place), at: before + 1)
                 if current.count > count + 1 { current.removeLast() }
             }
-            // No row behind this entry is nearer than the entry says.
+            // No later candidate is nearer than this entry's indexed distance.
             let isLast: Bool = number == entries.count - 1
             let bound: Float = entry.distance + (isLast ? allowance(at: entry.distance) : 0)
             if current.count >= count, current[count - 1].distance <= bound {
@@ -110,7 +111,7 @@ struct NearestSearch {
         return found.isCut ? nil : answer(current, count, isCut: false)
     }
 
-    /// The first `count` of some places, in the order of the ring.
+    /// Returns the `count` nearest row keys, in ring order.
     private func answer(_ nearest: [NearPlace], _ count: Int, isCut: Bool) -> IndexAnswer {
         let places: [(bytes: [UInt8], place: IndexPlace)] = nearest.prefix(count).map { ($0.place.bytes, $0.place) }
         let isComplete: Bool = !isCut && nearest.count <= count
@@ -119,7 +120,7 @@ struct NearestSearch {
             isComplete: isComplete, horizon: isComplete ? .infinity : horizon(at: nearest.prefix(count).last?.distance))
     }
 
-    /// The horizon of an answer whose last place has this distance in the index, with an allowance for quantisation.
+    /// Returns the horizon of a result whose farthest row has this indexed distance, allowing for quantization.
     private func horizon(at last: Float?) -> Float {
         guard let last, last.isFinite else { return .infinity }
         let distance: Float = last + allowance(at: last)
@@ -127,14 +128,14 @@ struct NearestSearch {
         return sought.similarity == .cosine ? distance / 2 + NearestSearch.cosineError : distance
     }
 
-    /// By how much a true distance may exceed the one in the index. A fixed share would be too much for a query that is
-    /// far from all vectors: their distances differ by less, so overwritten vectors would pass for current ones.
+    /// How much a true distance may exceed the indexed one. A fixed ratio would be too large for a query that is far
+    /// from all vectors: their distances differ less, so overwritten vectors would be mistaken for current ones.
     private func allowance(at distance: Float) -> Float {
         let quantisation: Float = sought.quantisationError(at: distance, step: largestStep)
         return min(abs(distance) * tolerance, abs(distance) * NearestSearch.roundingError + quantisation)
     }
 
-    /// The distance of the vector that a row has now; nil when it has none.
+    /// Returns the distance to the row's current vector, or nil if it has none.
     private func currentDistance(of place: IndexPlace) async throws(StorageError) -> Float? {
         let cursor: ReadCursor = table.unmeteredCursor(
             ReadCommand(
@@ -151,9 +152,9 @@ struct NearestSearch {
         }
     }
 
-    /// The distance of the vector that a cursor has come to; nil when there is none.
+    /// Returns the distance to the vector at the cursor's position, or nil if there is none.
     ///
-    /// - Parameter numbers: overwritten.
+    /// - Parameter numbers: a scratch buffer.
     private func distance(
         of cursor: ReadCursor, at step: ReadCursor.Step, _ numbers: inout [Float]
     ) throws(StorageError) -> Float? {
@@ -164,7 +165,7 @@ struct NearestSearch {
         return numbers.withUnsafeBytes { $0.baseAddress.map { sought.distance(to: $0) } ?? .infinity }
     }
 
-    /// Lets others work after a number of vectors.
+    /// Counts examined vectors and yields periodically.
     private mutating func count(_ vectorCount: Int) async {
         let turns: Int = seenCount / NearestSearch.vectorsInATurn
         seenCount += vectorCount
@@ -187,8 +188,9 @@ struct NearestSearch {
         guard lists.dimension == sought.numbers.count else { return }
         var searched: Set<Int> = []
         try await search(source, lists, by: sought, &searched)
-        // The largest products lie far out in the query's direction. But a vector is in the list of its nearest centre, which for
-        // a rare vector is a short one. The length of the query says nothing about that of the stored vectors.
+        // The largest dot products are far out in the query's direction. But a vector is in the list of its nearest
+        // centroid, which for a rare vector is a short one. The query's magnitude says nothing about that of the stored
+        // vectors.
         guard sought.similarity == .dotProduct, searched.count < lists.count else { return }
         let scale: Float = lists.medianLength / VectorLists.length(of: sought.numbers)
         guard scale.isFinite else { return }
@@ -196,7 +198,7 @@ struct NearestSearch {
         try await search(source, lists, by: guide, &searched)
     }
 
-    /// Searches lists in the order of their distance from `guide`, except those in `searched`, until they bring nothing nearer.
+    /// Probes the lists not yet in `searched` by distance from `guide`, until they stop yielding nearer vectors.
     private mutating func search(
         _ source: Source, _ lists: VectorLists, by guide: SoughtVector, _ searched: inout Set<Int>
     ) async throws(StorageError) {
@@ -220,7 +222,8 @@ struct NearestSearch {
                 && distances[list] > remoteCentre
             remoteCount = isRemote && !isNearer && sought.similarity != .dotProduct ? remoteCount + 1 : 0
             let weighed: Int = idleCount + remoteCount * (NearestSearch.remote.weight - 1)
-            // Without clusters, neighbours are spread over many lists: the later the last was found, the longer the gaps.
+            // In unclustered data, neighbors are spread over many lists. The later the last hit, the longer the
+            // expected gaps.
             if weighed >= max(patience, (number + 1 - idleCount) / 2), found.isFull {
                 found.isCut = true
                 return
@@ -228,7 +231,7 @@ struct NearestSearch {
         }
     }
 
-    /// Whether a list had a vector that is nearer than those that were found before.
+    /// Returns whether the list contained a vector that is among the nearest so far.
     private mutating func search(_ groups: [[UInt8]], _ difference: SoughtDifference) async -> Bool {
         var isNearer: Bool = false
         for bytes in groups {
@@ -264,7 +267,7 @@ struct NearestSearch {
         }
     }
 
-    /// Hot: over all vectors of the lists that are searched.
+    /// Hot: runs over all vectors of the probed lists.
     private mutating func search(_ group: VectorGroup, _ difference: SoughtDifference) -> Bool {
         var nearer: [(index: Int, distance: Float)] = []
         if group.form == .steps {
@@ -287,7 +290,7 @@ struct NearestSearch {
         return isNearer
     }
 
-    /// Looks at the vectors that the index does not have yet. False when they are too many.
+    /// Scans the rows that are not indexed yet. Returns false if there are too many.
     private mutating func searchRows() async throws(StorageError) -> Bool {
         if view.rows.isEmpty { return true }
         var rowCount = 0

@@ -1,7 +1,7 @@
 import DataModel
 import Primitives
 
-/// Walks several runs as if they were one; what more of them have comes once.
+/// Merges sorted runs and removes duplicates.
 struct PlaceMerge {
     private struct Head {
         var item: PlaceRun.Item
@@ -10,7 +10,7 @@ struct PlaceMerge {
     }
 
     private let runs: [PlaceRun]
-    /// A heap: none is before the one above it.
+    /// A min-heap.
     private var heads: [Head] = []
 
     init(_ runs: [PlaceRun]) {
@@ -21,10 +21,10 @@ struct PlaceMerge {
         for index in stride(from: heads.count / 2, through: 0, by: -1) { sink(index) }
     }
 
-    /// What `next` returns next.
+    /// The item that `next` will return.
     var first: PlaceRun.Item? { heads.first?.item }
 
-    /// Hot: once for each entry that is flushed. What it returns is valid as long as the runs.
+    /// Hot: once per flushed entry. The result is valid for the lifetime of the runs.
     mutating func next() -> PlaceRun.Item? {
         guard let item = first else { return nil }
         repeat { advance() } while first.map { $0.compare(item) == 0 } ?? false
@@ -57,7 +57,7 @@ struct PlaceMerge {
     }
 }
 
-/// Reads runs as what a file has: terms as partitions, places as their rows.
+/// Presents runs like an index file: terms as partitions and row keys as their rows.
 final class PlaceRunCursor: SourceCursor {
     private var merge: PlaceMerge
     private var term: PlaceRun.Item?
@@ -101,7 +101,7 @@ final class PlaceRunCursor: SourceCursor {
     var clustering: UnsafeRawBufferPointer { placeBytes.withUnsafeBytes { $0 } }
     var row: UnsafeRawBufferPointer { PlaceRunCursor.presence }
 
-    /// The body of a row that has a marker and nothing else. It is there for as long as the process.
+    /// The body of a row that has only a row marker. It is never deallocated.
     nonisolated(unsafe) static let presence: UnsafeRawBufferPointer = {
         var writer = ByteWriter(capacity: 16)
         RowWriter(marker: RowMarker(timestamp: 0), baseTimestamp: 0, deletion: .none, to: &writer).finish(&writer)

@@ -1,23 +1,23 @@
 import DataModel
 import Primitives
 
-/// Terms with their places, in order: a part of what an index has in memory.
+/// A sorted run of terms with their row keys, which is part of an in-memory index.
 ///
-/// It never changes once it is made, so that a search may stand in it while writes go on. `Sendable` is unchecked for that
-/// reason: what it points to is written before anybody has it.
+/// It is immutable, so a search can iterate over it while writes continue. `Sendable` is unchecked for that reason: its
+/// memory is fully written before it is shared.
 final class PlaceRun: @unchecked Sendable {
-    /// What tells most entries apart lies in the entry itself; the rest is a record:
+    /// Holds the fields that decide most comparisons inline. The remainder is in a record:
     ///
-    ///     record := [size of the rest u32, if it is long] · [term, of more than eight bytes]
-    ///             · rest of the place, behind its token
+    ///     record := [length of rest u32, if long] · [term, if over eight bytes]
+    ///             · rest: the row key after its token
     struct Entry {
-        /// The first bytes of the term, as a number.
+        /// The first bytes of the term, as an integer.
         let prefix: UInt64
-        /// The token of the place, as a number.
+        /// The row key's token, as an ordinal.
         let ordinal: UInt64
         let offset: UInt32
         let termByteCount: UInt16
-        /// That of the rest of the place; `longRest` when it stands in the record.
+        /// The length of the row key after its token, or `longRest` if the length is stored in the record.
         let restByteCount: UInt16
 
         static let longRest: UInt16 = .max
@@ -37,7 +37,7 @@ final class PlaceRun: @unchecked Sendable {
         }
     }
 
-    /// An entry with the records that it is of.
+    /// An entry with a pointer to its run's records.
     struct Item {
         let entry: Entry
         let records: UnsafeRawPointer
@@ -46,7 +46,7 @@ final class PlaceRun: @unchecked Sendable {
         private var hasLongTerm: Bool { entry.termByteCount > 8 }
         private var termStart: UnsafeRawPointer { unsafe record + (entry.restByteCount == Entry.longRest ? 4 : 0) }
 
-        /// The place without what says where it is on the ring.
+        /// The row key without its header and token.
         @inline(__always)
         var rest: UnsafeRawBufferPointer {
             let start: UnsafeRawPointer = unsafe termStart + (hasLongTerm ? Int(entry.termByteCount) : 0)
@@ -70,7 +70,6 @@ final class PlaceRun: @unchecked Sendable {
             writer.write(rest)
         }
 
-        /// Hands the bytes of the term to `body`.
         @inline(__always)
         func withTerm<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
             if hasLongTerm {
@@ -81,13 +80,14 @@ final class PlaceRun: @unchecked Sendable {
             }
         }
 
-        /// Negative, zero or positive as the term is before, equal to or after another one.
+        /// Returns a negative value, zero or a positive value if the term sorts before, equal to or after that of
+        /// `other`.
         ///
-        /// Hot: most of the sorting.
+        /// Hot: dominates sorting.
         @inline(__always)
         func compareTerm(_ other: Item) -> Int {
             if entry.prefix != other.entry.prefix { return entry.prefix < other.entry.prefix ? -1 : 1 }
-            // Up to eight bytes the number and the size say all.
+            // Terms of up to eight bytes are fully determined by their prefix and length.
             if !hasLongTerm, !other.hasLongTerm { return Int(entry.termByteCount) &- Int(other.entry.termByteCount) }
             return withTerm { term in other.withTerm { ByteOrder.compare(term, $0) } }
         }
@@ -100,7 +100,7 @@ final class PlaceRun: @unchecked Sendable {
             return ByteOrder.compare(rest, other.rest)
         }
 
-        /// Negative, zero or positive as the place is before, at or after a bound.
+        /// Returns a negative value, zero or a positive value if the row key is before, at or after `bound`.
         func compare(_ bound: PlaceBound) -> Int {
             if entry.ordinal != bound.ordinal { return entry.ordinal < bound.ordinal ? -1 : 1 }
             return bound.rest.withUnsafeBytes { ByteOrder.compare(rest, $0) }
@@ -111,7 +111,7 @@ final class PlaceRun: @unchecked Sendable {
     private let records: ByteWriter
     private let start: UnsafeRawPointer
 
-    /// Takes over what was sorted.
+    /// Takes ownership of sorted entries.
     fileprivate init(_ entries: UnsafeMutableBufferPointer<Entry>, _ records: consuming ByteWriter) {
         self.entries = entries
         self.start = records.withUnsafeBytes { unsafe $0.baseAddress.unsafelyUnwrapped }
@@ -126,11 +126,11 @@ final class PlaceRun: @unchecked Sendable {
 
     var byteCount: Int { entries.count * MemoryLayout<Entry>.stride + records.capacityByteCount }
 
-    /// Valid as long as the run.
+    /// The item is valid for the lifetime of the run.
     @inline(__always)
     subscript(place: Int) -> Item { Item(entry: unsafe entries[place], records: start) }
 
-    /// The first entry for which something does not hold that holds up to somewhere.
+    /// Binary search for the first entry from `start` for which `isBefore` is false.
     private func firstIndex(from start: Int, where isBefore: (Item) -> Bool) -> Int {
         var (low, high): (Int, Int) = (start, count)
         while low < high {
@@ -140,7 +140,7 @@ final class PlaceRun: @unchecked Sendable {
         return low
     }
 
-    /// The first entry of a term, or of those behind it.
+    /// Returns the index of the first entry whose term is not less than `term`.
     func lowerBound(_ term: [UInt8]) -> Int {
         term.withUnsafeBytes { term in
             let prefix: UInt64 = TreeKey.prefix(term)
@@ -151,25 +151,26 @@ final class PlaceRun: @unchecked Sendable {
         }
     }
 
-    /// From an entry on, the first of the same term at a bound or behind it, or the first of the next term.
+    /// Returns the first entry from `start` that is at or after `bound`, or that has a different term.
     func index(of bound: PlaceBound, from start: Int) -> Int {
         let term: Item = self[start]
         return firstIndex(from: start) { $0.compareTerm(term) == 0 && $0.compare(bound) < 0 }
     }
 
-    /// From an entry on, the first of another term.
+    /// Returns the first entry from `start` that has a different term.
     func end(from start: Int) -> Int {
         let term: Item = self[start]
         return firstIndex(from: start) { $0.compareTerm(term) == 0 }
     }
 }
 
-/// Before which places a search ends, or from which on it goes.
+/// A lower or upper bound on the row keys of a search.
 struct PlaceBound {
     let ordinal: UInt64
     let rest: [UInt8]
 
-    /// - Parameter bytes: a place or what `IndexPlace.bound` makes; nil when no place is behind it.
+    /// - Parameter bytes: an encoded row key or a result of `IndexPlace.bound`. Returns nil if it is after all row
+    ///   keys.
     init?(_ bytes: [UInt8]) {
         guard let header = bytes.first, header >= IndexPlace.header else {
             self.ordinal = 0
@@ -182,12 +183,12 @@ struct PlaceBound {
     }
 }
 
-/// Terms with their places as they come.
+/// An unsorted buffer of terms with their row keys.
 struct PlaceBatch: ~Copyable {
     private var entries: [PlaceRun.Entry] = []
     private var records = ByteWriter(capacity: 16)
 
-    /// Places in records are numbers of 32 bits.
+    /// Record offsets are 32 bits wide.
     static let recordsByteLimit = 1 << 30
 
     var count: Int { entries.count }
@@ -195,9 +196,9 @@ struct PlaceBatch: ~Copyable {
 
     var byteCount: Int { entries.capacity &* MemoryLayout<PlaceRun.Entry>.stride &+ records.capacityByteCount }
 
-    /// Hot: once for each index of a row that is written.
+    /// Hot: once per index for each row written.
     ///
-    /// - Parameter place: as `IndexPlace` has it.
+    /// - Parameter place: an encoded `IndexPlace`.
     mutating func add(_ term: UnsafeRawBufferPointer, _ place: UnsafeRawBufferPointer) {
         require(place.count >= 9, "a place has a token")
         entries.append(
@@ -207,11 +208,10 @@ struct PlaceBatch: ~Copyable {
                 UnsafeRawBufferPointer(rebasing: place[9...]), to: &records))
     }
 
-    /// The same, in order.
     consuming func sorted() -> PlaceRun {
         let sorted = UnsafeMutableBufferPointer<PlaceRun.Entry>.allocate(capacity: entries.count)
         _ = unsafe sorted.initialize(from: entries)
-        // What grew has up to twice the memory that it needs.
+        // A grown buffer has up to twice the capacity it needs.
         var exact = ByteWriter(capacity: records.count)
         records.withUnsafeBytes { exact.write($0) }
         exact.withUnsafeBytes { records in
@@ -222,7 +222,6 @@ struct PlaceBatch: ~Copyable {
 }
 
 extension PlaceRun {
-    /// What two runs have, in one.
     static func merged(_ first: PlaceRun, _ second: PlaceRun) -> PlaceRun {
         let entries = UnsafeMutableBufferPointer<Entry>.allocate(capacity: first.count + second.count)
         var records = ByteWriter(capacity: first.records.count + second.records.count)

@@ -2,15 +2,15 @@ import DataModel
 import Environment
 import Primitives
 
-/// The terms and places that an index has in memory: a batch that takes what is written, and sorted runs.
+/// The in-memory terms and row keys of an index: an unsorted batch that receives writes, and sorted runs.
 ///
-///     write ─▶ batch ──(full, or somebody looks)──▶ run ──(somebody looks)──▶ merged with its neighbour while both are alike
+///     write ─▶ batch ──(full, or searched)──▶ run ──(searched)──▶ merged with its neighbor while sizes are similar
 ///
-/// Nothing is put in its place one by one, so that a write costs little; a look costs a few searches.
+/// Entries are never inserted in order one by one, so writes are cheap. A lookup costs a few binary searches.
 struct PlaceRuns: ~Copyable {
-    /// Entries that are sorted at once.
+    /// The number of entries at which the batch is sorted.
     private static var batchCount: Int { internalLimit(16_384, small: 12) }
-    /// Entries up to which runs are merged.
+    /// The maximum number of entries in a merged run.
     private static var mergedCount: Int { internalLimit(32_768, small: 48) }
 
     private var batch = PlaceBatch()
@@ -19,7 +19,7 @@ struct PlaceRuns: ~Copyable {
 
     var byteCount: Int { runsByteCount &+ batch.byteCount }
 
-    /// Hot: once for each index of a row that is written.
+    /// Hot: once per index for each row written.
     @inline(__always)
     mutating func add(_ term: UnsafeRawBufferPointer, _ place: UnsafeRawBufferPointer) {
         batch.add(term, place)
@@ -30,16 +30,16 @@ struct PlaceRuns: ~Copyable {
         term.withUnsafeBytes { term in place.withUnsafeBytes { add(term, $0) } }
     }
 
-    /// All that was added so far. What is added later is not in it.
+    /// Returns a snapshot of all entries added so far.
     mutating func all() -> [PlaceRun] {
         if batch.count > 0 { sort() }
         while runs.count > 1, areAlike(runs.count - 1) { merge(runs.count - 1) }
-        // Of what was written before somebody looked a part is merged with each look.
+        // Each search also merges one pair of the older runs.
         if let next = runs.indices.dropFirst().first(where: { areAlike($0) }) { merge(next) }
         return runs
     }
 
-    /// Whether merging a run with the one before it is worth it.
+    /// Whether the run at this index is worth merging with its predecessor.
     private func areAlike(_ place: Int) -> Bool {
         guard runs[place - 1].byteCount + runs[place].byteCount < PlaceBatch.recordsByteLimit else { return false }
         let (before, count): (Int, Int) = (runs[place - 1].count, runs[place].count)

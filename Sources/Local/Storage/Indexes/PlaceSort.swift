@@ -1,12 +1,12 @@
 import DataModel
 
-/// Sorts the entries of an index that came one after the other.
+/// Sorts a batch of index entries.
 ///
-/// By the bytes in which terms differ and the first ones of tokens, a byte at a time, from the last to the first; then what is
-/// still out of order, which is little unless many rows of one partition have the same term.
+/// An LSD radix sort orders them by the term bytes that vary and the leading token bytes. An insertion sort then fixes
+/// the remainder, which is small unless many rows of one partition have the same term.
 enum PlaceSort {
     private typealias Entry = PlaceRun.Entry
-    /// Bytes of tokens that are looked at: these tell most of a few thousand apart.
+    /// The number of token bytes to sort by. Two distinguish most of a few thousand entries.
     private static let tokenByteCount = 2
 
     static func sort(_ entries: UnsafeMutableBufferPointer<PlaceRun.Entry>, of records: UnsafeRawPointer) {
@@ -40,7 +40,7 @@ enum PlaceSort {
         if source.baseAddress != entries.baseAddress { _ = unsafe entries.update(fromContentsOf: source) }
     }
 
-    /// Puts entries in the order of one byte, and leaves those that have the same in theirs.
+    /// One pass of the radix sort: a stable counting sort by one byte.
     @inline(__always)
     private static func distribute(
         _ source: UnsafeMutableBufferPointer<Entry>, _ target: UnsafeMutableBufferPointer<Entry>,
@@ -63,7 +63,7 @@ enum PlaceSort {
         }
     }
 
-    /// Moves each entry to its place among those before it; false when that takes too many steps.
+    /// Insertion sort. Returns false if it stops early because it needs too many moves.
     private static func insert(_ entries: UnsafeMutableBufferPointer<Entry>, _ records: UnsafeRawPointer) -> Bool {
         var steps = 0
         for index in entries.indices.dropFirst() {

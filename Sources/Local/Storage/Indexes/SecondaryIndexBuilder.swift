@@ -6,11 +6,11 @@ import Primitives
 ///
 /// `Sendable` is unchecked because every use is on the loop of its shard.
 final class SecondaryIndexBuilder: @unchecked Sendable {
-    /// How long a file that could not be made waits for the next attempt.
+    /// The delay before a failed index file is retried.
     private static var retryPause: Duration { .seconds(10) }
 
     private unowned let shard: ShardStore
-    /// Makes what files of indexes are missing, of these tables.
+    /// The tables whose missing index files are to be built.
     private var indexQueue: [TableStore] = []
     private var indexer: (any BackgroundWork)?
 
@@ -18,13 +18,13 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         self.shard = shard
     }
 
-    /// Makes the files of a table's indexes for files that are about to become live, so that no search has to do without. What
-    /// fails is made later.
+    /// Builds the index files for SSTables that are about to become live, so that no search has to scan them. Files
+    /// that fail are built later.
     ///
     /// - Parameters:
-    ///   - memtable: what the only file was written from.
-    ///   - inputs: the files of which the only one has all that is left.
-    ///   - throttle: limits what is read; nil where others wait for the index.
+    ///   - memtable: the memtable that was flushed, if there is a single SSTable.
+    ///   - inputs: the compaction's inputs, if a single SSTable holds all of its output.
+    ///   - throttle: limits the read rate. Nil if another operation is waiting for the index.
     func index(
         _ files: [LiveSSTable], of table: TableStore, from memtable: Memtable? = nil,
         mergedFrom inputs: [LiveSSTable] = [], throttle: CompactionThrottle? = nil
@@ -36,7 +36,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                     let writer = IndexFileWriter(
                         shard: shard, table: table, index: index, generation: file.generation, throttle: throttle)
                     let made: SSTable
-                    // For vectors and posting lists the file is read.
+                    // Vector and full-text indexes are always built by reading the SSTable.
                     if index.target.hasPlaces, let entries = memtable?.index(index.id) {
                         made = try await writer.write(entries)
                     } else if let old = index.files(worthMerging: inputs, into: file),
@@ -47,7 +47,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
                         made = try await writer.write(from: file.table)
                     }
                     index.add(made, for: file.generation)
-                    // It may have been dropped meanwhile.
+                    // The index may have been dropped in the meantime.
                     if !table.indexes.contains(where: { $0 === index }) {
                         shard.directory.retire(index.remove([file.generation]))
                     }
@@ -60,7 +60,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         }
     }
 
-    /// Makes, in the background, what a table's indexes lack.
+    /// Builds a table's missing index files in the background.
     func requestIndexing(_ table: TableStore) {
         guard !table.indexes.isEmpty, shard.isOpen, !shard.isClosed else { return }
         if !indexQueue.contains(where: { $0 === table }) { indexQueue.append(table) }
@@ -72,7 +72,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         }
     }
 
-    /// A file that fails is tried again after all others, so that a corrupt SSTable holds up no other index.
+    /// A failed file is retried after all others, so that a corrupt SSTable does not block other indexes.
     private func emptyIndexQueue() async {
         while !shard.isClosed {
             let unfinished: [TableStore] = await indexQueuedTables()
@@ -82,7 +82,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         }
     }
 
-    /// - Returns: the tables of which a file could not be indexed.
+    /// - Returns: the tables with an SSTable that could not be indexed.
     private func indexQueuedTables() async -> [TableStore] {
         var failed: Set<IndexedFile> = []
         var unfinished: [TableStore] = []
@@ -90,7 +90,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
             guard let (index, file) = table.nextToIndex(skipping: failed) else {
                 indexQueue.removeFirst()
                 guard !table.textIndexes.isEmpty else { continue }
-                // Copies of texts can be found now.
+                // Duplicate texts can now be found.
                 table.forgetPlans()
                 shard.maintenance.scheduler.requestCompaction(table)
                 continue
@@ -108,7 +108,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         return unfinished
     }
 
-    /// At the start: opens the files of indexes that there are, and removes those that nobody wants.
+    /// Opens the existing index files at startup and deletes orphaned ones.
     func openIndexFiles() async throws(StorageError) {
         do throws(DiskError) {
             for name in try await shard.host.disk.list(shard.directory.folder) {
@@ -138,9 +138,9 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         }
     }
 
-    /// Makes a file of an index anew, in the place of the one that there is: whoever reads that goes on.
+    /// Rebuilds an index file and replaces the existing one. Searches that are reading the old file continue.
     func renew(_ index: TableIndex, for file: LiveSSTable, of table: TableStore) async throws(StorageError) {
-        // Somebody may be making it right now, of what was there when he began.
+        // A build of this file may be in progress, based on older state.
         while !index.beginMaking(file.generation) {
             do { try await shard.host.time.sleep(for: .milliseconds(50)) } catch { throw .closed }
         }
@@ -157,7 +157,7 @@ final class SecondaryIndexBuilder: @unchecked Sendable {
         if !isWanted { shard.directory.retire(index.remove([file.generation])) }
     }
 
-    /// Cancels the background task and waits until it has ended.
+    /// Cancels the background task and waits for it to finish.
     func stop() async {
         indexer?.cancel()
         await indexer?.wait()
@@ -170,7 +170,7 @@ private struct IndexedFile: Hashable {
 }
 
 extension TableStore {
-    /// What the indexer does next: the smallest file first, so that most of them are soon there.
+    /// Returns the next SSTable to index. The smallest comes first, so that most SSTables are indexed quickly.
     fileprivate func nextToIndex(skipping failed: Set<IndexedFile>) -> (index: TableIndex, file: LiveSSTable)? {
         var next: (index: TableIndex, file: LiveSSTable)?
         for index in indexes {

@@ -1,8 +1,8 @@
 import DataModel
 
-/// A vector that others are held against, for an index: the less the distance, the nearer they are.
+/// The query vector of a nearest-neighbor search. A smaller distance means more similar.
 ///
-/// For the cosine both have the length 1, and then the distance orders as the cosine does.
+/// For cosine similarity both vectors are normalized, so Euclidean distance gives the same order as the cosine.
 struct SoughtVector {
     let similarity: VectorSimilarity
     let numbers: [Float]
@@ -12,7 +12,7 @@ struct SoughtVector {
         self.numbers = value.withUnsafeBytes { VectorMath.numbers($0, isNormal: similarity == .cosine) }
     }
 
-    /// - Parameter other: of the same dimension, and of length 1 for the cosine.
+    /// - Parameter other: has the same dimension, and is normalized for cosine similarity.
     @inline(__always)
     func distance(to other: UnsafeRawPointer) -> Float {
         let distance: Float = numbers.withUnsafeBufferPointer { numbers in
@@ -24,7 +24,7 @@ struct SoughtVector {
         return distance.isNaN ? .infinity : distance
     }
 
-    /// The distances of vectors that lie one after the other.
+    /// Returns the distances to vectors that are stored contiguously.
     func distances(to others: [Float]) -> [Float] {
         others.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> [Float] in
             guard let start = bytes.baseAddress, !numbers.isEmpty else { return [] }
@@ -33,7 +33,7 @@ struct SoughtVector {
         }
     }
 
-    /// By how much `SoughtDifference` may understate a distance: its own allowance, and 2.5 deviations of the rounding.
+    /// How much `SoughtDifference` may understate a distance: its allowance plus 2.5 standard deviations of rounding.
     func quantisationError(at distance: Float, step: Float) -> Float {
         guard step > 0 else { return 0 }
         if similarity == .dotProduct {
@@ -44,21 +44,21 @@ struct SoughtVector {
         return allowance + 1.44 * distance.squareRoot() * step
     }
 
-    /// What is needed for the vectors of a list, which say how they differ from its centre.
+    /// Prepares the query for a list, whose vectors are stored as residuals from its centroid.
     func from(_ centre: [Float]) -> SoughtDifference {
         SoughtDifference(self, centre)
     }
 }
 
-/// The difference of a sought vector to the centre of a list, in steps.
+/// The quantized residual of a query vector from a list's centroid.
 struct SoughtDifference {
     private let isProduct: Bool
-    /// What the distance is at the centre.
+    /// The distance to the centroid.
     private let base: Float
     private let step: Float
     private let steps: [Int16]
-    /// What rounding may add to a distance, for a step of 1. It grows with the step for products, and with its square
-    /// otherwise.
+    /// The error that rounding may add to a distance, for a step of 1. It is linear in the step for dot products, and
+    /// quadratic otherwise.
     private let allowance: Float
 
     fileprivate init(_ sought: SoughtVector, _ centre: [Float]) {
@@ -66,19 +66,19 @@ struct SoughtDifference {
         self.base = centre.withUnsafeBytes { centre in
             centre.baseAddress.map { sought.distance(to: $0) } ?? 0
         }
-        // Each component is off by step / √12 on average. This allows for 2.5 deviations, or twice the mean square.
+        // Each component's RMS error is step / √12. Allow for 2.5 standard deviations, or twice the mean square.
         self.allowance =
             sought.similarity == .dotProduct
             ? 0.72 * sought.numbers.reduce(0) { $0 + $1 * $1 }.squareRoot() : Float(sought.numbers.count) / 6
-        // So many that the sum of all products has room.
+        // Limit the range so that the sum of products cannot overflow.
         let most = Float(min(32_767, Int(Int32.max) / (127 * max(1, sought.numbers.count))))
         (steps, step) = VectorMath.steps(sought.numbers, less: isProduct ? nil : centre, most: most)
     }
 
-    /// Appends those vectors of a quantised group whose distance, nearly, is at most `bound`. It errs on the near side, so that a
-    /// search goes deeper where rounding hides the order. Returns the least distance of the others.
+    /// Appends the vectors of a quantized group whose approximate distance is at most `bound`, and returns the smallest
+    /// distance of the rest. It underestimates, so that a search goes deeper where rounding obscures the order.
     ///
-    /// Hot: over all vectors that a search looks at.
+    /// Hot: runs over all vectors that a search examines.
     func append(_ group: VectorGroup, within bound: Float, to near: inout [(index: Int, distance: Float)]) -> Float {
         var least: Float = .infinity
         let (isProduct, base, step, allowance): (Bool, Float, Float, Float) = (isProduct, base, step, allowance)

@@ -2,12 +2,12 @@ import DataModel
 import Environment
 package import Primitives
 
-/// How far an index is on this node, over all shards.
+/// The size and build progress of an index on this node, summed over all shards.
 package struct IndexState: Sendable {
     package var byteCount = 0
     package var entryCount = 0
     package var fileCount = 0
-    /// Files of the table that the index has nothing for yet: searches read these instead.
+    /// The number of SSTables that are not indexed yet. Searches scan them instead.
     package var missingFileCount = 0
     package var missingByteCount = 0
 
@@ -15,7 +15,7 @@ package struct IndexState: Sendable {
 }
 
 extension StorageEngine {
-    /// The states of a table's indexes, by their names.
+    /// Returns the states of a table's indexes, by name.
     package func indexStates(table id: UUID) async throws(StorageError) -> [String: IndexState] {
         var states: [String: IndexState] = [:]
         for shard in shards {
@@ -33,9 +33,9 @@ extension StorageEngine {
         return states
     }
 
-    /// Makes the files of indexes anew.
+    /// Rebuilds index files.
     ///
-    /// - Parameter names: those of the indexes; empty for all of the table.
+    /// - Parameter names: the indexes to rebuild, or empty for all indexes of the table.
     package func rebuildIndexes(table id: UUID, names: [String]) async throws(StorageError) {
         try await onEachShard("rebuild indexes") { (shard) throws(StorageError) in
             guard let table = shard.table(id) else { return }
@@ -57,7 +57,7 @@ extension TableStore {
             for file in index.files.values {
                 state.fileCount += 1
                 state.byteCount += file.byteCount
-                // One row of each file is no entry.
+                // One row of each file is the placeholder.
                 state.entryCount += max(0, file.statistics.rowCount - 1)
             }
             let missing: [LiveSSTable] = filesWithout(index)

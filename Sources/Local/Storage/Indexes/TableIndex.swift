@@ -1,19 +1,19 @@
 import DataModel
 import Primitives
 
-/// An index of a table on one shard: beside each file of the table, a file of terms and of the places that have them.
+/// A secondary index on one shard. For each SSTable it has an index file that maps terms to row keys.
 ///
-///     17.sst ──▶ 17-3f9a….idx        made when the file is written, or later in the background
+///     17.sst ──▶ 17-3f9a….idx        built when the SSTable is written, or later in the background
 ///
-/// A file of an index says nothing that the table's file does not say: one that is missing or damaged is made again. It is an
-/// SSTable whose partitions are terms, the first bytes of which stand for tokens, and whose rows are places.
+/// An index file is derived entirely from its SSTable, so a missing or corrupt one is rebuilt. It is itself an SSTable:
+/// its partitions are terms, whose first bytes serve as tokens, and its rows are row keys.
 final class TableIndex {
     let definition: IndexDefinition
     /// Replaced when the table is altered, since a user-defined type in it may have gained a field.
     var target: IndexTarget
-    /// By the generation of the table's file.
+    /// Keyed by SSTable generation.
     private(set) var files: [UInt64: SSTable] = [:]
-    /// Of a full-text index.
+    /// Used only by a full-text index.
     var copies: TextCopies = TextCopies()
 
     init(_ column: ColumnIndex, of table: TableDefinition) {
@@ -23,7 +23,7 @@ final class TableIndex {
 
     var id: UInt64 { target.id }
 
-    /// The name of the file that belongs to one of the table's.
+    /// The name of the index file for the SSTable with this generation.
     func fileName(_ generation: UInt64) -> String {
         IndexFileName.file(generation, id, hasVectors: target.similarity != nil)
     }
@@ -32,18 +32,18 @@ final class TableIndex {
         files[generation] = file
     }
 
-    /// The files of the table for which one of the index is being made.
+    /// The generations of the SSTables whose index files are being built.
     private var making: Set<UInt64> = []
 
     func isMaking(_ generation: UInt64) -> Bool { making.contains(generation) }
 
-    /// Whether nobody makes that file already; then the caller does, until `endMaking`.
+    /// Claims the build of an index file until `endMaking`. Returns false if it is already being built.
     func beginMaking(_ generation: UInt64) -> Bool { making.insert(generation).inserted }
 
     func endMaking(_ generation: UInt64) { making.remove(generation) }
 
-    /// The files that the index has for some that were merged, where they say little more than the result needs: what is left
-    /// of rows that went stays in them, and is read in vain. Nil otherwise, and for vectors and posting lists.
+    /// Returns the index files of a compaction's inputs if they are worth merging. Returns nil for vector and full-text
+    /// indexes, and if the compaction dropped many rows, whose stale entries would remain and cause useless reads.
     func files(worthMerging inputs: [LiveSSTable], into output: LiveSSTable) -> [SSTable]? {
         guard !inputs.isEmpty, target.hasPlaces else { return nil }
         let rowCount: Int = output.table.statistics.rowCount + output.table.statistics.partitionCount
@@ -55,10 +55,10 @@ final class TableIndex {
         return found.count == inputs.count ? found : nil
     }
 
-    /// The centres of the lists of vectors, by the generation of the table's file.
+    /// The centroids of the vector lists, by SSTable generation.
     private var lists: [UInt64: VectorLists] = [:]
 
-    /// The lists that a file has, read once.
+    /// Returns an index file's vector lists, which are cached after the first read.
     func lists(of generation: UInt64, _ file: SSTable, _ cache: BlockCache) async throws(StorageError) -> VectorLists {
         if files[generation] === file, let known = lists[generation] { return known }
         let term = IndexTerms.one(VectorEntries.centres)
@@ -84,10 +84,10 @@ final class TableIndex {
         }
     }
 
-    /// The segments of a full-text index, by the generation of the table's file.
+    /// The segments of a full-text index, by SSTable generation.
     private var summaries: [UInt64: [SegmentSummary]] = [:]
 
-    /// The segments that a file has, read once.
+    /// Returns an index file's segments, which are cached after the first read.
     func summaries(
         of generation: UInt64, _ file: SSTable, _ cache: BlockCache
     ) async throws(StorageError) -> [SegmentSummary] {
@@ -97,7 +97,7 @@ final class TableIndex {
         return read
     }
 
-    /// Gives up the files for some of the table's; they are to be retired.
+    /// Removes and returns the index files of the given SSTables. The caller must retire them.
     func remove(_ generations: some Sequence<UInt64>) -> [SSTable] {
         generations.compactMap { generation in
             lists[generation] = nil
@@ -107,7 +107,7 @@ final class TableIndex {
     }
 }
 
-/// The names of files of indexes: the generation of the table's file, and the index's id.
+/// Index file names, which consist of the SSTable's generation and the index ID.
 enum IndexFileName {
     static let ending = ".idx"
     static let endingOfVectors = ".vec"
@@ -116,7 +116,7 @@ enum IndexFileName {
         "\(generation)-\(String(index, radix: 16))\(hasVectors ? endingOfVectors : ending)"
     }
 
-    /// Nil for other names.
+    /// Returns nil if `name` is not the name of an index file.
     static func parts(of name: String) -> (generation: UInt64, index: UInt64)? {
         guard isFile(name) else { return nil }
         let parts: [Substring] = name.dropLast(ending.utf8.count).split(separator: "-")

@@ -3,7 +3,7 @@ import Environment
 import Primitives
 
 extension TableStore {
-    /// Takes the indexes of the present definition.
+    /// Updates the indexes to match the current table definition.
     func noteIndexes() {
         let wanted: [ColumnIndex] = definition.indexes
         if wanted.isEmpty, indexes.isEmpty { return }
@@ -25,13 +25,13 @@ extension TableStore {
         for index in known where !indexes.contains(where: { $0 === index }) {
             shard.directory.retire(index.remove(Array(index.files.keys)))
         }
-        // What is in memory has nothing for an index that is new.
+        // The current memtable has no entries for a new index.
         let isNew: Bool = indexes.contains { index in !known.contains { $0 === index } }
         if isNew, memtable != nil, shard.hasLog { shard.maintenance.flusher.requestFlush(self) }
         if isNew { shard.maintenance.indexBuilder.requestIndexing(self) }
     }
 
-    /// What an index has, and cursors over the rows that it has nothing of, as of this moment.
+    /// Returns a snapshot of an index's entries, with cursors over the rows that are not indexed yet.
     func indexView(_ index: TableIndex, _ read: ReadCommand) -> IndexView {
         IndexView(
             runs: memtables.flatMap { $0.index(index.id)?.runs ?? [] },
@@ -43,14 +43,14 @@ extension TableStore {
             rows: sourcesWithout(index, read))
     }
 
-    /// The files that an index has nothing for yet.
+    /// Returns the SSTables that are not indexed yet.
     func filesWithout(_ index: TableIndex) -> [LiveSSTable] {
         sstables.filter { index.files[$0.generation] == nil }
     }
 
     var memtables: [Memtable] { (memtable.map { [$0] } ?? []) + frozen.map(\.memtable) }
 
-    /// Sources of the rows that an index has nothing of yet.
+    /// Returns cursors over the rows that are not indexed yet.
     private func sourcesWithout(_ index: TableIndex, _ read: ReadCommand) -> [any SourceCursor] {
         var sources: [any SourceCursor] = []
         for memtable in memtables where memtable.index(index.id) == nil {
@@ -62,9 +62,9 @@ extension TableStore {
         return sources + lostSources(read)
     }
 
-    /// Finds rows by what an index has of them. Where it has no file for one of the table's, that is read instead.
+    /// Searches an index for matching row keys. SSTables that have no index file yet are scanned.
     ///
-    /// - Throws: what reading throws; never for damage to files of the index alone.
+    /// - Throws: read errors, except for corruption of an index file.
     package func findPlaces(_ command: IndexCommand) async throws(StorageError) -> IndexAnswer {
         while true {
             shard.mustBeOnLoop()
@@ -85,7 +85,7 @@ extension TableStore {
         }
     }
 
-    /// Has a corrupt index file rebuilt, so that a search can be repeated without it. Rethrows every other error.
+    /// Schedules a corrupt index file for rebuilding, so that a search can retry without it. Rethrows any other error.
     func discardFile(of index: TableIndex, after error: StorageError) throws(StorageError) {
         guard case .damaged(let path, _, _) = error, IndexFileName.isFile(path) else { throw error }
         // Another search may have found it first.
@@ -96,8 +96,8 @@ extension TableStore {
     }
 }
 
-/// What a search looks into. Files come, go and get their part of an index while it goes on; whoever asked for them one after the
-/// other would miss those rows that have moved meanwhile.
+/// A snapshot of the sources of a search. SSTables are added, removed and indexed while a search runs, so listing the
+/// sources one at a time would miss rows that move between them.
 struct IndexView {
     let runs: [PlaceRun]
     let vectors: [VectorBatch]
@@ -106,9 +106,9 @@ struct IndexView {
     let rows: [any SourceCursor]
 }
 
-/// One search: what memtables and files of the index have, and what the rows have that are in none.
+/// A term search over the in-memory entries, the index files and the rows that are not indexed yet.
 struct PlaceSearch {
-    /// Steps of a cursor before others on the loop have their turn.
+    /// The number of cursor steps between yields to other tasks on the event loop.
     private static let stepsInATurn = 256
 
     let command: IndexCommand
@@ -145,13 +145,13 @@ struct PlaceSearch {
 
     private var isOverdue: Bool { time.monotonicNanoseconds >= command.deadlineNanoseconds }
 
-    /// Lets others on the loop work; false when the deadline has passed.
+    /// Yields to other tasks on the event loop. Returns false if the deadline has passed.
     private func takeTurns() async -> Bool {
         await Task.yield()
         return !isOverdue
     }
 
-    /// False when there are too many entries.
+    /// Returns false if there are too many entries or the deadline has passed.
     private mutating func searchEntries(_ terms: IndexTerms) async throws(StorageError) -> Bool {
         for run in view.runs {
             guard await searchRun(run, terms) else { return false }
@@ -175,7 +175,7 @@ struct PlaceSearch {
             case .row:
                 found.add([UInt8](cursor.clustering))
                 placeCount += 1
-                // Places of one term are in order.
+                // The row keys of a single term are sorted.
                 if isOne, placeCount > found.limit { return true }
                 if !isOne, placeCount > command.entryLimit { return false }
             }
@@ -184,7 +184,7 @@ struct PlaceSearch {
         }
     }
 
-    /// The same of what is in memory.
+    /// Like `searchEntries`, for one in-memory run.
     private mutating func searchRun(_ run: PlaceRun, _ terms: IndexTerms) async -> Bool {
         guard let start = PlaceBound(slice.start) else { return true }
         let end = PlaceBound(slice.end)
@@ -205,7 +205,7 @@ struct PlaceSearch {
                     next = run.end(from: next)
                     break
                 }
-                // A run has an entry for each write, so equal entries follow each other.
+                // A run has an entry for each write, so it can contain adjacent duplicates.
                 if next > 0, run[next].compare(run[next - 1]) == 0 {
                     #if PLANTS
                     if Plant.isOn(.indexCountsDuplicates) { placeCount += 1 }
@@ -216,7 +216,7 @@ struct PlaceSearch {
                 found.add(run[next].place)
                 next += 1
                 placeCount += 1
-                // Places of one term are in order.
+                // The row keys of a single term are sorted.
                 if placeCount > found.limit, case .one = terms { return true }
                 if placeCount > command.entryLimit { return false }
                 if placeCount % PlaceSearch.stepsInATurn == 0, await !takeTurns() { return false }
@@ -225,7 +225,7 @@ struct PlaceSearch {
         return true
     }
 
-    /// Reads what the index has nothing for yet. False when that is too much.
+    /// Scans the rows that are not indexed yet. Returns false if there are too many or the deadline has passed.
     private mutating func searchRows() async throws(StorageError) -> Bool {
         if view.rows.isEmpty { return true }
         let cursor = ReadCursor(sources: view.rows, isReversed: false)
@@ -237,14 +237,14 @@ struct PlaceSearch {
             if step == .blocked { try await cursor.load() }
             let terms: [[UInt8]] = try index.target.terms(of: cursor, at: step)
             let comparisonCount: Int = terms.count * command.terms.count
-            // The coordinator checks each row anyway, and without comparing all pairs.
+            // Skip an expensive comparison: the coordinator checks each row anyway, without comparing all pairs.
             let isWanted: Bool =
                 comparisonCount > TermWork.unitsPerTurn
                 || terms.contains { term in
                     term.withUnsafeBytes { bytes in command.terms.contains { $0.admits(bytes) } }
                 }
             if isWanted, found.add(index.target.place(of: cursor), from: slice) { placeCount += 1 }
-            // They are in order.
+            // The rows are scanned in order.
             if placeCount > found.limit { return true }
             stepCount += 1
             if stepCount > command.entryLimit { return false }

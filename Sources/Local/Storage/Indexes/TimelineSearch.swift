@@ -4,20 +4,20 @@ import Primitives
 
 /// The first rows of a *timeline*: a table whose only index is on a bigint column that equals each row's write timestamp.
 package struct TimelinePage: Sendable {
-    /// In ascending order of time. A place can appear twice.
+    /// In ascending time order. A row key can appear twice.
     package fileprivate(set) var entries: [(time: Int64, place: IndexPlace)] = []
-    /// No row up to this time was left out.
+    /// The page is complete up to and including this time.
     package fileprivate(set) var through: Int64
 }
 
-/// Finds the oldest rows of a timeline in a span of time. It reads only index entries in that span.
+/// Finds the oldest rows of a timeline within a time range. It reads only the index entries in that range.
 private struct TimelineSearch {
     let start: Int64
     let tokens: TokenRanges
     let limit: Int
     var page: TimelinePage
 
-    /// How many entries of one source are read, including those of other tokens.
+    /// The maximum number of entries read from one source, including those of other tokens.
     private static var scanLimit: Int { internalLimit(65_536, small: 40) }
     private static let stepsPerTurn: Int = 512
 
@@ -77,7 +77,7 @@ private struct TimelineSearch {
         }
     }
 
-    /// Sorts the entries, and keeps `limit` of them and all others with the time of the last.
+    /// Sorts the entries and keeps the first `limit`, plus any with the same time as the last of those.
     mutating func trim() {
         page.entries.sort { $0.time < $1.time }
         if page.entries.count > limit { end(at: page.entries[limit - 1].time) }
@@ -100,7 +100,7 @@ extension TableStore {
         memtables.reduce(sstables.first?.maximumTimestamp ?? .min) { max($0, $1.statistics.maximumTimestamp) }
     }
 
-    /// Finds about `limit` rows of a timeline, oldest first. The caller leaves out incomplete ranges.
+    /// Finds about `limit` rows of a timeline, oldest first. The caller must exclude incomplete ranges.
     package func timeline(_ times: ClosedRange<Int64>, in tokens: TokenRanges, limit: Int) async throws -> TimelinePage
     {
         while true {
@@ -108,7 +108,7 @@ extension TableStore {
             let wanted: [LiveSSTable] = sstables.filter {
                 $0.maximumTimestamp >= times.lowerBound || $0.table.flaw != nil
             }
-            // All sources are taken before the first wait, because flushes and compactions move rows between them.
+            // Capture all sources before the first suspension, because flushes and compactions move rows between them.
             let all: ReadCommand = ReadCommand(partitions: .all)
             let runs: [PlaceRun] = memtables.reversed().flatMap { $0.index(index.id)?.runs ?? [] }
             var rows: [any SourceCursor] = memtables.filter { $0.index(index.id) == nil }.map { $0.makeCursor(all) }
@@ -133,7 +133,7 @@ extension TableStore {
 
     /// Deletes the SSTables of a timeline that have no row after `cutoff`.
     ///
-    /// - Parameter record: is told the newest time in them first. If it throws, they stay.
+    /// - Parameter record: called first with their newest timestamp. If it throws, nothing is deleted.
     package func expireTimeline(through cutoff: Int64, record: (Int64) async throws -> Void) async throws {
         guard shard.isOpen, !shard.isClosed, !isDropped else { return }
         if let memtable, memtable.statistics.minimumTimestamp <= cutoff {

@@ -1,17 +1,17 @@
 import DataModel
 
-/// Some vectors of a memtable, divided into lists and quantised as those of a file are.
+/// A subset of a memtable's vectors, divided into lists and quantized like those of an index file.
 struct VectorCluster: Sendable {
-    /// Vectors from which the centres are worked out.
+    /// The number of vectors sampled to compute the centroids.
     private static let sampleCount: Int = 16_384
 
-    /// How many chunks of its batch it stands for.
+    /// The number of chunks of its batch that the cluster covers.
     let chunkCount: Int
     let lists: VectorLists
     /// For each list, its encoded groups.
     let groups: [[[UInt8]]]
 
-    /// Lets others on the loop work meanwhile.
+    /// Yields periodically to other tasks on the event loop.
     init(_ chunks: ArraySlice<VectorBatch.Chunk>, dimension: Int, _ similarity: VectorSimilarity, seed: UInt64) async {
         let count: Int = chunks.reduce(0) { $0 + $1.places.count }
         var sample: [Float] = []
@@ -27,7 +27,7 @@ struct VectorCluster: Sendable {
         (self.chunkCount, self.lists, self.groups) = (chunks.count, lists, sorter.take().map { $0.map(\.value) })
     }
 
-    /// Leaves out invalid vectors, which no search returns.
+    /// Skips invalid vectors, which no search returns.
     private static func visit(
         _ chunks: ArraySlice<VectorBatch.Chunk>, _ dimension: Int, _ similarity: VectorSimilarity, every stride: Int,
         _ take: ([Float], [UInt8]) -> Void

@@ -1,8 +1,8 @@
 import DataModel
 
-/// How the file of an index of vectors keeps them (docs/formats/sstable.md, Indexes).
+/// The layout of a vector index file (docs/formats/sstable.md, Indexes).
 ///
-///     term 00          the centres of the lists, at 02 · number u32
+///     term 00          the centroids of the lists, at 02 · number u32
 ///     term 01 · u32    a list: groups of vectors, at 04 · number u32
 enum VectorEntries {
     static let centres: [UInt8] = IndexTerm.empty

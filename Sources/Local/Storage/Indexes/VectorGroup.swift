@@ -1,27 +1,27 @@
 import DataModel
 import Primitives
 
-/// Vectors of one list that are near each other, side by side, so that a search runs over them without a stop
+/// A group of vectors from one list, stored contiguously so that a search can scan them in a tight loop
 /// (docs/formats/sstable.md, Indexes).
 ///
-///     group   := form u8 · dimension u16 · count u16 · numbers · (size u32 · place) × count
-///     numbers := f32 × dimension × count                                                form 1: exact
-///              | (step f32 · square of the length f32) × count · i8 × dimension × count form 2: the differences to the
-///                                                                                       centre of the list, in steps
+///     group   := form u8 · dimension u16 · count u16 · numbers · (size u32 · row key) × count
+///     numbers := f32 × dimension × count                                            form 1: exact
+///              | (step f32 · squared length f32) × count · i8 × dimension × count   form 2: quantized residuals
+///                                                                                   from the list's centroid
 ///
-/// All numbers have their lowest byte first.
+/// Floats are little-endian and integers are big-endian.
 struct VectorGroup {
     enum Form: UInt8 {
         case numbers = 1
         case steps = 2
 
-        /// Steps take a quarter of the room. Of a few numbers they would tell too little.
+        /// Quantized vectors take a quarter of the space, but are too imprecise in low dimensions.
         init(dimension: Int) { self = dimension < 64 ? .numbers : .steps }
 
-        /// The form for a file: exact numbers also where rounding to steps would blur the order of neighbours, as it does
-        /// when one component has a much larger scale, or an outlier has moved a centroid far from the other vectors.
+        /// Chooses the encoding for a file. It also stays exact if quantization would blur the order of neighbors, as
+        /// when one component has a much larger scale, or an outlier has pulled a centroid far from the other vectors.
         ///
-        /// - Parameter sample: vectors of the file, one after the other.
+        /// - Parameter sample: vectors of the file, stored contiguously.
         static func chosen(for sample: [Float], in lists: VectorLists) async -> Form {
             let dimension: Int = lists.dimension
             guard Form(dimension: dimension) == .steps else { return .numbers }
@@ -35,7 +35,7 @@ struct VectorGroup {
             return blurredCount * 8 > probeCount ? .numbers : .steps
         }
 
-        /// Whether a vector's rounding error is more than a tenth of the distance to its nearest neighbour.
+        /// Whether a vector's quantization error exceeds a tenth of the distance to its nearest neighbor.
         private static func isBlurred(_ probe: Int, of sample: [Float], in lists: VectorLists) -> Bool {
             let (dimension, count): (Int, Int) = (lists.dimension, sample.count / lists.dimension)
             return sample.withUnsafeBufferPointer { numbers in
@@ -61,7 +61,7 @@ struct VectorGroup {
     let count: Int
     private let bytes: UnsafeRawBufferPointer
 
-    /// Nil when the bytes are no group.
+    /// Returns nil if the group is malformed.
     init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count >= VectorGroup.headByteCount, let form = Form(rawValue: bytes[0]) else { return nil }
         self.form = form
@@ -76,13 +76,13 @@ struct VectorGroup {
         return VectorGroup.headByteCount + count * numberByteCount
     }
 
-    /// The numbers of a vector; of form 1.
+    /// The components of a vector. Form 1 only.
     @inline(__always)
     func numbers(_ index: Int) -> UnsafeRawPointer? {
         unsafe bytes.baseAddress.map { $0 + VectorGroup.headByteCount + index &* dimension &* 4 }
     }
 
-    /// What one step is, and the square of the length of the difference; of form 2.
+    /// The quantization step and the squared length of the residual. Form 2 only.
     @inline(__always)
     func scale(_ index: Int) -> (step: Float, squaredLength: Float) {
         let offset: Int = VectorGroup.headByteCount &+ index &* 8
@@ -95,7 +95,7 @@ struct VectorGroup {
         )
     }
 
-    /// The steps of a vector; of form 2.
+    /// The quantized components of a vector. Form 2 only.
     @inline(__always)
     func steps(_ index: Int) -> UnsafePointer<Int8>? {
         unsafe bytes.baseAddress.map {
@@ -103,7 +103,7 @@ struct VectorGroup {
         }
     }
 
-    /// The places of some of the vectors, by their ascending numbers.
+    /// Calls `body` with the row keys of the vectors at the indexes in `wanted`, which must be ascending.
     func visitPlaces(_ wanted: [Int], _ body: (Int, UnsafeRawBufferPointer) -> Void) {
         var (offset, index): (Int, Int) = (placesOffset, 0)
         for number in wanted {
@@ -125,7 +125,7 @@ struct VectorGroup {
     }
 }
 
-/// Fills groups.
+/// Encodes vector groups.
 struct VectorGroupWriter {
     private static let byteLimit = 32 << 10
 
@@ -143,7 +143,7 @@ struct VectorGroupWriter {
     var isEmpty: Bool { count == 0 }
     var isFull: Bool { numbers.count >= VectorGroupWriter.byteLimit || count == Int(UInt16.max) }
 
-    /// - Parameter centre: that of the list.
+    /// Adds a vector. `centre` is the centroid of its list.
     mutating func add(_ vector: [Float], at place: [UInt8], from centre: [Float]) {
         count += 1
         let size = UInt32(truncatingIfNeeded: place.count)
@@ -156,7 +156,7 @@ struct VectorGroupWriter {
         var largest: Float = 0
         for index in vector.indices { largest = max(largest, abs(vector[index] - centre[index])) }
         let step: Float = largest / VectorGroup.largestStepCount
-        // What is beyond all numbers is near nothing.
+        // A vector with an infinite component is not near any other.
         let inverse: Float = step > 0 && step.isFinite ? 1 / step : 0
         var squaredSteps: Int = 0
         for index in vector.indices {
@@ -166,8 +166,8 @@ struct VectorGroupWriter {
             numbers.append(UInt8(bitPattern: steps))
         }
         append(step, to: \.scales)
-        // The length of the quantised difference, so that a search computes the distance to the quantised vector. With
-        // the exact length, the error would grow with the distance from the centroid and hide close neighbours.
+        // Store the length of the quantized residual, so that a search computes the distance to the quantized vector.
+        // With the exact length, the error would grow with the distance from the centroid and hide close neighbors.
         append(Float(squaredSteps) * step * step, to: \.scales)
     }
 
@@ -175,7 +175,7 @@ struct VectorGroupWriter {
         withUnsafeBytes(of: number.bitPattern.littleEndian) { self[keyPath: bytes].append(contentsOf: $0) }
     }
 
-    /// The group as it is stored; then the writer is empty.
+    /// Returns the encoded group and resets the writer.
     mutating func finish(dimension: Int) -> [UInt8] {
         var writer = ByteWriter(capacity: byteCount + VectorGroup.headByteCount)
         writer.write(form.rawValue)

@@ -1,49 +1,49 @@
 import DataModel
 import Primitives
 
-/// Lists of vectors that are near each other, each with a centre: a search looks into those whose centres are nearest.
+/// The inverted lists of a vector index, each with a centroid. A search probes the lists with the nearest centroids.
 ///
-/// Centres are found by k-means, twice: first groups, then lists inside each group, so that finding the list of a vector takes
-/// about twice the root of their number of comparisons. Only an outlier is compared with all centres.
+/// Centroids are computed by two-level k-means: first groups, then lists within each group. Assigning a vector to one
+/// of n lists thus takes about 2√n comparisons. Only outliers are compared with all centroids.
 struct VectorLists: Sendable {
-    /// Vectors up to this number are one list.
+    /// Up to this many vectors form a single list.
     static let smallestCount = 2_000
-    /// Vectors that a list has at least, about: looking at them takes less than finding another list.
+    /// The approximate minimum size of a list. Scanning this many vectors is cheaper than locating another list.
     private static let listCount = 300
     private static let rounds = 6
-    /// Points that are looked at before others have their turn.
+    /// The number of points processed between yields.
     private static let pointsPerTurn = 64
-    /// Points of each list from which the usual distance to a centre is estimated.
+    /// The number of points sampled per list to estimate the typical distance to a centroid.
     private static let measuredCount: Int = 16
 
     let dimension: Int
-    /// One after the other.
+    /// The centroids, stored contiguously.
     private(set) var centres: [Float] = []
-    /// Of the centres.
+    /// The median magnitude of the centroids.
     private(set) var medianLength: Float = 0
     private var groupCentres: [Float] = []
     private var groups: [Range<Int>] = []
-    /// A vector that is farther than this from the centres of its groups is an outlier.
+    /// A vector farther than this from all centroids of its nearest groups is an outlier.
     private var outlierDistance: Float = .infinity
 
     var count: Int { dimension == 0 ? 0 : centres.count / dimension }
 
-    /// The middle of a list.
+    /// The centroid of a list.
     func centre(_ list: Int) -> [Float] { Array(centres[(list * dimension)..<((list + 1) * dimension)]) }
 
-    /// How many lists a number of vectors is worth.
+    /// The number of lists to use for `vectorCount` vectors.
     static func count(of vectorCount: Int) -> Int {
         vectorCount <= smallestCount ? 1 : min(vectorCount / listCount, Int(Double(vectorCount).squareRoot()))
     }
 
-    /// Reads centres back.
+    /// Restores the lists from stored centroids.
     init(dimension: Int, centres: [Float]) {
         self.dimension = dimension
         self.centres = centres
         measureCentres()
     }
 
-    /// Finds centres for vectors of which some are given, one after the other.
+    /// Computes centroids from a sample of contiguously stored vectors.
     init(of sample: [Float], dimension: Int, count: Int, seed: UInt64) async {
         self.dimension = dimension
         let points = Array(0..<(sample.count / max(1, dimension)))
@@ -82,9 +82,9 @@ struct VectorLists: Sendable {
         unsafe VectorMath.product(vector, vector, vector.count).squareRoot()
     }
 
-    // MARK: Use
+    // MARK: Assignment
 
-    /// The list that a vector belongs to.
+    /// Returns the index of the list that a vector belongs to.
     func list(of vector: UnsafePointer<Float>) -> Int {
         if count <= 1 { return 0 }
         return centres.withUnsafeBufferPointer { centres in
@@ -112,14 +112,14 @@ struct VectorLists: Sendable {
                 }
                 compare(groups[first.1])
                 compare(groups[second.1])
-                // Groups say little about where an outlier belongs, and a search would not look for it there.
+                // The groups are a poor guide for an outlier, and a search would not look for it in them.
                 if best > outlierDistance { compare(0..<count) }
                 return nearest
             }
         }
     }
 
-    // MARK: Clusters
+    // MARK: Clustering
 
     private static func mean(_ sample: [Float], _ points: [Int], _ dimension: Int) -> [Float] {
         var sum = [Float](repeating: 0, count: dimension)

@@ -1,6 +1,6 @@
-/// Puts vectors into the lists that they belong to.
+/// Assigns vectors to their lists.
 struct VectorSorter {
-    /// Those of one list, each at its place.
+    /// The encoded groups of one list, each with its clustering key in the index file.
     typealias Groups = [(place: [UInt8], value: [UInt8])]
 
     let lists: VectorLists
@@ -30,7 +30,7 @@ struct VectorSorter {
         groupCount += 1
     }
 
-    /// All groups by their lists; then there are none.
+    /// Removes and returns the groups of every list.
     mutating func take() -> [Groups] {
         for list in open.indices where !open[list].isEmpty { close(list) }
         defer {

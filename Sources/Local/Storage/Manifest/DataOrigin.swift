@@ -10,12 +10,12 @@ struct DataOrigin: Equatable, Sendable {
     var openedSeconds: Int64
     /// No table here was created in a later schema epoch.
     var schemaEpoch: UInt64
-    /// The number of the layout, and the next generation of each of its shards, at that start. A manifest with a smaller
-    /// one is of an older copy of the shard's folder.
+    /// The layout number and each shard's next generation at that startup. A manifest with a smaller generation comes
+    /// from an older copy of the shard's directory.
     var layout: UInt32
     var nextGenerations: [UInt64]
 
-    /// Whether a manifest is older than the one that its shard had at the last start.
+    /// Whether a manifest is older than the one that its shard had at the last startup.
     func supersedes(_ manifest: ShardManifest, in layout: ShardLayout) -> Bool {
         layout.number == self.layout && nextGenerations.indices.contains(manifest.shard)
             && manifest.nextGeneration < nextGenerations[manifest.shard]
@@ -27,7 +27,7 @@ struct DataOrigin: Equatable, Sendable {
         ManifestFile(path: directory + "/origin", magic: magic, disk: disk)
     }
 
-    /// Nil if the file is missing or corrupt: then nothing is concluded from it.
+    /// Returns nil if the file is missing or corrupt, in which case nothing is inferred from it.
     static func read(in directory: String, _ disk: any Disk) async throws(StorageError) -> DataOrigin? {
         let bytes: [UInt8]?
         do throws(StorageError) {

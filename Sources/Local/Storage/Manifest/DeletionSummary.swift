@@ -9,8 +9,8 @@ package struct DeletionSummary: Equatable, Sendable {
     /// Assumes the worst.
     package static let unknown = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min)
 
-    /// Assumes the worst too, but is kept when the SSTable can be read: rows have been fetched in its place from a replica that
-    /// has lost tombstones of its own.
+    /// Also assumes the worst, but persists even when the SSTable is readable. It marks an SSTable whose rows were
+    /// refetched from a replica that had itself lost tombstones.
     static let tainted = DeletionSummary(maxTimestamp: .max, firstDeletionSeconds: .min + 1)
 
     package init(maxTimestamp: Int64, firstDeletionSeconds: Int64) {

@@ -1,15 +1,15 @@
 package import Environment
 import Primitives
 
-/// Reads and replaces a small checksummed file in one step: a reader sees the old contents or the new, whole.
+/// Reads and atomically replaces a small checksummed file. A reader sees the complete old or new contents.
 ///
 ///     file := magic u32 · version u16 · byte count u32 · body · CRC-32C u32 of everything before it
 ///
-/// The format is in docs/formats/manifest.md. The whole file is written anew at every change: a log of changes could
-/// not tell its torn tail from a damaged last record, and taking the one for the other would lose files.
+/// The format is in docs/formats/manifest.md. Every change rewrites the entire file. A log of edits could not
+/// distinguish a torn tail from a corrupt last record, and confusing the two would lose SSTables.
 ///
-/// Where a shard could do nothing without it, there is a second file with the same contents. It is written first: what
-/// is read of it is what the other one had, or was about to have.
+/// A file that a shard cannot work without has a backup copy. The copy is written first, so it holds either the
+/// primary's contents or those that the primary was about to get.
 package struct ManifestFile: Sendable {
     package let path: String
     private let magic: UInt32
@@ -18,7 +18,7 @@ package struct ManifestFile: Sendable {
 
     static let version: UInt16 = 1
     static let copyEnding = ".copy"
-    /// No manifest of a working node is larger; a file that says so is damaged.
+    /// No valid manifest is this large. A larger file is treated as corrupt.
     static let maximumByteCount = 256 << 20
     private static let overheadByteCount = 14
 
@@ -36,10 +36,10 @@ package struct ManifestFile: Sendable {
         return String(path[..<slash])
     }
 
-    /// The body; nil when there is no such file.
+    /// Returns the body, or nil if the file does not exist.
     ///
-    /// - Parameter hear: told what is wrong with a file that the copy has taken the place of.
-    /// - Throws: `.damaged` when the file is not whole, and no copy of it is.
+    /// - Parameter hear: called with the primary's error if it was restored from the copy.
+    /// - Throws: `.damaged` if the file is corrupt and there is no intact copy.
     package func read(_ hear: (StorageError) -> Void = { _ in }) async throws(StorageError) -> [UInt8]? {
         var damage: StorageError?
         do throws(StorageError) {
@@ -64,15 +64,15 @@ package struct ManifestFile: Sendable {
         return body
     }
 
-    /// Writes the copy anew when it is missing, damaged, or of an edit that the process did not live to make.
+    /// Rewrites the copy if it is missing, corrupt, or holds an edit that a crash interrupted.
     private func keepCopy(of body: [UInt8]) async {
         do throws(StorageError) {
             if try await read(copyPath) == body { return }
         } catch {
-            // It is no copy any more.
+            // The copy is unusable and is rewritten below.
         }
         do throws(DiskError) { try await replace(copyPath, with: stored(body)) } catch {
-            // The next change makes it, when there is room.
+            // The next write recreates it if there is disk space.
         }
     }
 
@@ -116,7 +116,7 @@ package struct ManifestFile: Sendable {
         }
     }
 
-    /// Replaces the contents. When this returns, they are durable; when it throws, the old or the new ones are.
+    /// Replaces the contents durably. If this throws, either the old or the new contents are durable.
     package func write(_ body: [UInt8]) async throws(StorageError) {
         let bytes: [UInt8] = stored(body)
         do throws(DiskError) {
@@ -155,7 +155,7 @@ package struct ManifestFile: Sendable {
 }
 
 extension Disk {
-    /// The first bytes of a file.
+    /// Reads the first `byteCount` bytes of a file.
     func contents(of path: String, _ byteCount: Int) async throws(DiskError) -> [UInt8] {
         let file: any DiskFile = try await open(path, .read)
         do throws(DiskError) {
@@ -170,7 +170,7 @@ extension Disk {
 }
 
 extension StorageError {
-    /// A manifest whose bytes cannot be what was written.
+    /// Converts an error from decoding a manifest into a corruption error.
     static func damaged(manifest path: String, _ error: DecodingError) -> StorageError {
         switch error {
         case .truncated(let offset, _): .damaged(file: path, offset: offset, reason: "the file ends too early")

@@ -1,11 +1,11 @@
 package import Primitives
 
-/// How the node's data is cut into shards on the disk: which folders are current. The file `layout` holds it.
+/// Records how the node's data is sharded on disk and which directories are current. It is stored in the file `layout`.
 ///
-/// When the node starts with another number of shards, folders of a new layout are filled with hard links, and
-/// replacing this file makes them current. Folders of other layouts are what a crash left behind.
+/// When the node starts with a different shard count, it fills the directories of a new layout with hard links.
+/// Replacing this file makes them current. Directories of any other layout are leftovers from a crash.
 package struct ShardLayout: Equatable, Sendable {
-    /// Up to where the shards of earlier layouts have flushed a table: what they logged up to there is not replayed.
+    /// The position up to which a shard of an earlier layout flushed a table. Its writes up to there are not replayed.
     package struct Inherited: Equatable, Sendable {
         package var shard: Int
         package var table: UUID
@@ -25,13 +25,13 @@ package struct ShardLayout: Equatable, Sendable {
     package static let magic: UInt32 = 0x4D52_4C59  // MRLY
     package static let fileName = "layout"
     package static let folderPrefix = "shards-"
-    /// More shards than any machine has cores; a file that says more is damaged.
+    /// More shards than any machine has cores. A file that specifies more is corrupt.
     static let maximumShardCount = 4_096
 
-    /// The name of the folder that holds the shards' folders.
+    /// The name of the directory that contains the shards' directories.
     package var folderName: String { ShardLayout.folderPrefix + String(number) }
 
-    /// The folder of a shard, below the data directory.
+    /// A shard's directory, relative to the data directory.
     package func shardFolder(_ shard: Int) -> String { "\(folderName)/\(shard)" }
 
     package func encoded() -> [UInt8] {
@@ -67,7 +67,7 @@ package struct ShardLayout: Equatable, Sendable {
         guard reader.isAtEnd else { throw .invalid(offset: reader.offset, what: "bytes after the last entry") }
     }
 
-    /// The flushed positions of earlier layouts and of this one's shards, for the layout that comes next.
+    /// Combines the flushed positions of earlier layouts with those of this layout's shards, for the next layout.
     func inherited(adding manifests: [ShardManifest]) -> [Inherited] {
         var result: [Inherited] = inherited
         for manifest in manifests {

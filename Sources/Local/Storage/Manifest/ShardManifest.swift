@@ -1,24 +1,25 @@
 package import DataModel
 package import Primitives
 
-/// What one shard holds: for each table its live files, and up to where the commit log is in them.
+/// The durable state of one shard: each table's live SSTables, and the commit log position that they cover.
 ///
-/// A value: flushes and compactions make the next one, and `ManifestFile` puts it in the place of the last.
+/// Flushes and compactions derive a new value, which `ManifestFile` stores in place of the previous one.
 package struct ShardManifest: Equatable, Sendable {
     /// One SSTable of a table.
     package struct File: Equatable, Sendable {
-        /// Names the file: `<generation>.sst`. Unique in the shard, and never used twice.
+        /// Names the file: `<generation>.sst`. Unique within the shard and never reused.
         package var generation: UInt64
         package var byteCount: UInt64
-        /// The tokens that belong to this shard; a file from before the number of shards changed may hold others.
+        /// The tokens that belong to this shard. An SSTable that predates a change of shard count may contain others.
         package var tokens: ClosedRange<Token>
         package var deletions: DeletionSummary = .unknown
-        /// Nothing in the file reached this node before this second; `.min` if that is not known.
+        /// No data in the SSTable reached this node before this second. `.min` if unknown.
         package var firstWriteSeconds: Int64 = .min
-        /// The tokens that were cleaned up while the file could not be opened (`DeferredCleanup`).
+        /// The tokens that cleanup removed while the SSTable could not be opened (`DeferredCleanup`).
         package var discarded: TokenRanges = .none
 
-        /// For an entry without a file: when the node became a replica of its tokens, if that is why they are incomplete.
+        /// For an entry without a file: when the node became a replica of its tokens, if that is why they are
+        /// incomplete.
         var gainedSeconds: Int64? { byteCount == 0 && firstWriteSeconds != .min ? firstWriteSeconds : nil }
 
         package init(generation: UInt64, byteCount: UInt64, tokens: ClosedRange<Token>) {
@@ -30,15 +31,15 @@ package struct ShardManifest: Equatable, Sendable {
 
     package struct Table: Equatable, Sendable {
         package var id: UUID
-        /// What this shard wrote to the log up to here is in the files, or was truncated: it is not replayed.
+        /// The shard's writes up to this commit log position are flushed or truncated, and are not replayed.
         package var flushed: LogPosition
-        /// The table is gone; kept until the log holds nothing of it any more.
+        /// The entry of a dropped table is kept until the commit log no longer contains its writes.
         package var isDropped: Bool
         /// Ascending by generation.
         package var files: [File]
-        /// The incarnation of the table that the files and the log records belong to.
+        /// The incarnation of the table that the SSTables and commit log records belong to.
         package var incarnation: UInt64 = 0
-        /// Distinguishes the id under which the node counts from its host id (`TableStore.counterID`).
+        /// Distinguishes the node's counter ID from its host ID (`TableStore.counterID`).
         package var counterSalt: UInt64 = 0
 
         package init(id: UUID, flushed: LogPosition = .start, isDropped: Bool = false, files: [File] = []) {
@@ -49,7 +50,7 @@ package struct ShardManifest: Equatable, Sendable {
         }
     }
 
-    /// Which hashes of leaves are right, of those in a file beside the manifest (`HashTreeFile`).
+    /// Records which leaf hashes in the `HashTreeFile` next to the manifest are still valid.
     package struct HashSave: Equatable, Sendable {
         package struct Table: Equatable, Sendable {
             package var id: UUID
@@ -57,16 +58,16 @@ package struct ShardManifest: Equatable, Sendable {
             package var stale: StaleLeaves
         }
 
-        /// Names the file.
+        /// Identifies the hash tree file.
         package var number: UInt64
-        /// Of other tables nothing is right.
+        /// Tables that are not listed have no valid hashes.
         package var tables: [Table]
     }
 
     package var shard: Int
     package var nextGeneration: UInt64
     package var hashSave: HashSave?
-    /// Ascending by id.
+    /// Sorted by ID.
     package private(set) var tables: [Table]
 
     package init(shard: Int) {
@@ -80,7 +81,7 @@ package struct ShardManifest: Equatable, Sendable {
         return index < tables.count && tables[index].id == id ? tables[index] : nil
     }
 
-    /// Changes the entry of a table, which is made when there is none.
+    /// Modifies a table's entry, creating it if necessary.
     package mutating func change(_ id: UUID, _ body: (inout Table) -> Void) {
         let index: Int = place(of: id)
         if index == tables.count || tables[index].id != id { tables.insert(Table(id: id), at: index) }
@@ -88,7 +89,7 @@ package struct ShardManifest: Equatable, Sendable {
         tables[index].files.sort { $0.generation < $1.generation }
     }
 
-    /// Records that a table's memory up to `flushed` is now in `files`.
+    /// Records that a table's writes up to `flushed` are now in `files`.
     package mutating func add(_ files: [File], to id: UUID, flushed: LogPosition) {
         change(id) { table in
             table.files += files
@@ -96,7 +97,7 @@ package struct ShardManifest: Equatable, Sendable {
         }
     }
 
-    /// Records that `added` hold what `removed` held.
+    /// Records that the SSTables in `added` replace those in `removed`.
     package mutating func replace(_ removed: [UInt64], with added: [File], in id: UUID) {
         change(id) { table in
             table.files.removeAll { removed.contains($0.generation) }
@@ -104,7 +105,7 @@ package struct ShardManifest: Equatable, Sendable {
         }
     }
 
-    /// Records that everything of a table up to `position` is gone, from the files and from the log.
+    /// Records that all of a table's data up to `position` is discarded, in SSTables and in the commit log.
     package mutating func truncate(_ id: UUID, at position: LogPosition, isDropped: Bool = false) {
         change(id) { table in
             table.files.removeAll()
@@ -113,7 +114,7 @@ package struct ShardManifest: Equatable, Sendable {
         }
     }
 
-    /// Forgets dropped tables: the log holds nothing of them any more.
+    /// Removes the entries of dropped tables, once the commit log no longer contains their writes.
     package mutating func forgetDropped() {
         tables.removeAll { $0.isDropped }
     }
@@ -135,8 +136,8 @@ package struct ShardManifest: Equatable, Sendable {
 extension ShardManifest {
     package static let magic: UInt32 = 0x4D52_4D46  // MRMF
 
-    /// - Parameter withRecords: whether to write what formats 5 add. Incarnations exist only in these formats, so a
-    ///   manifest that has one is always written in them.
+    /// - Parameter withRecords: whether to write the fields added in format 5. Incarnations require those fields, so a
+    ///   manifest that has one always includes them.
     package func encoded(withRecords: Bool = false) -> [UInt8] {
         let hasDiscards: Bool = tables.contains { $0.files.contains { !$0.discarded.isEmpty } }
         let withRecords: Bool = withRecords || hasDiscards || tables.contains { $0.incarnation != 0 }

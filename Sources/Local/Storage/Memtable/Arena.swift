@@ -1,29 +1,29 @@
 import Primitives
 
-/// Memory that grows in chunks and is given back all at once, with lists of released blocks in between.
+/// A bump allocator that grows in chunks and frees them all at once. Released blocks are reused through free lists.
 ///
-/// A memtable owns one and puts everything it keeps into it, so that dropping a memtable frees a few large chunks. The
-/// first chunk is small, so that thousands of idle tables cost little, and it is made by the first write.
+/// A memtable stores all its data in one arena, so dropping it frees only a few large chunks. The first chunk is small
+/// and is allocated by the first write, so that thousands of idle tables cost little.
 ///
-/// Hot: several blocks per write. A block costs a comparison and an addition; memory is asked for per chunk.
+/// Hot: several blocks per write. A block costs a comparison and an addition, and only chunks are heap-allocated.
 struct Arena: ~Copyable {
     static let firstChunkByteCount: Int = 4 << 10
     static let largestChunkByteCount: Int = 1 << 20
-    /// A block of this size gets a chunk of its own, so that the rest of the current one is not lost.
+    /// A block of at least this size gets a dedicated chunk, so that the rest of the current chunk is not wasted.
     static let ownChunkByteCount: Int = 128 << 10
     private static let nodeChunkByteCount: Int = 64 << 10
 
-    /// The chunks' bytes, which is what the process pays for.
+    /// The total size of the chunks, which is the arena's memory footprint.
     private(set) var chunkByteCount: Int = 0
-    /// The bytes of all blocks handed out and not released.
+    /// The total size of the blocks that are allocated and not released.
     private(set) var usedByteCount: Int = 0
     private var next: UnsafeMutableRawPointer?
     private var remaining: Int = 0
     private var nextChunkByteCount: Int = Arena.firstChunkByteCount
     private var chunks: [UnsafeMutableRawPointer] = []
-    /// The first released block of each size class; nil until a block is released.
+    /// The head of the free list of each size class. Nil until a block is released.
     private var released: UnsafeMutablePointer<UnsafeMutableRawPointer?>?
-    /// What is left of the block that nodes of trees are taken from.
+    /// The unused part of the chunk that tree nodes are allocated from.
     private var nodes = UnsafeMutableRawBufferPointer(start: nil, count: 0)
 
     init() {}
@@ -33,7 +33,7 @@ struct Arena: ~Copyable {
         released?.deallocate()
     }
 
-    /// A block of at least `byteCount` bytes, aligned to 8, with anything in it.
+    /// Returns an uninitialized, 8-byte-aligned block of at least `byteCount` bytes.
     @inline(__always)
     mutating func allocate(_ byteCount: Int) -> UnsafeMutableRawPointer {
         let rounded: Int = (byteCount &+ 7) & ~7
@@ -44,8 +44,8 @@ struct Arena: ~Copyable {
         return block
     }
 
-    /// A block for a node of a tree. In a large arena nodes lie together: between the rows each would be on a page of its
-    /// own, and a search would wait for the tables of pages at every level.
+    /// Allocates a tree node. A large arena keeps nodes together. Scattered among the rows, each would be on a
+    /// different page, and a search would incur a TLB miss at every level.
     mutating func allocateNode(_ byteCount: Int) -> UnsafeMutableRawPointer {
         if nodes.count < byteCount, chunkByteCount > Arena.largestChunkByteCount {
             nodes = UnsafeMutableRawBufferPointer(
@@ -57,7 +57,7 @@ struct Arena: ~Copyable {
         return block
     }
 
-    /// A block for something that grows and is replaced: from the released ones when one fits.
+    /// Allocates a block that may later be replaced by a larger one, reusing a released block if one fits.
     ///
     /// - Returns: the block and its size, which is a size class and at least `byteCount`.
     mutating func allocateReplaceable(_ byteCount: Int) -> (block: UnsafeMutableRawPointer, byteCount: Int) {
@@ -72,7 +72,7 @@ struct Arena: ~Copyable {
         return (allocate(size), size)
     }
 
-    /// Takes back a block that nobody will look at again.
+    /// Releases a block that is no longer referenced.
     mutating func release(_ block: UnsafeMutableRawPointer, byteCount: Int) {
         let place: Int = min(SizeClass.filled(by: byteCount), SizeClass.count &- 1)
         usedByteCount &-= byteCount
@@ -109,7 +109,7 @@ struct Arena: ~Copyable {
     }
 }
 
-/// The sizes of replaceable blocks: multiples of 16 up to 1,024, then four to each doubling, up to 1 MiB.
+/// The sizes of replaceable blocks: multiples of 16 up to 1,024, then four classes per doubling, up to 1 MiB.
 enum SizeClass {
     static let count: Int = 104
 

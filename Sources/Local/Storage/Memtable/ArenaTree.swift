@@ -1,19 +1,19 @@
 import Primitives
 
-/// A place in the leaves of a tree, which holds until the tree's next insertion.
+/// A position in a tree's leaves. It is valid until the next insertion.
 struct TreePosition {
     var leaf: UnsafeMutableRawPointer
-    /// May be the leaf's count: then the next entry is the first of the next leaf.
+    /// May equal the leaf's count, in which case the next entry is the first of the next leaf.
     var index: Int
 
-    /// The item there; there must be one.
+    /// The item at this position, which must exist.
     @inline(__always) var item: UnsafeMutableRawPointer { unsafe TreeNode(leaf).items[index] }
 }
 
-/// A B+tree in an arena, ordered by `TreeKey`. Items are only ever added.
+/// An insert-only B+tree in an arena, ordered by `TreeKey`.
 ///
-/// The tree itself is only the address of its root and the offset of the key in its items; a memtable has one over its
-/// partitions and one over the rows of each partition. The root of a small tree is a leaf of less than full capacity.
+/// The value holds only the root's address and the offset of the key within an item. A memtable has one tree of
+/// partitions and one tree of rows per partition. The root of a small tree is a leaf with reduced capacity.
 ///
 /// Hot: every write and every point read goes through `lowerBound` or `find`.
 struct ArenaTree {
@@ -29,7 +29,6 @@ struct ArenaTree {
         self.keyOffset = keyOffset
     }
 
-    /// The item with `key`.
     @inline(__always)
     func find(_ key: TreeKey) -> UnsafeMutableRawPointer? {
         var node = TreeNode(root)
@@ -40,7 +39,7 @@ struct ArenaTree {
         return found.isEqual ? unsafe node.items[found.index] : nil
     }
 
-    /// The place of the first item whose key is not less than `key`.
+    /// Returns the position of the first item whose key is not less than `key`.
     func lowerBound(_ key: TreeKey) -> (position: TreePosition, isEqual: Bool) {
         var node = TreeNode(root)
         while node.level > 0 {
@@ -50,7 +49,7 @@ struct ArenaTree {
         return (TreePosition(leaf: node.address, index: found.index), found.isEqual)
     }
 
-    /// Puts an item with a key at a place that `lowerBound` found empty.
+    /// Inserts an item at the position where `lowerBound` found its key to be absent.
     mutating func insert(_ item: UnsafeMutableRawPointer, _ key: TreeKey, at position: TreePosition, arena: inout Arena)
     {
         let leaf = TreeNode(position.leaf)
@@ -63,16 +62,16 @@ struct ArenaTree {
         }
     }
 
-    /// The way from the root to where a key belongs: only a split needs it.
+    /// The path from the root to a key's leaf. Only splits need it.
     private struct TreePath {
-        /// A tree of more levels cannot be: below a full root every level multiplies by at least 31.
+        /// A deeper tree is impossible: below a full root, each level multiplies the size by at least 31.
         static let maximumDepth: Int = 12
 
         var nodes: InlineArray<12, UnsafeMutableRawPointer?> = InlineArray(repeating: nil)
         var indices: InlineArray<12, Int> = InlineArray(repeating: 0)
-        /// How many inner nodes are above the leaf.
+        /// The number of inner nodes above the leaf.
         var depth: Int = 0
-        /// In the leaf.
+        /// The index within the leaf.
         let index: Int
     }
 
@@ -121,7 +120,7 @@ struct ArenaTree {
         insertChild(right, above: path, isAppending: isAppending, isPrepending: isPrepending, &arena)
     }
 
-    /// Hangs a new right neighbour into the inner nodes above, splitting those that are full.
+    /// Links a new right sibling into its ancestors, splitting those that are full.
     private mutating func insertChild(
         _ new: TreeNode, above path: TreePath, isAppending: Bool, isPrepending: Bool, _ arena: inout Arena
     ) {
@@ -160,14 +159,14 @@ struct ArenaTree {
         root = top.address
     }
 
-    /// Where a full node is cut: in the middle, or near the end at which keys keep coming, so that nodes stay full.
+    /// A full node splits in the middle, or near the end at which keys are being added, so that nodes stay full.
     private static func splitPoint(_ count: Int, _ isAppending: Bool, _ isPrepending: Bool) -> Int {
         isAppending ? count &- 1 : isPrepending ? 1 : count / 2
     }
 
-    // MARK: Walking
+    // MARK: Iteration
 
-    /// The item at a place, which moves to the next leaf when its own is used up; nil at the end.
+    /// Returns the item at `position`, advancing to the next leaf if necessary. Returns nil at the end.
     @inline(__always)
     static func item(at position: inout TreePosition) -> UnsafeMutableRawPointer? {
         var leaf = TreeNode(position.leaf)
@@ -179,7 +178,7 @@ struct ArenaTree {
         return unsafe leaf.items[position.index]
     }
 
-    /// Moves a place back by one and returns the item there; nil at the front.
+    /// Moves `position` back by one and returns the item there. Returns nil at the start.
     @inline(__always)
     static func itemBefore(_ position: inout TreePosition) -> UnsafeMutableRawPointer? {
         while position.index == 0 {

@@ -1,18 +1,18 @@
 import CPrefetch
 public import DataModel
 
-/// The last tokens that were expected.
+/// A ring buffer of the most recently prefetched tokens.
 struct ExpectedTokens {
     fileprivate var ordinals = InlineArray<4, UInt64>(repeating: 0)
     fileprivate var oldest = 0
 }
 
-/// Has the processor fetch what will be needed soon. It changes nothing that can be read.
+/// CPU cache prefetching for upcoming requests. It has no observable effect on the data.
 ///
 /// Hot: once per request.
 extension Memtable {
-    /// For a request that comes a few requests later. It would wait twice for memory, for the shortcut and for the partition:
-    /// here the shortcut is asked for, and four calls later, when it is there, the partition, or the leaf where a new one goes.
+    /// Prefetches for a request that is a few requests ahead, which would otherwise miss the cache twice. This call
+    /// prefetches the hash bucket. The fourth call after it prefetches the partition, or the leaf for a new partition.
     func expect(_ token: Token) {
         guard let bucket = shortcuts.bucket(token.ordinal) else { return }
         unsafe martlet_prefetch_line(bucket)
@@ -22,7 +22,7 @@ extension Memtable {
         fetchPartition(ordinal)
     }
 
-    /// The same for the next few requests together.
+    /// Prefetches for a batch of upcoming requests.
     func expect(_ tokens: Span<Token>) {
         for index in tokens.indices {
             if let bucket = shortcuts.bucket(tokens[index].ordinal) { unsafe martlet_prefetch_line(bucket) }
@@ -42,7 +42,7 @@ extension Memtable {
         unsafe martlet_prefetch(node.prefixes + ArenaTree.fanOut)
     }
 
-    /// For a mutation that is applied as soon as the log has it.
+    /// Prefetches for a mutation that will be applied right after it is appended to the commit log.
     @inline(__always)
     func expect(mutation: RawSpan) {
         guard let token = Token(ofMutation: mutation) else { return }
@@ -51,17 +51,17 @@ extension Memtable {
 }
 
 extension TableStore {
-    /// Whether the memtable is so large that requests wait for it longer than a look ahead takes.
+    /// Whether the memtable is large enough that cache misses cost more than prefetching.
     public var isWorthExpecting: Bool { memtable?.usedByteCount ?? 0 > PartitionShortcuts.least.expectingByteCount }
 
-    /// Says that these partitions will be written or read next, which is faster then. Hot.
+    /// Prefetches partitions that are about to be read or written. Hot.
     public func expect(_ tokens: Span<Token>) {
         memtable?.expect(tokens)
     }
 }
 
 extension MemtablePartition {
-    /// The first row of a partition lies behind its key.
+    /// A partition's first row directly follows its key.
     @inline(__always)
     func prefetchRow() {
         unsafe martlet_prefetch(address + 64)

@@ -1,11 +1,11 @@
 public import DataModel
 public import Primitives
 
-/// Point reads. What they return points into the memtable and is valid until its next change.
+/// Point reads. The results point into the memtable and are valid until it is next modified.
 extension Memtable {
-    /// The partition with `key`.
+    /// Looks up a partition.
     ///
-    /// Hot: once per read. It allocates nothing.
+    /// Hot: once per read. It does not allocate.
     public func find(_ token: Token, _ key: UnsafeRawBufferPointer) -> MemtablePartition? {
         if let known = shortcuts.find(token.ordinal, key) { return known }
         guard let root else { return nil }
@@ -19,8 +19,8 @@ extension Memtable {
         key.withUnsafeBytes { find(token, $0) }
     }
 
-    /// The body of a row; nil when the memtable does not have it. Deletions of its partition and of ranges are not
-    /// applied. A row of several versions is folded into `scratch`, which then holds the result.
+    /// Returns a row's body, or nil if the memtable does not contain the row. Partition and range tombstones are not
+    /// applied. A row with several versions is merged into `scratch`, which then backs the result.
     ///
     /// Hot: once per read.
     public func row(
@@ -37,7 +37,6 @@ extension Memtable {
         return try body(of: MemtableRow(item).newest, scratch: &scratch)
     }
 
-    /// The static row of a partition; nil when there is none.
     public func staticRow(
         of partition: MemtablePartition, scratch: inout ByteWriter
     ) throws(StorageError) -> UnsafeRawBufferPointer? {
@@ -47,20 +46,19 @@ extension Memtable {
         return try body(of: RowVersion(address), scratch: &scratch)
     }
 
-    /// The deletion of a whole partition; `.none` when it was not deleted.
+    /// Returns the partition tombstone, or `.none`.
     @inline(__always)
     public func deletion(of partition: MemtablePartition) -> Deletion {
         partition.rest?.deletion ?? .none
     }
 
-    /// The strongest of the deletions that cover a row: the partition's, or a range's.
+    /// Returns the newest partition or range tombstone that covers a row.
     public func shadow(of partition: MemtablePartition, _ clustering: UnsafeRawBufferPointer) -> Deletion {
         guard let rest = partition.rest else { return .none }
         guard rest.rangesNumber > 0 else { return rest.deletion }
         return rest.deletion.merged(with: ranges[rest.rangesNumber - 1].covering(clustering))
     }
 
-    /// The range deletions of a partition.
     public func rangeDeletions(of partition: MemtablePartition) -> RangeDeletions {
         guard let rest = partition.rest, rest.rangesNumber > 0 else { return RangeDeletions() }
         return ranges[rest.rangesNumber - 1]
@@ -95,7 +93,7 @@ extension Memtable {
         }
     }
 
-    /// Appends the merge of two bodies. Should it say nothing it is one of them, because a row has a body always.
+    /// Appends the merge of two bodies. If the merge is empty, appends `newer`, because a row always has a body.
     @inline(__always)
     static func merge(
         _ newer: UnsafeRawBufferPointer, _ older: UnsafeRawBufferPointer, to writer: inout ByteWriter

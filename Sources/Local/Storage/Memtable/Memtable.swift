@@ -2,44 +2,44 @@ import DataModel
 import Environment
 public import Primitives
 
-/// The newest writes of one table on one shard, in order, until they are flushed.
+/// The sorted, unflushed writes of one table on one shard.
 ///
 ///     apply(mutation) ──▶ tree of partitions by (token, key) ──▶ rows of each by clustering key ──▶ merged bodies
 ///
-/// Everything lies in an arena: there is no object for a partition, row or cell, and dropping the memtable frees a few
-/// chunks. Rows are merged as they come, so a read sees one body per row. Deletions of partitions and ranges are kept
-/// beside the rows and shadow nothing by themselves; readers ask for them (`shadow`) or get them from the cursor.
+/// All data is in an arena. There are no objects for partitions, rows or cells, and dropping the memtable frees a few
+/// chunks. Rows are merged on write, so a read sees one body per row. Partition and range tombstones are stored
+/// separately and are not applied to the rows. Readers get them from `shadow` or from the cursor.
 ///
-/// Hot: every write and every read goes through one. It never waits.
+/// Hot: on the path of every write and read. It never suspends.
 ///
-/// `Sendable` is unchecked because a memtable belongs to the loop of its shard and is touched nowhere else.
+/// `Sendable` is unchecked because a memtable is only used on its shard's event loop.
 public final class Memtable: @unchecked Sendable {
-    /// Rows up to this size are merged on every write; larger ones collect changes first.
+    /// Rows up to this size are merged on every write. Larger rows accumulate a chain of versions first.
     static var foldedByteCount: Int { internalLimit(2_048, small: 60) }
 
     public let table: UUID
     public internal(set) var statistics = MemtableStatistics()
-    /// Where the log was when the first mutation of this memtable came; nil before it.
+    /// The commit log position of the first mutation. Nil until there is one.
     public internal(set) var firstPosition: LogPosition?
-    /// Where the log was when the last mutation of this memtable came.
+    /// The commit log position of the latest mutation.
     public internal(set) var lastPosition: LogPosition = .start
-    /// Whether the memtable takes no more writes, because it is being flushed.
+    /// Whether the memtable is read-only because it is being flushed.
     public private(set) var isFrozen = false
 
     var arena = Arena()
-    /// The root of the tree of partitions; nil before the first write.
+    /// The root of the partition tree. Nil before the first write.
     var root: UnsafeMutableRawPointer?
     var shortcuts = PartitionShortcuts()
     var expected = ExpectedTokens()
     var ranges: [RangeDeletions] = []
     private var rangesByteCount: Int = 0
-    /// Counts the changes of any tree, so that cursors know when their places hold no longer.
+    /// Counts changes to any of the trees, so that cursors can detect that their positions are invalid.
     var treeChangeCount: UInt64 = 0
-    /// The list of open cursors. While there is one no block is reused, because they may stand on it.
+    /// The list of open cursors. No block is reused while one is open, because it may point into the block.
     var firstCursor: Unmanaged<MemtableCursor>?
     private var scratch = ByteWriter(capacity: 16)
     private var spare = ByteWriter(capacity: 16)
-    /// What the table's indexes have of these rows; set before the first.
+    /// The secondary index entries for these rows. Must be set before the first write.
     var indexes = MemtableIndexes()
     private var indexByteCount: Int = 0
     private var indexScratch = ByteWriter(capacity: 16)
@@ -47,7 +47,7 @@ public final class Memtable: @unchecked Sendable {
     /// Whether a partition deletion frees the large row that it covers. Queues such as the batch log then reuse their
     /// memory instead of filling memtables.
     private let freesDeletedRows: Bool
-    /// Whether that has happened. New large rows then go into freed blocks.
+    /// Whether a row has been freed that way. New large rows then reuse freed blocks.
     private var hasFreedRows: Bool = false
     private static var freedByteCount: Int { internalLimit(256, small: 20) }
 
@@ -63,20 +63,20 @@ public final class Memtable: @unchecked Sendable {
 
     func index(_ id: UInt64) -> MemtableIndex? { indexes.all.first { $0.id == id } }
 
-    /// The memory that the memtable holds.
+    /// The memory allocated by the memtable.
     public var byteCount: Int { arena.chunkByteCount &+ rangesByteCount &+ indexByteCount }
 
-    /// The part of `byteCount` that contents take.
+    /// The part of `byteCount` that holds data.
     public var usedByteCount: Int { arena.usedByteCount &+ rangesByteCount }
 
-    /// Ends the writing. Reads go on.
+    /// Makes the memtable read-only.
     public func freeze() {
         isFrozen = true
     }
 
-    /// Adds a mutation of this table; `position` is where the log has it.
+    /// Applies a mutation of this table. `position` is its commit log position.
     ///
-    /// Hot. A damaged mutation throws `.decoding` and changes nothing.
+    /// Hot. A malformed mutation throws `.decoding` and changes nothing.
     public func apply(_ mutation: RawSpan, at position: LogPosition = .start) throws(StorageError) {
         require(!isFrozen, "a frozen memtable takes no writes")
         do throws(DecodingError) {
@@ -96,7 +96,8 @@ public final class Memtable: @unchecked Sendable {
         }
     }
 
-    /// Applies a mutation of one row, a plain one where there are indexes; false, and nothing is done, for all others.
+    /// The fast path for a single row, which must be plain if there are indexes. Otherwise does nothing and returns
+    /// false.
     @inline(__always)
     private func applySingleRow(
         _ bytes: UnsafeRawBufferPointer, _ position: LogPosition
@@ -159,7 +160,7 @@ public final class Memtable: @unchecked Sendable {
         }
     }
 
-    /// Whether a body is a head without marker, deletion and cells.
+    /// Whether a row body has no marker, deletion or cells.
     @inline(__always)
     private static func saysNothing(_ body: UnsafeRawBufferPointer) -> Bool {
         body.count <= 9 && (body.isEmpty || body[0] == 0)
@@ -170,7 +171,7 @@ public final class Memtable: @unchecked Sendable {
         shortcuts.find(token.ordinal, bytes) ?? partitionOfTree(token, bytes)
     }
 
-    /// Finds a partition in the tree or puts it there, and keeps a shortcut to it.
+    /// Finds or inserts a partition in the tree, and adds it to the hash index.
     @inline(never)
     private func partitionOfTree(_ token: Token, _ bytes: UnsafeRawBufferPointer) -> MemtablePartition {
         let key = TreeKey(ordinal: token.ordinal, bytes)
@@ -183,7 +184,7 @@ public final class Memtable: @unchecked Sendable {
             return MemtablePartition(found.position.item)
         }
         statistics.partitionCount &+= 1
-        // Before the partition is made, so that its first row comes right behind it.
+        // Grow the hash index before allocating the partition, so that the first row directly follows the partition.
         shortcuts.makeRoom(forPartitionCount: statistics.partitionCount, arena: &arena)
         let partition = MemtablePartition.make(key: bytes, arena: &arena)
         tree.insert(partition.address, key, at: found.position, arena: &arena)
@@ -267,7 +268,7 @@ public final class Memtable: @unchecked Sendable {
         return row
     }
 
-    /// Keeps the row if the deletion leaves any part of it, or if a cursor or an index may refer to it.
+    /// Frees the row unless part of it survives the deletion, or a cursor or index may refer to it.
     private func freeOnlyRow(of partition: MemtablePartition, under deletion: Deletion) throws(DecodingError) {
         guard firstCursor == nil, indexes.isEmpty, partition.rowCount == 1, let only = partition.rows else { return }
         let version: RowVersion = MemtableRow(only).newest
@@ -281,9 +282,9 @@ public final class Memtable: @unchecked Sendable {
         release(version)
     }
 
-    // MARK: Versions of a row
+    // MARK: Row versions
 
-    /// Merges a body into the row whose newest version's address is at `slot`.
+    /// Merges a body into a row. `slot` holds the address of the row's newest version.
     private func add(_ body: UnsafeRawBufferPointer, to slot: UnsafeMutableRawPointer) throws(DecodingError) {
         guard let address = unsafe slot.load(as: UnsafeMutableRawPointer?.self) else {
             return put(body, over: nil, at: slot)
@@ -298,7 +299,7 @@ public final class Memtable: @unchecked Sendable {
         scratch.withUnsafeBytes { replace(newest, with: $0, at: slot) }
     }
 
-    /// Puts a body in the place of the row's only version.
+    /// Replaces the row's only version with `body`.
     @inline(__always)
     private func replace(_ newest: RowVersion, with body: UnsafeRawBufferPointer, at slot: UnsafeMutableRawPointer) {
         if firstCursor == nil, body.count <= newest.capacity {
@@ -309,8 +310,8 @@ public final class Memtable: @unchecked Sendable {
         }
     }
 
-    /// Adds to a large row: the new body takes in older versions for as long as they are not much larger than it, so
-    /// that every byte is merged a number of times that is logarithmic in the size of the row.
+    /// Adds to a large row. The new body absorbs older versions while they are not much larger than it, so each byte is
+    /// merged O(log n) times for a row of n bytes.
     private func addToLarge(
         _ body: UnsafeRawBufferPointer, _ newest: RowVersion, _ slot: UnsafeMutableRawPointer
     ) throws(DecodingError) {

@@ -1,11 +1,11 @@
 import DataModel
 
-/// A partition as it lies in the arena of its memtable. Valid as long as the memtable.
+/// A view of a partition in a memtable's arena. It is valid for the lifetime of the memtable.
 ///
 ///     partition := key size u32 · row count u32 · rows · rest · last position u64 · key
 ///
-/// `rows` is the only row's address while there is one, else the root of a tree over the rows. `rest` holds what most
-/// partitions do not have; it is made when it is first needed.
+/// `rows` is the address of the row if there is only one, and otherwise the root of the row tree. `rest` holds rarely
+/// used fields and is allocated on demand.
 public struct MemtablePartition {
     static let keyOffset: Int = 32
 
@@ -51,8 +51,8 @@ public struct MemtablePartition {
         }
     }
 
-    /// Where in the log the last write to the partition is: who has read it has seen what is durable only once the log
-    /// is, up to there. `.start` when no write is in the log of this process.
+    /// The commit log position of the last write to the partition. Data read from it is durable only once the commit
+    /// log is synced up to there. `.start` if this process has logged no write to it.
     @inline(__always) public var lastPosition: LogPosition {
         LogPosition(unsafe address.load(fromByteOffset: 24, as: UInt64.self))
     }
@@ -63,7 +63,7 @@ public struct MemtablePartition {
     }
 }
 
-/// What most partitions do not have: a deletion, a static row, range deletions.
+/// The rarely used fields of a partition: its tombstone, static row and range tombstones.
 ///
 ///     rest := deletion timestamp i64 · deletion seconds i64 · static row's newest version · number of its ranges u32
 struct PartitionRest {
@@ -97,10 +97,10 @@ struct PartitionRest {
         }
     }
 
-    /// Where the address of the static row's newest version is.
+    /// The slot that holds the address of the static row's newest version.
     var staticSlot: UnsafeMutableRawPointer { unsafe address + PartitionRest.staticVersionOffset }
 
-    /// The place of the partition's ranges in the memtable's list, plus one; 0 for none.
+    /// The 1-based index of the partition's range tombstones in the memtable's list, or 0 for none.
     var rangesNumber: Int {
         get { Int(unsafe address.load(fromByteOffset: 24, as: UInt32.self)) }
         nonmutating set {
@@ -109,7 +109,7 @@ struct PartitionRest {
     }
 }
 
-/// A row as it lies in the arena.
+/// A view of a row in the arena.
 ///
 ///     row := key size u32 · u32 · newest version · clustering key
 struct MemtableRow {
@@ -122,7 +122,7 @@ struct MemtableRow {
         self.address = address
     }
 
-    /// A row with its first version behind it, in one block.
+    /// Allocates a row and its first version in one block.
     @inline(__always)
     static func make(
         key: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer, arena: inout Arena
@@ -142,7 +142,7 @@ struct MemtableRow {
 
     @inline(__always) var key: UnsafeRawBufferPointer { TreeNode.key(of: address, MemtableRow.keyOffset) }
 
-    /// Where the address of the newest version is.
+    /// The slot that holds the address of the newest version.
     @inline(__always) var slot: UnsafeMutableRawPointer { unsafe address + 8 }
 
     @inline(__always) var newest: RowVersion {
@@ -150,8 +150,8 @@ struct MemtableRow {
     }
 }
 
-/// One version of a row's body. A large row is a short chain of them, from the newest to the oldest, each more than
-/// twice as large as the one before it.
+/// One version of a row's body. A large row is a short chain of versions from newest to oldest, each more than twice
+/// the size of the previous one.
 ///
 ///     version := older version · size u32 · capacity u32 · body
 struct RowVersion {
@@ -171,7 +171,7 @@ struct RowVersion {
         replace(body)
     }
 
-    /// Puts another body into the same block, which is large enough.
+    /// Overwrites the body in place. The block must be large enough.
     @inline(__always)
     func replace(_ body: UnsafeRawBufferPointer) {
         unsafe address.storeBytes(of: UInt32(truncatingIfNeeded: body.count), toByteOffset: 8, as: UInt32.self)

@@ -2,11 +2,11 @@ import CPrefetch
 package import DataModel
 import Primitives
 
-/// Walks a memtable partition by partition and row by row, while writes go on between its calls.
+/// Iterates over a memtable's partitions and rows. Writes may continue between its calls.
 ///
-/// It stands on items, which never move or vanish, and finds its place in the trees again by their keys when the trees
-/// have changed. It shows each partition as it was when the cursor entered it, so a mutation is seen entirely or not at
-/// all. A frozen memtable is thereby read exactly.
+/// It points at items, which are never moved or removed, and seeks again by key when the trees have changed. It
+/// presents each partition as of the time it entered it, so a mutation is seen entirely or not at all. A frozen
+/// memtable is therefore read exactly.
 package final class MemtableCursor: SourceCursor {
     package private(set) var token: Token = .minimum
     package private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -21,25 +21,25 @@ package final class MemtableCursor: SourceCursor {
     private let command: ReadCommand
     private let isReversed: Bool
     private let wholeTokens: (after: Token, before: Token)?
-    /// The partition that the cursor stands on; nil before the first and after the last.
+    /// The current partition. Nil before the first and after the last.
     private var partition: MemtablePartition?
     private var partitionPosition: TreePosition?
     private var isAtEnd = false
-    /// The slices of this partition, in their own order.
+    /// The slices for this partition, in ascending order.
     private var slices: [ClusteringSlice] = []
-    /// The slice that the cursor is in, counted in the direction of the walk.
+    /// The index of the current slice, counted in iteration order.
     private var sliceIndex: Int = 0
-    /// The row that the cursor stands on; nil when it has not yet entered the slice.
+    /// The current row. Nil until the cursor has entered the slice.
     private var currentRow: MemtableRow?
     private var rowPosition: TreePosition?
-    /// The state of the trees for which the two positions hold.
+    /// The values of `treeChangeCount` for which the two positions are valid.
     private var partitionChangeCount: UInt64 = 0
     private var rowChangeCount: UInt64 = 0
     private var rowScratch = ByteWriter.unallocated()
     private var staticScratch = ByteWriter.unallocated()
-    /// The earlier versions of the rows that were written since the cursor entered the partition; nil for a new row.
+    /// The previous versions of rows written since the cursor entered the partition. A nil value marks a new row.
     private var earlierVersions: [UnsafeMutableRawPointer: RowVersion?]?
-    /// The neighbours in the memtable's list of open cursors, which a cursor leaves before it is freed.
+    /// Links in the memtable's list of open cursors. A cursor unlinks itself before it is freed.
     private var previousCursor: Unmanaged<MemtableCursor>?
     private var nextCursor: Unmanaged<MemtableCursor>?
 
@@ -62,9 +62,9 @@ package final class MemtableCursor: SourceCursor {
         }
     }
 
-    /// Has this cursor and those after it keep what a row was, if they are in its partition.
+    /// Saves a row's previous version in this and the following cursors, if they are in the row's partition.
     ///
-    /// - Parameter version: nil for a row that is new.
+    /// - Parameter version: nil for a new row.
     @inline(never)
     func keep(_ version: RowVersion?, of row: MemtableRow, in changed: MemtablePartition) {
         var next: MemtableCursor? = self
@@ -105,7 +105,7 @@ package final class MemtableCursor: SourceCursor {
         return .end
     }
 
-    /// Moves to the next partition of the range and sets `token`.
+    /// Advances to the next partition in the range and sets `token`.
     private func advance() -> MemtablePartition? {
         guard !isAtEnd, let root = memtable.root else { return nil }
         if wholeTokens == nil, case .one(let wanted, let wantedKey) = command.partitions {
@@ -119,9 +119,9 @@ package final class MemtableCursor: SourceCursor {
         partitionChangeCount = memtable.treeChangeCount
         let next = MemtablePartition(item)
         token = Token(ordinal: unsafe TreeNode(position.leaf).prefixes[position.index])
-        // Kept even if it says nothing, so that the next call goes on from here.
+        // Record it even if it is empty, so that the next call continues from here.
         partition = next
-        // Partitions lie in memory in the order in which they were written.
+        // Partitions are laid out in write order, not token order.
         let leaf = TreeNode(position.leaf)
         if position.index &+ 1 < leaf.count { unsafe martlet_prefetch(leaf.items[position.index &+ 1]) }
         if let wholeTokens, token < wholeTokens.before { return next }
@@ -144,7 +144,7 @@ package final class MemtableCursor: SourceCursor {
         lastPosition = max(lastPosition, lane.lastPosition)
     }
 
-    /// The place after the current partition, or that of the first one wanted; nil when there can be none.
+    /// Returns the position after the current partition, or that of the first requested one. Nil if none can exist.
     private func nextPosition(_ tree: ArenaTree) -> TreePosition? {
         if let partition {
             if var position = partitionPosition, partitionChangeCount == memtable.treeChangeCount {
@@ -197,7 +197,7 @@ package final class MemtableCursor: SourceCursor {
                     guard let earlier else { continue }
                     version = earlier
                 }
-                // It may have been written to since the cursor came to it.
+                // The partition may have been written since the cursor entered it.
                 if partition.lastPosition > lastPosition { lastPosition = partition.lastPosition }
                 clustering = next.key
                 row = try memtable.body(of: version, scratch: &rowScratch)
@@ -262,7 +262,7 @@ package final class MemtableCursor: SourceCursor {
         rowPosition = nil
     }
 
-    /// The next row of a slice; nil at its end.
+    /// Returns the next row of a slice, or nil at its end.
     private func step(_ partition: MemtablePartition, _ slice: ClusteringSlice) -> MemtableRow? {
         guard let rows = partition.rows else { return nil }
         if partition.rowCount == 1 {
@@ -289,7 +289,7 @@ package final class MemtableCursor: SourceCursor {
         return MemtableRow(item)
     }
 
-    /// Whether a row is before the end of a slice (and, as it may be in a partition of one row, not before its start).
+    /// Whether a row is within a slice. The start is checked too, because a single-row partition needs no seek.
     private func isInside(_ key: UnsafeRawBufferPointer, _ slice: ClusteringSlice) -> Bool {
         let isAfterStart: Bool =
             slice.start.isEmpty || slice.start.withUnsafeBytes { ByteOrder.compare($0, key) <= 0 }
@@ -298,7 +298,7 @@ package final class MemtableCursor: SourceCursor {
 }
 
 extension Memtable {
-    /// A cursor over this memtable. As long as it lives the memtable reuses no memory, so it is not kept for long.
+    /// Creates a cursor. Do not keep it for long: the memtable reuses no memory while it is alive.
     package func makeCursor(_ command: ReadCommand) -> MemtableCursor {
         MemtableCursor(self, command)
     }

@@ -1,29 +1,29 @@
 import DataModel
 import Primitives
 
-/// What is known of the contents of a memtable without looking at them. Counts include what was overwritten later.
+/// Summary statistics of a memtable's contents. Counts include data that was later overwritten.
 public struct MemtableStatistics: Equatable, Sendable {
-    /// Partitions that have anything at all.
+    /// The number of non-empty partitions.
     public internal(set) var partitionCount: Int = 0
-    /// Different rows, static rows not among them.
+    /// The number of distinct rows, excluding static rows.
     public internal(set) var rowCount: Int = 0
     public internal(set) var cellCount: Int = 0
-    /// Deletions of cells, columns, rows, ranges and partitions.
+    /// The number of cell, column, row, range and partition tombstones.
     public internal(set) var tombstoneCount: Int = 0
-    /// The least timestamp of anything written; `.max` when nothing was.
+    /// The smallest write timestamp, or `.max` if nothing was written.
     public internal(set) var minimumTimestamp: Int64 = .max
     public internal(set) var maximumTimestamp: Int64 = .min
-    /// When the first tombstone was made or value expires, in seconds since 1970; `.max` when there are none.
+    /// The earliest local deletion or expiration time in seconds since 1970, or `.max` if there is none.
     public internal(set) var minimumDeletionSeconds: Int64 = .max
-    /// The last such second; `.min` when there are none.
+    /// The latest such time, or `.min` if there is none.
     public internal(set) var maximumDeletionSeconds: Int64 = .min
     public internal(set) var mutationCount: Int = 0
 
     public init() {}
 
-    /// Reads a mutation to its end and counts it. Nothing else of a damaged one is done.
+    /// Parses and counts an entire mutation. A malformed one throws here, before anything is applied.
     ///
-    /// Hot: once per write; this pass is also the check of every length in the mutation.
+    /// Hot: once per write. This pass also validates every length in the mutation.
     mutating func count(_ bytes: RawSpan) throws(DecodingError) {
         var mutation = try MutationReader(bytes)
         if !mutation.partitionDeletion.isNone { count(mutation.partitionDeletion) }
@@ -35,7 +35,7 @@ public struct MemtableStatistics: Equatable, Sendable {
         mutationCount &+= 1
     }
 
-    /// Counts a mutation whose only content is a row; false, and nothing is counted, when the row is not a plain one.
+    /// Counts a mutation that contains only a row. Returns false without counting if the row is not plain.
     @inline(__always)
     mutating func countPlainRow(_ body: UnsafeRawBufferPointer) -> Bool {
         guard var row = UniformRow(body), let cells = row.countCells() else { return countMixedRow(body) }
@@ -45,7 +45,7 @@ public struct MemtableStatistics: Equatable, Sendable {
         return true
     }
 
-    /// As `countPlainRow`, for a row with tombstones, cells that expire or several timestamps.
+    /// Like `countPlainRow`, for a row with tombstones, expiring cells or several timestamps.
     @inline(never)
     private mutating func countMixedRow(_ body: UnsafeRawBufferPointer) -> Bool {
         guard var row = PlainRow(body) else { return false }
@@ -64,7 +64,7 @@ public struct MemtableStatistics: Equatable, Sendable {
         return true
     }
 
-    /// As `countPlainRow`, for any row that has more than a head: a deleted one, or one with collections.
+    /// Like `countPlainRow`, for any row with more than a header, such as a deleted row or one with collections.
     @inline(never)
     mutating func countOtherRow(_ body: UnsafeRawBufferPointer) throws(DecodingError) -> Bool {
         guard body.count > 9 else { return false }

@@ -1,12 +1,13 @@
 import DataModel
 import Environment
 
-/// Where the partitions of a memtable are, by their tokens: one line of memory to wait for, where the tree has five and more.
+/// A hash index from tokens to a memtable's partitions. A lookup costs one cache miss, where the tree costs five or
+/// more.
 ///
 ///     token ─▶ page ─▶ bucket of four (token, partition)
 ///
-/// It may forget any partition, which is then looked for in the tree. It grows by one page at a time, which takes its
-/// entries from one other page (W. Litwin, "Linear Hashing", VLDB 1980), so that no write waits for all to be moved.
+/// It is lossy: a partition that is not found here is looked up in the tree. It grows one page at a time by splitting
+/// one other page (W. Litwin, "Linear Hashing", VLDB 1980), so that no write waits for a full rehash.
 ///
 /// Hot: once per read and write.
 struct PartitionShortcuts {
@@ -18,11 +19,11 @@ struct PartitionShortcuts {
     typealias Bucket = UnsafeMutablePointer<Entry>
 
     #if PLANTS
-    /// The memtables of the simulation are small.
+    /// Memtables are small in the simulation.
     static var least: (partitionCount: Int, expectingByteCount: Int) { (16, 0) }
     #else
-    /// From where on a memtable has shortcuts: a smaller tree stays in the processor's caches. And from where on requests wait for
-    /// it longer than a look ahead takes: at 2.4 MiB that saves nothing, at 6 MiB a seventh.
+    /// The thresholds for the hash index and for prefetching. A tree with fewer partitions stays in the CPU caches.
+    /// Prefetching saves nothing at 2.4 MiB, and a seventh at 6 MiB.
     static var least: (partitionCount: Int, expectingByteCount: Int) { (1_024, 4 << 20) }
     #endif
     private static var bucketSize: Int { 4 }
@@ -31,10 +32,10 @@ struct PartitionShortcuts {
 
     private var pages: UnsafeMutablePointer<Bucket>?
     private var pageCount = 0
-    /// One less than the power of two that is not below the number of pages.
+    /// The page count rounded up to a power of two, minus one.
     private var mask = 0
 
-    /// Nil while there are no pages. Shards are cut by the high bits of tokens, so these are the low ones.
+    /// Returns nil while there are no pages. It uses the token's low bits, because the high bits select the shard.
     @inline(__always)
     func bucket(_ ordinal: UInt64) -> Bucket? {
         guard let pages else { return nil }
@@ -43,7 +44,7 @@ struct PartitionShortcuts {
         return unsafe pages[page] + Int(truncatingIfNeeded: ordinal & 255) &* PartitionShortcuts.bucketSize
     }
 
-    /// A partition with the token; its key may be another.
+    /// Returns a partition with this token. Its key may differ.
     @inline(__always)
     func candidate(_ ordinal: UInt64) -> MemtablePartition? {
         guard let bucket = bucket(ordinal) else { return nil }
@@ -65,14 +66,14 @@ struct PartitionShortcuts {
         return ByteOrder.compare(partition.key, key) == 0 ? partition : nil
     }
 
-    /// Remembers a partition in the place of the one that its bucket has had for longest.
+    /// Adds a partition, evicting the oldest entry of its bucket.
     func keep(_ partition: MemtablePartition, _ ordinal: UInt64) {
         guard let bucket = bucket(ordinal) else { return }
         unsafe (bucket[3], bucket[2], bucket[1]) = (bucket[2], bucket[1], bucket[0])
         unsafe bucket[0] = Entry(ordinal: ordinal, partition: partition.address)
     }
 
-    /// Called for each new partition.
+    /// Grows the index if necessary. Must be called for each new partition.
     @inline(__always)
     mutating func makeRoom(forPartitionCount count: Int, arena: inout Arena) {
         guard count >= PartitionShortcuts.least.partitionCount else { return }
@@ -82,7 +83,7 @@ struct PartitionShortcuts {
     @inline(never)
     private mutating func addPage(_ arena: inout Arena) {
         let (size, number): (Int, Int) = (PartitionShortcuts.pageSize, pageCount)
-        // A bucket is one line of memory.
+        // Align the page so that each bucket is one cache line.
         let page: Bucket = unsafe arena.allocate(size * MemoryLayout<Entry>.stride + 64)
             .alignedUp(toMultipleOf: 64).initializeMemory(as: Entry.self, repeating: Entry(), count: size)
         if number > mask { mask = mask * 2 + 1 }
@@ -98,7 +99,7 @@ struct PartitionShortcuts {
         for start in stride(from: 0, to: size, by: PartitionShortcuts.bucketSize) { refile(unsafe source + start) }
     }
 
-    /// Puts the entries of a bucket where they belong now.
+    /// Rehashes the entries of a bucket.
     private func refile(_ bucket: Bucket) {
         let entries = InlineArray<4, Entry> { unsafe bucket[3 - $0] }
         unsafe bucket.update(repeating: Entry(), count: PartitionShortcuts.bucketSize)

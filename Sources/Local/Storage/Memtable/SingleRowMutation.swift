@@ -1,8 +1,8 @@
 import DataModel
 
-/// A mutation of one row and nothing else, which most are.
+/// A parsed mutation that contains exactly one row and nothing else, which is the common case.
 ///
-/// Hot: once per write. It is nil for all others and for damaged ones; `MutationReader` says what they are.
+/// Hot: once per write. The initializer returns nil for other or malformed mutations, which `MutationReader` handles.
 struct SingleRowMutation {
     let token: Token
     let key: UnsafeRawBufferPointer
@@ -15,7 +15,7 @@ struct SingleRowMutation {
         let headByteCount = 26
         guard bytes.count >= headByteCount, let start = bytes.baseAddress else { return nil }
         let keyByteCount = Int(UInt16(bigEndian: unsafe start.loadUnaligned(fromByteOffset: 24, as: UInt16.self)))
-        // Flags, number of rows, size of the clustering key.
+        // Flags, row count and clustering key length.
         var offset: Int = headByteCount &+ keyByteCount
         guard bytes.count &- offset >= 9 else { return nil }
         let flags: UInt8 = unsafe start.load(fromByteOffset: offset, as: UInt8.self)
@@ -28,7 +28,7 @@ struct SingleRowMutation {
         offset &+= keySize
         let bodySize = Int(UInt32(bigEndian: unsafe start.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
         offset &+= 4
-        // Behind the body is the number of ranges, and nothing more.
+        // Only the range tombstone count may follow the body.
         guard bytes.count &- offset == bodySize &+ 4 else { return nil }
         guard unsafe start.loadUnaligned(fromByteOffset: offset &+ bodySize, as: UInt32.self) == 0 else { return nil }
         self.body = unsafe UnsafeRawBufferPointer(start: start + offset, count: bodySize)

@@ -1,26 +1,26 @@
 import CPrefetch
 import DataModel
 
-/// A key as the trees of a memtable compare it: the first eight bytes as a number, then all bytes.
+/// A key in a memtable's trees. Keys compare by a 64-bit prefix, then by all their bytes.
 struct TreeKey {
     let prefix: UInt64
     let bytes: UnsafeRawBufferPointer
 
-    /// A key whose order is that of its bytes.
+    /// A key that sorts by its bytes.
     @inline(__always)
     init(_ bytes: UnsafeRawBufferPointer) {
         self.bytes = bytes
         self.prefix = TreeKey.prefix(bytes)
     }
 
-    /// A key whose order is that of a number, then of its bytes.
+    /// A key that sorts by `ordinal`, then by its bytes.
     @inline(__always)
     init(ordinal: UInt64, _ bytes: UnsafeRawBufferPointer) {
         self.bytes = bytes
         self.prefix = ordinal
     }
 
-    /// The first eight bytes as a big-endian number, zeros after the end.
+    /// The first eight bytes as a big-endian integer, padded with zeros.
     @inline(__always)
     static func prefix(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
         if bytes.count >= 8 { return UInt64(bigEndian: unsafe bytes.loadUnaligned(as: UInt64.self)) }
@@ -30,16 +30,15 @@ struct TreeKey {
     }
 }
 
-/// A node of a tree, as it lies in an arena.
+/// A view of a B+tree node in an arena.
 ///
 ///     node := count u16 · level u8 (0 for a leaf) · u8 · capacity u32 · next leaf · previous leaf
 ///             · prefix u64 × capacity · item × capacity · [child × capacity, when the level is not 0]
 ///
-/// Prefixes behind the last entry are all ones, so that a search need not know how many entries there are.
+/// Unused prefixes are all ones, so that a search does not need the entry count.
 ///
-/// An item is what the tree orders: a block that begins with the u32 size of its key and has the key's bytes at an
-/// offset that is the same for all items of a tree. Entry *i* of an inner node has the least key below child *i*; that
-/// of entry 0 is not looked at.
+/// An item is a block that starts with the u32 length of its key. The key is at the same offset in all items of a tree.
+/// Entry *i* of an inner node holds the smallest key under child *i*. The key of entry 0 is ignored.
 struct TreeNode {
     static let headByteCount: Int = 24
 
@@ -74,13 +73,11 @@ struct TreeNode {
     @inline(__always) var level: Int { Int(unsafe address.load(fromByteOffset: 2, as: UInt8.self)) }
     @inline(__always) var capacity: Int { Int(unsafe address.load(fromByteOffset: 4, as: UInt32.self)) }
 
-    /// The leaf after this one.
     @inline(__always) var next: UnsafeMutableRawPointer? {
         get { unsafe address.load(fromByteOffset: 8, as: UnsafeMutableRawPointer?.self) }
         nonmutating set { unsafe address.storeBytes(of: newValue, toByteOffset: 8, as: UnsafeMutableRawPointer?.self) }
     }
 
-    /// The leaf before this one.
     @inline(__always) var previous: UnsafeMutableRawPointer? {
         get { unsafe address.load(fromByteOffset: 16, as: UnsafeMutableRawPointer?.self) }
         nonmutating set { unsafe address.storeBytes(of: newValue, toByteOffset: 16, as: UnsafeMutableRawPointer?.self) }
@@ -100,7 +97,7 @@ struct TreeNode {
             .assumingMemoryBound(to: UnsafeMutableRawPointer.self)
     }
 
-    /// The first entry from `first` on whose key is not less than `key`, and whether it is equal.
+    /// Returns the first entry at or after `first` whose key is not less than `key`, and whether it is equal.
     ///
     /// Hot: once per level of every lookup.
     @inline(__always)
@@ -111,8 +108,8 @@ struct TreeNode {
         if capacity == ArenaTree.fanOut {
             if first == 0 { unsafe martlet_prefetch(prefixes + ArenaTree.fanOut) }
             low = max(first, TreeNode.countBelow(wanted, prefixes))
-            // The least key below the first child may be less than entry 0 says, and entry 1 then too: entry 0 counts as
-            // less than everything.
+            // Keys under the first child, and even entry 1, may be less than entry 0. Treat entry 0 as less than
+            // everything.
             if unsafe first > 0 && prefixes[0] >= wanted && prefixes[7] >= wanted {
                 low = max(first, TreeNode.countBelow(wanted, prefixes) &+ 1)
             }
@@ -121,18 +118,18 @@ struct TreeNode {
         return search(key, from: low, keyOffset: keyOffset)
     }
 
-    /// The same by whole keys.
+    /// Like `lowerBound`, but compares full keys.
     @inline(never)
     private func search(_ key: TreeKey, from first: Int, keyOffset: Int) -> (index: Int, isEqual: Bool) {
         let wanted: UInt64 = key.prefix
         var (low, high): (Int, Int) = (first, count)
-        // Tokens are hardly ever equal, so the first entry with the prefix is nearly always it.
+        // Tokens rarely collide, so the first entry with the prefix is almost always the match.
         var middle: Int = low
         while low < high {
             let prefix: UInt64 = unsafe prefixes[middle]
             var order: Int = prefix < wanted ? -1 : 1
             if prefix == wanted {
-                // The first row of a partition lies behind its key.
+                // A partition's first row directly follows its key.
                 unsafe martlet_prefetch(items[middle] + 64)
                 order = ByteOrder.compare(itemKey(middle, keyOffset), key.bytes)
             }
@@ -143,10 +140,10 @@ struct TreeNode {
         return (low, false)
     }
 
-    /// How many of the prefixes of a full-sized node are less than `wanted`.
+    /// Counts the prefixes of a full-sized node that are less than `wanted`.
     ///
-    /// Hot: a node is four cache lines that are mostly in none of the caches. The three loads that come first do not wait
-    /// for each other nor for the head of the node, which a binary search would.
+    /// Hot: the prefixes span four cache lines that are usually not cached. Unlike those of a binary search, the first
+    /// three loads depend neither on each other nor on the node header.
     @inline(__always)
     static func countBelow(_ wanted: UInt64, _ prefixes: UnsafeMutablePointer<UInt64>) -> Int {
         var below: Int = unsafe prefixes[7] < wanted ? 8 : 0
@@ -164,10 +161,10 @@ struct TreeNode {
         return below
     }
 
-    /// The entry of an inner node below which `key` belongs.
+    /// Returns the index of the child of an inner node under which `key` belongs.
     @inline(__always)
     func childIndex(_ key: TreeKey, keyOffset: Int) -> Int {
-        // Inner nodes are all full-sized. Prefixes decide alone unless one is equal, or entry 0 is out of order.
+        // All inner nodes are full-sized. The prefixes suffice unless one is equal or entry 0 is out of order.
         let below: Int = TreeNode.countBelow(key.prefix, prefixes)
         if unsafe prefixes[0] < key.prefix, unsafe prefixes[min(below, ArenaTree.fanOut &- 1)] != key.prefix {
             return below &- 1
@@ -186,7 +183,7 @@ struct TreeNode {
         unsafe UnsafeRawBufferPointer(start: item + keyOffset, count: Int(item.load(as: UInt32.self)))
     }
 
-    /// Makes room at `index` and puts an entry there. The node has room.
+    /// Inserts an entry at `index`. The node must not be full.
     func insert(
         prefix: UInt64, item: UnsafeMutableRawPointer, child: UnsafeMutableRawPointer? = nil, at index: Int
     ) {
@@ -202,7 +199,7 @@ struct TreeNode {
         count &+= 1
     }
 
-    /// Moves the entries from `first` on to the empty node `target`.
+    /// Moves the entries from `first` onward to the empty node `target`.
     func moveEntries(from first: Int, to target: TreeNode) {
         let moved: Int = count &- first
         unsafe target.prefixes.update(from: prefixes + first, count: moved)

@@ -1,30 +1,30 @@
 import CPrefetch
 import DataModel
 
-/// The partitions of a source from the one that it stands on, as far as they are at hand: blocks that are in memory, or
-/// the rest of a memtable. Taking from it does not move the source; `SourceCursor.extend` does, from block to block. It holds
-/// until the source moves in another way or is written to.
+/// A fast path over a source's in-memory partitions from its current one onward: loaded blocks, or the rest of a
+/// memtable. Consuming it does not advance the source, but `SourceCursor.extend` does, block by block. It is valid
+/// until the source is advanced in another way or is written to.
 ///
-/// Hot: once per partition that is scanned. It is pointers and numbers, so nothing is retained.
+/// Hot: once per scanned partition. It holds only pointers and integers, so nothing is retained.
 package struct PartitionLane {
-    /// Of the next partition's token; 0 at the end, so that no other lane goes on before the source has moved.
+    /// The next partition's token ordinal. It is 0 at the end, which blocks other lanes until the source has advanced.
     private(set) var ordinal: UInt64
-    /// The place of the next partition in its block or leaf.
+    /// The index of the next partition in its block or leaf.
     private(set) var index: Int
     private(set) var leaf: UnsafeMutableRawPointer?
     private(set) var hasMoved = false
-    /// The last place in the log of what was taken.
+    /// The highest commit log position of the consumed partitions.
     private(set) var lastPosition: LogPosition = .start
     private var block: Block.Directory?
-    /// Partitions from this ordinal on may not be wanted.
+    /// Partitions from this ordinal onward may be outside the requested range.
     private var end: UInt64 = 0
-    /// Which of a read's sources it is of.
+    /// The index of the lane's source in the read.
     var source = 0
 
     var isInBlock: Bool { block != nil }
     var isAtEndOfBlock: Bool { index == block?.count }
 
-    /// A lane of which nothing can be taken: it only keeps the others from passing a token.
+    /// Creates an empty lane, which only keeps the other lanes from passing `token`.
     init(closedAt token: Token) {
         self.ordinal = token.ordinal
         self.index = 0
@@ -44,12 +44,12 @@ package struct PartitionLane {
         self.end = end.ordinal
     }
 
-    /// Goes on at the start of the next block; nil when that is not at hand.
+    /// Continues at the start of the next block. Pass nil if that block is not in memory.
     mutating func enter(_ next: Block?) {
         (block, index, ordinal) = (next?.directory, 0, next?.ordinal(0) ?? 0)
     }
 
-    /// Takes partitions before an ordinal as long as they are one row each; false when there was none.
+    /// Adds consecutive single-row partitions before `bound` to the batch. Returns false if there were none.
     @inline(__always)
     mutating func take(before bound: UInt64, into batch: RowBatch) -> Bool {
         let before: Int = batch.count
@@ -62,7 +62,7 @@ package struct PartitionLane {
 
     private mutating func take(from block: Block.Directory, _ bound: UInt64, _ batch: RowBatch) {
         var last: Int = min(block.count, index &+ batch.limit &- batch.count)
-        // A lane that is alone goes to the end of its block, and need not look at any other token.
+        // Check only the last token first: a sole lane always runs to the end of its block.
         if last > index, block.ordinal(last &- 1) >= bound {
             last = index
             while block.ordinal(last) < bound { last &+= 1 }
@@ -73,7 +73,7 @@ package struct PartitionLane {
         ordinal = index < block.count ? block.ordinal(index) : 0
     }
 
-    /// Puts the rows of segments one behind the other, as long as they are whole partitions; returns how many.
+    /// Writes the rows of consecutive segments that are complete single-row partitions, and returns their count.
     @inline(never)
     private static func takeRows(
         of block: Block.Directory, _ segments: Range<Int>, at now: Int64, _ first: UnsafeMutablePointer<RowBatch.Row>
@@ -104,14 +104,14 @@ package struct PartitionLane {
         batch.count &+= taken.count
     }
 
-    /// The same for partitions of a memtable; also returns the last place in the log that they have.
+    /// The equivalent for memtable partitions. It also returns their highest commit log position.
     @inline(never)
     private static func takeRows(
         of partitions: UnsafeBufferPointer<UnsafeMutableRawPointer>, at now: Int64,
         _ first: UnsafeMutablePointer<RowBatch.Row>
     ) -> (count: Int, position: LogPosition) {
         var (next, position): (UnsafeMutablePointer<RowBatch.Row>, LogPosition) = (first, .start)
-        // Partitions lie in memory in the order in which they were written, so each would be a cache miss.
+        // Partitions are laid out in write order, so each would be a cache miss without prefetching.
         let distance: Int = 8
         for address in partitions.prefix(distance) { unsafe martlet_prefetch(address) }
         for index in partitions.indices {
@@ -131,9 +131,9 @@ package struct PartitionLane {
 }
 
 extension [PartitionLane] {
-    /// Takes partitions from all lanes in the order of their tokens, until two have the same or one cannot go on.
+    /// Consumes partitions from all lanes in token order, until two lanes have the same token or one cannot continue.
     ///
-    /// - Parameter extend: leads a lane that has come to the end of its block into the next one, if it can.
+    /// - Parameter extend: moves a lane from the end of its block into the next one, if possible.
     @inline(__always)
     mutating func merge(into batch: RowBatch, extend: (inout PartitionLane) -> Void) {
         withUnsafeMutableBufferPointer { lanes in

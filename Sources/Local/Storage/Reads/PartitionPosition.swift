@@ -1,14 +1,14 @@
 public import DataModel
 
-/// A place between two partitions on the ring. Partitions are in order of token, then of key bytes.
+/// A position between two partitions on the ring. Partitions are ordered by token, then by key bytes.
 ///
-/// A position never equals a partition: it is right before or right after a key, or before or after all keys of a
+/// A position never equals a partition. It is immediately before or after a key, or before or after all keys of a
 /// token.
 public struct PartitionPosition: Sendable, Hashable {
     public var token: Token
     /// Nil for all keys of the token.
     public var key: [UInt8]?
-    /// Whether the place is after the key (or after all keys of the token), not before.
+    /// Whether the position is after the key (or all keys of the token), rather than before.
     public var isAfter: Bool
 
     public init(token: Token, key: [UInt8]? = nil, isAfter: Bool = false) {
@@ -17,9 +17,7 @@ public struct PartitionPosition: Sendable, Hashable {
         self.isAfter = isAfter
     }
 
-    /// Before every partition.
     public static let beforeEverything = PartitionPosition(token: .minimum)
-    /// After every partition.
     public static let afterEverything = PartitionPosition(token: .maximum, isAfter: true)
 
     public static func before(_ token: Token) -> PartitionPosition { PartitionPosition(token: token) }
@@ -33,9 +31,9 @@ public struct PartitionPosition: Sendable, Hashable {
         PartitionPosition(token: token, key: key, isAfter: true)
     }
 
-    /// Whether the place is before a partition.
+    /// Whether the position is before a partition.
     ///
-    /// Hot: once per partition that is scanned.
+    /// Hot: once per scanned partition.
     @inlinable
     public func isBefore(_ token: Token, _ key: UnsafeRawBufferPointer) -> Bool {
         if self.token != token { return self.token < token }
@@ -59,16 +57,15 @@ extension PartitionPosition: Comparable {
     }
 }
 
-/// Which partitions a read wants.
+/// The partitions that a read selects.
 public enum PartitionRange: Sendable, Hashable {
     case one(token: Token, key: [UInt8])
     /// The partitions after `start` and before `end`.
     case range(start: PartitionPosition, end: PartitionPosition)
 
-    /// Everything.
     public static let all = PartitionRange.range(start: .beforeEverything, end: .afterEverything)
 
-    /// The place before the first wanted partition.
+    /// The position before the first selected partition.
     public var start: PartitionPosition {
         switch self {
         case .one(let token, let key): .before(token, key)
@@ -76,7 +73,7 @@ public enum PartitionRange: Sendable, Hashable {
         }
     }
 
-    /// The place after the last wanted partition.
+    /// The position after the last selected partition.
     public var end: PartitionPosition {
         switch self {
         case .one(let token, let key): .after(token, key)
@@ -92,14 +89,14 @@ public enum PartitionRange: Sendable, Hashable {
         }
     }
 
-    /// Whether a run of tokens, both ends included, can hold a wanted partition.
+    /// Whether `tokens` may contain a selected partition.
     public func intersects(_ tokens: ClosedRange<Token>) -> Bool {
         start.token <= tokens.upperBound && end.token >= tokens.lowerBound
     }
 }
 
 extension PartitionRange {
-    /// The shards that can hold a wanted partition, ascending.
+    /// The shards that may contain a selected partition.
     package func shards(_ slices: ShardSlices) -> ClosedRange<Int> {
         switch self {
         case .one(let token, _): slices.shard(of: token)...slices.shard(of: token)

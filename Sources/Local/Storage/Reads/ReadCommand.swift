@@ -1,11 +1,10 @@
 public import DataModel
 
-/// A run of rows inside a partition: from `start`, which belongs to it, to `end`, which does not. Both are
-/// byte-comparable clustering keys or bounds (`ClusteringBound`).
+/// A half-open range of rows in a partition. Its ends are byte-comparable clustering keys or `ClusteringBound` values.
 public struct ClusteringSlice: Sendable, Hashable {
-    /// Empty: from the first row.
+    /// Empty to start at the first row.
     public var start: [UInt8]
-    /// `ClusteringBound.afterEverything`: to the last row.
+    /// `ClusteringBound.afterEverything` to include the last row.
     public var end: [UInt8]
 
     public init(start: [UInt8], end: [UInt8]) {
@@ -15,22 +14,22 @@ public struct ClusteringSlice: Sendable, Hashable {
 
     public static let everything = ClusteringSlice(start: [], end: ClusteringBound.afterEverything)
 
-    /// The one row with a clustering key. No other key is between it and itself followed by a zero byte.
+    /// The slice of a single row. No other key sorts between a key and that key followed by a zero byte.
     public static func row(_ clustering: [UInt8]) -> ClusteringSlice {
         ClusteringSlice(start: clustering, end: clustering + [0])
     }
 
-    /// Whether no row is behind it.
+    /// Whether the slice extends to the end of the partition.
     @inline(__always) var isOpenEnded: Bool { end.count == 1 && end[0] == 0xFF }
 
-    /// Whether at most one row can be inside.
+    /// Whether the slice can contain at most one row.
     public var isSingleRow: Bool {
         end.count == start.count + 1 && end.last == 0 && end.starts(with: start)
     }
 }
 
 extension [ClusteringSlice] {
-    /// The first slice that ends after a clustering key, by binary search. The slices ascend and do not overlap.
+    /// Binary search for the first slice that ends after a clustering key. The slices must be sorted and disjoint.
     func firstEnding(after clustering: UnsafeRawBufferPointer) -> ClusteringSlice? {
         var (low, high): (Int, Int) = (0, count)
         while low < high {
@@ -41,21 +40,21 @@ extension [ClusteringSlice] {
         return low < count ? self[low] : nil
     }
 
-    /// How many cursor steps take about as long as seeking every slice in one partition.
+    /// The approximate cost, in cursor steps, of seeking every slice in one partition.
     package var seekStepCount: Int { count / 16 }
 }
 
-/// What a local read wants: which partitions, which rows of them, in which direction.
+/// Describes a local read: its partitions, rows and direction.
 public struct ReadCommand: Sendable, Hashable {
     public var partitions: PartitionRange
-    /// Ascending and not overlapping, whatever the direction. Empty: no rows, only partitions and their static rows.
+    /// Ascending and disjoint, even in a reversed read. If empty, only partitions and their static rows are returned.
     public var slices: [ClusteringSlice]
-    /// For the page after the first: taken instead of `slices` for the partition that `partitions` starts at, when the
-    /// start is right before a key.
+    /// Used when paging: replaces `slices` for the first partition, if `partitions` starts immediately before its key.
     public var firstPartitionSlices: [ClusteringSlice]?
-    /// Rows of a partition in descending order. Partitions always ascend.
+    /// Whether the rows of a partition are returned in descending order. Partitions are always ascending.
     public var isReversed: Bool
-    /// Ids of the wanted static and regular columns, ascending; nil for all. Others may come too, or be left out.
+    /// The IDs of the selected static and regular columns, ascending, or nil for all. Other columns may be returned
+    /// too.
     public var columns: [UInt16]?
 
     public init(
@@ -69,13 +68,13 @@ public struct ReadCommand: Sendable, Hashable {
         self.columns = columns
     }
 
-    /// The slices that hold for a partition.
+    /// Returns the slices that apply to a partition.
     public func slices(of token: Token, _ key: UnsafeRawBufferPointer) -> [ClusteringSlice] {
         guard let first = firstPartitionSlices, isFirst(token, key) else { return slices }
         return first
     }
 
-    /// The tokens strictly between which all rows of all partitions are wanted; nil when there are none.
+    /// The exclusive token bounds within which entire partitions are selected, or nil if there are none.
     var wholeTokens: (after: Token, before: Token)? {
         guard case .range(let start, let end) = partitions, slices.count == 1, slices[0].start.isEmpty,
             slices[0].isOpenEnded
@@ -83,7 +82,7 @@ public struct ReadCommand: Sendable, Hashable {
         return (start.token, end.token)
     }
 
-    /// Whether the read is of one row of one partition.
+    /// Whether the command selects one row of one partition.
     public var isSingleRow: Bool {
         guard case .one = partitions, firstPartitionSlices == nil, slices.count == 1 else { return false }
         return slices[0].isSingleRow

@@ -1,17 +1,17 @@
 import DataModel
 import Environment
 
-/// Many rows in one call, where steps would do nothing to them but hand them through.
+/// Returns many rows per call when they need no merging or filtering.
 extension ReadCursor {
-    /// Roughly: what reads that have come together may take before others on their loop have a turn.
+    /// The approximate number of steps that a batch of reads may run before yielding the event loop.
     @inlinable
     package static var stepsInAMillisecond: Int { 4_096 }
 
-    /// Moves over what comes next, as far as a batch can hold it. Where it stays empty `step` says what there is.
+    /// Advances over as many rows as the batch can accept. If the batch stays empty, call `step`.
     ///
     /// - Parameters:
-    ///   - limit: the most rows that are wanted.
-    ///   - now: seconds since 1970; rows that have expired by then are left to `step`.
+    ///   - limit: the maximum number of rows.
+    ///   - now: seconds since 1970. Rows that have expired by then are left to `step`.
     public func fill(_ batch: RowBatch, limit: Int, now: Int64) throws(StorageError) {
         batch.begin(limit: limit, now: now)
         guard later == nil, !letsSearchAhead else { return }
@@ -29,7 +29,7 @@ extension ReadCursor {
         }
     }
 
-    /// The same, but never beyond the current partition.
+    /// Like `fill`, but stays within the current partition.
     package func fillInPartition(_ batch: RowBatch, limit: Int, now: Int64) throws(StorageError) {
         batch.begin(limit: limit, now: now)
         if later == nil, !letsSearchAhead, isInPartition { _ = try addRowsOfPartition(to: batch) }

@@ -2,16 +2,16 @@ public import DataModel
 import Environment
 import Primitives
 
-/// A local read: all sources of one table on one shard, merged in order, with what was deleted left out.
+/// A local read. It merges all sources of one table on one shard in order, and omits shadowed data.
 ///
 ///     step() ─▶ .partition ─▶ .row ─▶ .row ─▶ … ─▶ .partition ─▶ … ─▶ .end
 ///        └────▶ .blocked: await load(), then step() again
 ///
-/// Rows still hold tombstones and cells whose time is up, because replicas and compaction need them; whoever answers a
-/// client judges by its own clock. Every partition that has anything at all is stepped, rows of which nothing is left
-/// are not. A cursor belongs to the loop of its shard and may be kept while other things happen there.
+/// Rows still contain tombstones and expired cells, because replicas and compaction need them. The code that responds
+/// to a client filters them by its own clock. Every non-empty partition is returned, but fully shadowed rows are not. A
+/// cursor is confined to its shard's event loop and stays valid across suspensions.
 ///
-/// Hot: `step` runs once per row that is read.
+/// Hot: `step` runs once per row read.
 public final class ReadCursor {
     public enum Step: Sendable {
         case partition
@@ -21,14 +21,14 @@ public final class ReadCursor {
         case blocked
     }
 
-    /// Where a source stands. It has no reference, so that a look at it retains nothing.
+    /// The state of one source. It holds no references, so accessing it retains nothing.
     struct Source {
         var partition: Place = .wanted
         var row: Place = .wanted
         var token: Token = .minimum
-        /// Whether it had any partition.
+        /// Whether the source has returned any partition.
         var isPresent = false
-        /// Of the row that it has reached.
+        /// The clustering key of the source's current row.
         var clustering = UnsafeRawBufferPointer(start: nil, count: 0)
         var body = UnsafeRawBufferPointer(start: nil, count: 0)
 
@@ -38,9 +38,9 @@ public final class ReadCursor {
         }
     }
 
-    /// Where a source stands among its partitions, or among the rows of its partition.
+    /// The state of a source's iteration over partitions or rows.
     enum Place {
-        /// It has to be moved before it can be compared.
+        /// The source must be advanced before it can be compared.
         case wanted
         case reached
         case ended
@@ -49,49 +49,49 @@ public final class ReadCursor {
     let isReversed: Bool
     private(set) var cursors: [any SourceCursor]
     var sources: [Source]
-    /// Sources of a single-row read that are opened only when the newer ones leave something undecided.
+    /// Sources of a single-row read that are opened only if the newer ones do not determine the result.
     private(set) var later: StagedSources?
-    /// Nil where nobody wants to know how long it takes.
+    /// Nil if the read is not measured.
     private let meter: ReadMeter?
-    /// Files that had nothing of what is wanted.
+    /// The number of SSTables that contained none of the requested partitions.
     private var absentFileCount = 0
-    /// The source whose block is missing.
+    /// The source that is waiting for a block.
     private var blocked: (any SourceCursor)?
     /// Indices of the sources that have the current partition; empty between partitions.
     private(set) var active = SourceIndices()
     private(set) var isInPartition = false
     private var isRowCurrent = false
     private var deadRowCount = 0
-    /// What is known of the rows that are dead; nil where the sources are not all that a table has.
+    /// The known ranges of dead rows. Nil unless the cursor reads all sources of the table.
     private let dead: DeadRows?
-    /// The same of the current partition, as far as somebody wanted to know.
+    /// The known dead rows of the current partition, looked up on demand.
     private var deadPartition: DeadPartition?
-    /// Rows that somebody has called dead in this partition.
+    /// The number of rows in this partition that the caller has reported as dead.
     private var calledDeadCount = 0
-    /// Whether the search for dead rows is to go ahead before the next step.
+    /// Whether the next step must first wait for the background scan for dead rows.
     private(set) var letsSearchAhead = false
-    /// The last place in the log of what makes rows dead that were passed over.
+    /// The highest commit log position of the writes that made the skipped rows dead.
     private var passedPosition: LogPosition = .start
 
     public private(set) var token: Token = .minimum
     /// The current partition's key; valid until the step to the next partition.
     public private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// The deletion of the whole current partition; `.none` without one.
+    /// The current partition's tombstone, or `.none`.
     public private(set) var partitionDeletion: Deletion = .none
     private(set) var ranges = RangeDeletions()
-    /// Merged, with what the partition's deletion covers left out; empty when there is none. Valid like `key`.
+    /// The merged static row without data that the partition tombstone shadows, or empty. Valid as long as `key`.
     public private(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The current row's clustering key; valid until the next step.
     public private(set) var clustering = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// The current row, merged, with what was deleted left out; valid until the next step.
+    /// The current merged row without shadowed data. Valid until the next step.
     public private(set) var row = UnsafeRawBufferPointer(start: nil, count: 0)
 
     private var staticMerge = RowFold()
     private var rowMerge = RowFold()
-    /// Kept between batches.
+    /// Reused between batches.
     var lanes: [PartitionLane] = []
 
-    /// Merges sources of one table, in any order. `later` holds those that a single-row read may not need.
+    /// Creates a cursor that merges sources of one table, given in any order.
     package convenience init(sources: [any SourceCursor], isReversed: Bool) {
         self.init(sources: sources, isReversed: isReversed, meter: nil)
     }
@@ -108,7 +108,7 @@ public final class ReadCursor {
         self.later = later
     }
 
-    /// Moves to whatever comes next.
+    /// Advances to the next partition or row.
     public func step() throws(StorageError) -> Step {
         if later != nil, try !openStaged() { return .blocked }
         if letsSearchAhead { return .blocked }
@@ -119,7 +119,7 @@ public final class ReadCursor {
                 if try mergeNextRow() { return .row }
                 if isInPartition {
                     shadowedCount &+= 1
-                    // Only reads of a table yield: callers that merge pages in memory cannot wait.
+                    // Only table reads yield, because callers that merge pages in memory cannot suspend.
                     if shadowedCount == ReadCursor.stepsInAMillisecond, meter != nil || dead != nil { return .blocked }
                     continue
                 }
@@ -131,12 +131,12 @@ public final class ReadCursor {
         }
     }
 
-    /// Passes over the rows of the current partition that were not stepped yet.
+    /// Skips the remaining rows of the current partition.
     public func skipPartition() {
         if isInPartition { leavePartition() }
     }
 
-    /// After `.blocked`: brings what is missing into memory.
+    /// Loads the missing block or yields. Call it after `.blocked`.
     public func load() async throws(StorageError) {
         if letsSearchAhead {
             letsSearchAhead = false
@@ -148,31 +148,30 @@ public final class ReadCursor {
         blocked = nil
     }
 
-    /// The deletions of ranges of the current partition that intersect the wanted slices: ascending, not overlapping.
+    /// The current partition's range tombstones that intersect the selected slices, ascending and disjoint.
     public var rangeDeletions: [RangeDeletion] { ranges.ranges }
 
-    /// The last place in the log of what was read so far, and perhaps of a little more: what was read may be shown to
-    /// clients and other nodes once the log is durable up to there.
+    /// An upper bound on the commit log positions of the data read so far. The data may be sent to clients and peers
+    /// once the commit log is durable up to this position.
     public var lastPosition: LogPosition {
         var last: LogPosition = passedPosition
         for cursor in cursors { last = max(last, cursor.lastPosition) }
         return last
     }
 
-    /// Says that the read is over, or is not to go on, and what it has come to: for the statistics of the table.
+    /// Records the outcome of a finished or aborted read in the table's metrics.
     package func noteEnd(rows: Int, tombstones: Int) {
         meter?.end(sources: sources.count, absent: absentFileCount, rows: rows, tombstones: tombstones)
     }
 
-    /// Says that the read is given up and made again by another cursor, which counts it.
+    /// Excludes the read from the metrics, because another cursor will retry and record it.
     package func abandon() { meter?.abandon() }
 
-    /// How many sources the cursor has opened.
     package var sourceCount: Int { sources.count }
 
     // MARK: Partitions
 
-    /// Moves every source that stands on no partition; false when one is blocked.
+    /// Advances every source that is not on a partition. Returns false if one is blocked.
     func movePartitions() throws(StorageError) -> Bool {
         for index in sources.indices where sources[index].partition == .wanted {
             guard try movePartition(index) else { return false }
@@ -198,7 +197,7 @@ public final class ReadCursor {
         return true
     }
 
-    /// Finds the first partition and the sources that have it; false when there is none.
+    /// Finds the smallest partition and the sources that contain it. Returns false if there is none.
     private func enterNextPartition() -> Bool {
         active.removeAll()
         for index in sources.indices where sources[index].partition == .reached {
@@ -227,7 +226,7 @@ public final class ReadCursor {
         return ByteOrder.compare(cursors[left].key, cursors[right].key)
     }
 
-    /// Merges the head of a partition: its deletions and its static row.
+    /// Merges a partition's tombstones and static row.
     private func mergePartition() throws(StorageError) {
         partitionDeletion = .none
         if !ranges.isEmpty { ranges = RangeDeletions() }
@@ -253,7 +252,7 @@ public final class ReadCursor {
 
     // MARK: Rows
 
-    /// Moves every source of the partition that stands on no row; false when one is blocked.
+    /// Advances every active source that is not on a row. Returns false if one is blocked.
     func moveRows() throws(StorageError) -> Bool {
         if isRowCurrent {
             passRow()
@@ -282,7 +281,7 @@ public final class ReadCursor {
         }
     }
 
-    /// Sources that stand on the current row have to move. They are those that `mergeNextRow` found.
+    /// Marks the sources of the current row, which `mergeNextRow` found, for advancing.
     private func passRow() {
         for index in onRow.all { sources[index].row = .wanted }
     }
@@ -290,7 +289,7 @@ public final class ReadCursor {
     /// Indices of the sources that have the current row.
     private(set) var onRow = SourceIndices()
 
-    /// Merges the first row of all sources; false when nothing is left of it, or when the partition is over.
+    /// Merges the next row. Returns false if it is fully shadowed or the partition has ended.
     private func mergeNextRow() throws(StorageError) -> Bool {
         findFirstRow()
         guard let first = onRow.first else {
@@ -317,11 +316,11 @@ public final class ReadCursor {
         return false
     }
 
-    /// Rows in a row of which nothing is left, after which it is worth jumping.
+    /// The number of consecutive shadowed rows after which seeking is worthwhile.
     private static var deadRowLimit: Int { internalLimit(16, small: 2) }
 
-    /// Has the sources of the current row pass over the rows that one deletion covers: those of sources that have nothing
-    /// newer than it.
+    /// Makes each source of the current row skip the rows under a covering tombstone, if the source has no data newer
+    /// than that tombstone.
     private func passDeadRows() {
         deadRowCount = 0
         let range: RangeDeletion? = ranges.range(covering: clustering)
@@ -340,15 +339,14 @@ public final class ReadCursor {
         }
     }
 
-    /// Says that nothing of the current row is alive, so that the rows behind it that are known to be dead as well are not
-    /// stepped any more.
+    /// Reports that the current row has no live data, and skips the following rows that are also known to be dead.
     ///
     /// Hot: once per dead row.
     ///
     /// - Parameters:
     ///   - now: seconds since 1970.
-    ///   - comparison: given when others have to see what is passed over.
-    /// - Returns: what is passed over, the current row included; nil when nothing is known of it.
+    ///   - comparison: set if the skipped data must be visible to other replicas.
+    /// - Returns: the skipped range including the current row, or nil if nothing is known about it.
     package func passDead(at now: Int64, comparison: DeadComparison? = nil) -> DeadPassage? {
         guard let dead, isRowCurrent else { return nil }
         if calledDeadCount % ReadCursor.calledDeadLimit == 0 { deadPartition = dead.partition(token, key) }
@@ -371,15 +369,15 @@ public final class ReadCursor {
         return passage
     }
 
-    /// Rows that were called dead after which it is looked again what is known, and others are told to search here.
+    /// After this many reported dead rows, the cursor refreshes `deadPartition` and requests a background scan here.
     private static var calledDeadLimit: Int { internalLimit(64, small: 2) }
-    /// The same, after which the read waits for them: so it does not count as tombstones what the search has looked at.
+    /// After this many, the read waits for the scan, so that it does not count already scanned rows as tombstones.
     private static let patience = 1_024
 
-    /// Rows up to here are not wanted, though sources may still come with them.
+    /// Rows up to this bound are skipped, even if sources still return them.
     private var passedBound: [UInt8]?
 
-    /// Whether the row of a source was passed over.
+    /// Whether a source's current row is in the skipped range.
     private func isPassed(_ cursor: any SourceCursor) -> Bool {
         guard let passedBound else { return false }
         let order: Int = passedBound.withUnsafeBytes { ByteOrder.compare(cursor.clustering, $0) }
@@ -405,7 +403,8 @@ public final class ReadCursor {
 
     // MARK: Early stop
 
-    /// Opens further sources of a single-row read, newest first, until the row is decided; false when one is blocked.
+    /// Opens more sources of a single-row read, newest first, until the row is determined. Returns false if one is
+    /// blocked.
     private func openStaged() throws(StorageError) -> Bool {
         guard var staged = later else { return true }
         defer { later = staged.isDone ? nil : staged }

@@ -1,14 +1,14 @@
 import DataModel
 import Primitives
 
-/// Rows that a cursor hands over at once, because nothing has to be merged or left out of them: each is in one source
-/// only, under no deletion, and not dead. They are valid until the cursor moves again.
+/// A batch of rows that need no merging or filtering: each is live, is in only one source, and is not covered by a
+/// tombstone. The rows are valid until the cursor advances.
 ///
-/// Hot: a row costs a tenth of a step. Whoever reads keeps one, and has it filled again and again.
+/// Hot: a batched row costs a tenth of a cursor step. A reader keeps one batch and refills it.
 public final class RowBatch {
-    /// Starts and counts, because a buffer pointer asks at each use whether it points anywhere.
+    /// Stores raw pointers and lengths, because a buffer pointer needs a nil check on every use.
     public struct Row {
-        /// Of the partition; only where rows are partitions.
+        /// The partition key. Set only if `arePartitions` is true.
         public let keyStart: UnsafeRawPointer
         public let keyByteCount: Int
         public let clusteringStart: UnsafeRawPointer
@@ -44,17 +44,18 @@ public final class RowBatch {
     public static var capacity: Int { 512 }
     private static var keyCapacity: Int { 4_096 }
 
-    /// Whether each row is a whole partition, without static row or deletions. If not they are the next of the current one.
+    /// Whether each row is an entire partition, without static row or tombstones. Otherwise the rows continue the
+    /// current one.
     public internal(set) var arePartitions = false
     var count = 0
     private(set) var limit = 0
     /// Seconds since 1970.
     private(set) var now: Int64 = 0
     let storage = UnsafeMutablePointer<Row>.allocate(capacity: RowBatch.capacity)
-    /// For clustering keys that their source has only one at a time.
+    /// Storage for clustering keys that their source materializes only one at a time.
     private let keys = UnsafeMutableRawPointer.allocate(byteCount: RowBatch.keyCapacity, alignment: 1)
     var keyByteCount = 0
-    /// Blocks that rows are in and cursors have left.
+    /// Retains the blocks that contain batched rows after cursors have moved past them.
     private var blocks: ContiguousArray<Block> = []
     private var blockByteCount = 0
     private static var blockCapacity: Int { 128 << 10 }
@@ -68,7 +69,7 @@ public final class RowBatch {
 
     public var rows: UnsafeBufferPointer<Row> { UnsafeBufferPointer(start: storage, count: count) }
 
-    /// Where the next row goes.
+    /// The address for the next row.
     @inline(__always) var end: UnsafeMutablePointer<Row> { unsafe storage + count }
 
     var roomForKeys: UnsafeMutableRawBufferPointer {
@@ -85,7 +86,7 @@ public final class RowBatch {
         blockByteCount = 0
     }
 
-    /// Keeps a block as long as the rows; false when there is no room.
+    /// Retains a block for the lifetime of the rows. Returns false if the limit is reached.
     func hold(_ block: Block) -> Bool {
         guard block.byteCount <= RowBatch.blockCapacity &- blockByteCount else { return false }
         blockByteCount &+= block.byteCount
@@ -93,7 +94,7 @@ public final class RowBatch {
         return true
     }
 
-    /// Whether the head of a row says that it is neither deleted nor expired.
+    /// Whether a row's header shows that it is neither deleted nor expired.
     @inline(__always)
     static func admits(_ body: UnsafeRawBufferPointer, at now: Int64) -> Bool {
         guard body.count >= 9 else { return false }
@@ -105,7 +106,7 @@ public final class RowBatch {
         return Int64(bigEndian: body.loadUnaligned(fromByteOffset: 13, as: Int64.self)) > now
     }
 
-    /// Adds a row of the current partition; false when it has to be stepped, or there is no room.
+    /// Adds a row of the current partition. Returns false if the row requires `step` or the batch is full.
     @inline(__always)
     package func add(clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer, before bound: RowBound) -> Bool {
         guard count < limit, RowBatch.admits(body, at: now), bound.isAfter(clustering) else { return false }
@@ -114,7 +115,7 @@ public final class RowBatch {
         return true
     }
 
-    /// Adds a partition that is one row; false when it has to be stepped, or there is no room.
+    /// Adds a single-row partition. Returns false if it requires `step` or the batch is full.
     package func add(key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer)
         -> Bool
     {
@@ -124,7 +125,7 @@ public final class RowBatch {
         return true
     }
 
-    /// A copy of a clustering key that lasts as long as the rows; nil when there is no room.
+    /// Copies a clustering key for the lifetime of the rows. Returns nil if there is no space.
     @inline(__always)
     func keep(_ clustering: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         guard clustering.count <= RowBatch.keyCapacity &- keyByteCount else { return nil }
@@ -135,13 +136,13 @@ public final class RowBatch {
     }
 }
 
-/// The next row that any other source has of a partition.
+/// The first row of the current partition that is pending in any other source.
 package struct RowBound {
-    /// Nil when none has one.
+    /// Nil if no other source has a row.
     var clustering: UnsafeRawBufferPointer?
     let isReversed: Bool
 
-    /// Whether a row comes before it in the direction of the read.
+    /// Whether the bound is after `other` in the direction of the read.
     @inline(__always)
     func isAfter(_ other: UnsafeRawBufferPointer) -> Bool {
         guard let clustering else { return true }

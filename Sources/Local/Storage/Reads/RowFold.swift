@@ -1,10 +1,10 @@
 import DataModel
 import Primitives
 
-/// Merges the versions of one row, one after another, under a deletion that covers them all.
+/// Merges the versions of one row incrementally, and applies a tombstone that covers them all.
 ///
-/// Hot: used for every row that is in more than one source, or under a deletion. Two buffers take turns, so that a warm
-/// fold allocates nothing. A single version that nothing covers is handed through without a copy.
+/// Hot: used for every row that is in several sources or under a tombstone. It alternates between two buffers, so it
+/// does not allocate once warm. A single version without a tombstone is passed through without copying.
 struct RowFold: ~Copyable {
     private var first = ByteWriter.unallocated()
     private var second = ByteWriter.unallocated()
@@ -15,14 +15,14 @@ struct RowFold: ~Copyable {
 
     init() {}
 
-    /// Starts with no version.
+    /// Starts a new row.
     mutating func begin(shadow: Deletion) {
         self.shadow = shadow
         isShadowed = false
         current = UnsafeRawBufferPointer(start: nil, count: 0)
     }
 
-    /// Merges another version in; an empty one is none. What it points to must stay until the end of the fold.
+    /// Merges another version, unless it is empty. Its memory must stay valid until the fold ends.
     mutating func add(_ version: UnsafeRawBufferPointer) throws(StorageError) {
         if version.isEmpty { return }
         if current.isEmpty {
@@ -46,7 +46,7 @@ struct RowFold: ~Copyable {
         takeOutput()
     }
 
-    /// What is left; empty when nothing is. Valid until the next fold, and as long as the versions are.
+    /// Returns the surviving data, which may be empty. Valid until the next fold, and only while the versions are.
     mutating func finish() throws(StorageError) -> UnsafeRawBufferPointer {
         if current.isEmpty || isShadowed { return current }
         let row = unsafe RawSpan(_unsafeBytes: current)
@@ -65,7 +65,7 @@ struct RowFold: ~Copyable {
         return current
     }
 
-    /// Makes what was just written the current version. The next merge writes into the other buffer.
+    /// Makes the buffer just written the current version. The next merge writes to the other buffer.
     private mutating func takeOutput() {
         if isFirstNext {
             current = first.withUnsafeBytes { $0 }

@@ -1,22 +1,21 @@
 package import DataModel
 
-/// What one movement of a source cursor came to.
+/// The result of advancing a source cursor.
 package enum SourceStep: Sendable {
-    /// The cursor stands on the next partition or row.
+    /// The cursor is on the next partition or row.
     case ready
-    /// There is no further one.
+    /// There are no more partitions or rows.
     case end
-    /// A block is missing: `load`, then make the same call again.
+    /// A block is not in memory. Call `load`, then repeat the call.
     case blocked
 }
 
-/// One sorted source of a read: a memtable or an SSTable, walked partition by partition and row by row.
+/// Iterates over the partitions and rows of one sorted source: a memtable or an SSTable.
 ///
-/// Hot: every read and every compaction walks its sources through this. A cursor belongs to the loop of its shard. It
-/// keeps what it reads alive, and stays valid when its caller waits between two calls.
+/// Hot: every read and compaction goes through it. A cursor is confined to its shard's event loop. It retains its
+/// source, and stays valid if the caller suspends between calls.
 package protocol SourceCursor: AnyObject {
-    /// Moves to the next partition of the range, ascending by token and key. Rows of the last one that were not read
-    /// are passed over.
+    /// Advances to the next partition in the range, by token and key. Unread rows of the previous one are skipped.
     func nextPartition() throws(StorageError) -> SourceStep
 
     var token: Token { get }
@@ -25,39 +24,40 @@ package protocol SourceCursor: AnyObject {
     var partitionDeletion: Deletion { get }
     /// Empty when there is none. Valid until the next call of `nextPartition`.
     var staticRow: UnsafeRawBufferPointer { get }
-    /// Those of this partition that intersect the wanted slices: ascending, not overlapping.
+    /// The partition's range tombstones that intersect the selected slices, ascending and disjoint.
     var rangeDeletions: [RangeDeletion] { get }
-    /// Whether the partition has none of these three.
+    /// Whether the partition has no partition tombstone, static row or range tombstones.
     var hasOnlyRows: Bool { get }
 
-    /// What follows from the partition on that the cursor has just come to.
+    /// A lane that starts at the partition that the cursor has just reached.
     var lane: PartitionLane { get }
-    /// Leads its lane from the end of a block into the next, as far as that is at hand and the batch can keep the one before.
+    /// Moves the lane into the next block, if that block is in memory and the batch can retain the previous one.
     func extend(_ lane: inout PartitionLane, for batch: RowBatch)
-    /// Passes over what was taken from its lane: `nextPartition` goes on behind that.
+    /// Skips the partitions consumed from the lane, so that `nextPartition` continues after them.
     func follow(_ lane: PartitionLane)
-    /// Adds the current row and those behind it to a batch, as far as they are at hand and the batch takes them.
+    /// Adds the current and following rows to a batch, while they are in memory and the batch accepts them.
     ///
-    /// - Returns: whether the cursor stands on a row that was not added; if not, `nextRow` goes on behind the last that was.
+    /// - Returns: whether the cursor is on a row that was not added. If not, `nextRow` continues after the last added
+    ///   row.
     func addRows(to batch: RowBatch, before bound: RowBound) -> Bool
 
-    /// For a source without lanes that is the only one: adds the partition that it has just come to and those behind it to a batch,
-    /// as long as they are one row each.
+    /// Adds the partition just reached and the following ones to a batch, while each is a single row. It is used for a
+    /// read's only source, if that source has no lanes.
     ///
-    /// - Returns: whether the cursor stands on a partition that was not added; if not, it has ended.
+    /// - Returns: whether the cursor is on a partition that was not added. If not, it is exhausted.
     func addPartitions(to batch: RowBatch) throws(StorageError) -> Bool
 
-    /// Moves to the next row of the partition inside the wanted slices, in the wanted direction.
+    /// Advances to the partition's next row within the selected slices, in the direction of the read.
     func nextRow() throws(StorageError) -> SourceStep
 
-    /// Nothing in the source is newer; `.max` when that is not known.
+    /// An upper bound on the timestamps in the source, or `.max` if unknown.
     var maximumTimestamp: Int64 { get }
 
-    /// Says that nobody wants the rows of the partition before a clustering key, in a read that is not reversed. What
-    /// the cursor stands on stays valid. Others may come all the same.
+    /// Hints that a forward read does not need the partition's rows before `bound`. The current row stays valid. The
+    /// cursor may still return such rows.
     func passRows(before bound: [UInt8])
 
-    /// The same of the rows from a clustering key on, in a read that is reversed.
+    /// Hints that a reversed read does not need the rows from `bound` onward.
     func passRows(from bound: [UInt8])
 
     /// Valid until the next call of `nextRow` or `nextPartition`.
@@ -65,15 +65,16 @@ package protocol SourceCursor: AnyObject {
     /// The row's body; valid as long as `clustering`.
     var row: UnsafeRawBufferPointer { get }
 
-    /// The last place in the log of whatever was read so far: what was read is durable once the log is, up to there.
+    /// The highest commit log position of the data read so far. The data is durable once the commit log is synced up to
+    /// it.
     var lastPosition: LogPosition { get }
 
-    /// After `.blocked`: brings what is missing into memory. Then the same call is made again.
+    /// Loads the missing block after `.blocked`. The caller then repeats the blocked call.
     func load() async throws(StorageError)
 }
 
 extension SourceCursor {
-    // Files are durable.
+    // SSTables are always durable.
     package var lastPosition: LogPosition { .start }
     package var maximumTimestamp: Int64 { .max }
     package var hasOnlyRows: Bool { partitionDeletion.isNone && staticRow.isEmpty && rangeDeletions.isEmpty }

@@ -1,6 +1,6 @@
-/// Some of the sources of a read, by their places.
+/// A list of indexes into a read's sources.
 ///
-/// Hot: emptied and filled for every row. An array would ask each time whether somebody shares it.
+/// Hot: cleared and refilled for every row. An array would perform a uniqueness check each time.
 struct SourceIndices: ~Copyable {
     private var storage = UnsafeMutablePointer<Int>.allocate(capacity: 8)
     private var capacity = 8

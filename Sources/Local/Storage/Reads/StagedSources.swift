@@ -1,12 +1,12 @@
 import DataModel
 import Primitives
 
-/// The older files of a single-row read, newest first, and what the newer sources have already decided.
+/// The older SSTables of a single-row read, newest first, and what the newer sources have already determined.
 ///
-/// A file whose newest timestamp is older than everything that is known of the row cannot change the answer: it need
-/// not be opened. That holds for columns of one cell only; collections and counters gather from everywhere.
+/// An SSTable whose maximum timestamp is older than all known parts of the row cannot change the result, so it is not
+/// opened. This holds only for single-cell columns, because collections and counters merge data from all sources.
 package struct StagedSources {
-    /// One file that may have to be read.
+    /// An SSTable that may have to be read.
     package struct Stage {
         package let maximumTimestamp: Int64
         package let open: () -> any SourceCursor
@@ -19,26 +19,26 @@ package struct StagedSources {
 
     private var stages: ArraySlice<Stage>
     private let columns: [UInt16]
-    /// The newest timestamp of each wanted column; `.min` while none was seen.
+    /// The newest timestamp seen for each selected column, or `.min` if none.
     private var cellTimestamps: [Int64]
     /// The newest marker so far.
     private var marker = RowMarker(timestamp: .min)
     private var deletion: Deletion = .none
-    /// How many of the sources have been looked at.
+    /// The number of sources observed so far.
     var observedCount = 0
-    /// Whether no further file is needed.
+    /// Whether no more SSTables are needed.
     var isDone = false
 
     /// - Parameters:
     ///   - stages: in any order.
-    ///   - columns: ids of the wanted columns, ascending; none of them static, multi-cell or a counter.
+    ///   - columns: the IDs of the selected columns, ascending. None may be static, multi-cell or a counter.
     package init(_ stages: [Stage], columns: [UInt16]) {
         self.stages = stages.sorted { $0.maximumTimestamp > $1.maximumTimestamp }[...]
         self.columns = columns
         self.cellTimestamps = [Int64](repeating: .min, count: columns.count)
     }
 
-    /// Takes note of what a source says about the row.
+    /// Records the timestamps and tombstones that a source has for the row.
     mutating func observe(_ source: any SourceCursor, hasRow: Bool) throws(StorageError) {
         deletion = deletion.merged(with: source.partitionDeletion)
         guard hasRow else { return }
@@ -68,15 +68,15 @@ package struct StagedSources {
         }
     }
 
-    /// Opens the next file that can still matter; nil when none can.
+    /// Opens the next SSTable that can still affect the result. Returns nil if none can.
     mutating func next() -> (any SourceCursor)? {
         guard let stage = stages.first, !isDecided(against: stage.maximumTimestamp) else { return nil }
         stages = stages.dropFirst()
         return stage.open()
     }
 
-    /// Whether nothing written at or before `timestamp` can change the row. Equal timestamps can: ties are settled by
-    /// what the cells hold.
+    /// Whether no write at or before `timestamp` can change the row. A write with an equal timestamp can, because ties
+    /// are resolved by cell value.
     private func isDecided(against timestamp: Int64) -> Bool {
         if deletion.timestamp > timestamp { return true }
         // Once a marker has expired, an older cell of any column may keep the row alive.

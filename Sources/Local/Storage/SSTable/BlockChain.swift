@@ -1,37 +1,37 @@
 internal import Environment
 internal import Primitives
 
-/// Reads a file of blocks from one to the next, front to back, and says where what is between them is damaged.
+/// Scans the blocks of an SSTable sequentially and reports the corrupt ranges between them.
 ///
-/// It needs no index, looks at every byte in front of the footer, and decompresses nothing. What the disk cannot read
-/// is damage as well.
+/// It needs no index, checks every byte before the footer, and decompresses nothing. Unreadable sectors count as
+/// corruption.
 struct BlockChain {
     enum Part: Equatable {
-        /// A whole block.
+        /// An intact block.
         case block(BlockLocation)
-        /// Bytes of which no whole block is found.
+        /// A byte range that contains no intact block.
         case damage(BlockLocation)
     }
 
-    /// How much of the file is looked at first; more only where a block does not end in it.
+    /// The initial window size. The window grows only if no block ends within it.
     private static let leastByteCount: Int = 256 * 1_024
-    /// No block is found that takes more of the file than this.
+    /// Blocks with a larger stored size are not found.
     private static let largestByteCount: Int = 64 << 20
-    /// Bytes that are looked at between two moments in which others have the loop.
+    /// The number of bytes examined between yields to other tasks on the event loop.
     private static let stepsPerTurn: Int = 200_000
 
     private let file: any DiskFile
-    /// Bytes at the end that may belong to the footer.
+    /// The number of bytes before `end` that may belong to the footer.
     private let unsureByteCount: Int
-    /// Where the footer begins.
+    /// The offset of the footer.
     let end: Int
-    /// Where the next part begins.
+    /// The offset of the next part.
     private(set) var offset: Int
     private var window: BlockSearch
 
     /// - Parameters:
-    ///   - offset: where a block begins.
-    ///   - form: that of the file, which says how long its footer is; nil when nobody knows.
+    ///   - offset: the start of a block.
+    ///   - form: the file's format, which determines the footer size, or nil if unknown.
     init(_ file: any DiskFile, from offset: Int = 0, form: SSTableForm? = nil) {
         self.file = file
         self.end = max(0, file.byteCount - SSTableFooter.byteCount(form ?? .first))
@@ -41,7 +41,7 @@ struct BlockChain {
         self.window = BlockSearch([], at: 0)
     }
 
-    /// The next part; nil at the end of the file.
+    /// Returns the next part, or nil at the end of the file.
     mutating func next() async throws(StorageError) -> Part? {
         guard offset < end - unsureByteCount else { return nil }
         let start: Int = offset
@@ -67,7 +67,7 @@ struct BlockChain {
         return .damage(BlockLocation(offset: start, storedByteCount: offset - start))
     }
 
-    /// As `next`, for a block whose size the index knows, which saves the search for its end.
+    /// Like `next`, for a block whose size is known from the index. This avoids searching for its end.
     mutating func next(ofSize count: Int) async throws(StorageError) -> Part {
         let location: BlockLocation = BlockLocation(offset: offset, storedByteCount: count)
         if offset < window.offset || offset + count > window.offset + window.bytes.count {
@@ -80,14 +80,14 @@ struct BlockChain {
             ? .block(location) : .damage(location)
     }
 
-    /// Goes on behind the block at `start` when the window has all of it.
+    /// Returns the block at `start` and advances past it, if it is entirely within the window.
     private mutating func block(at start: Int) -> BlockLocation? {
         guard start >= window.offset, let last = window.end(from: start - window.offset) else { return nil }
         offset = window.offset + last
         return BlockLocation(offset: start, storedByteCount: offset - start)
     }
 
-    /// Has `body` look at the stored bytes of the block that `next` has just given.
+    /// Calls `body` with the stored bytes of the block that `next` just returned.
     func withStored<Value>(
         _ location: BlockLocation, _ body: (UnsafeRawBufferPointer) throws(BlockDamage) -> Value
     ) throws(BlockDamage) -> Value {
@@ -100,12 +100,12 @@ struct BlockChain {
         }
     }
 
-    /// The bytes behind the last block.
+    /// Reads the bytes after the last block.
     func footer() async throws(StorageError) -> [UInt8] {
         try await read(file.byteCount - end, at: end)
     }
 
-    /// Where in the window the first whole block begins behind the damaged one that it begins with.
+    /// Returns the window offset of the first intact block after the corrupt one at the window's start.
     private mutating func firstBlock() async -> Int? {
         var steps = 0
         var trailer = 0

@@ -1,20 +1,20 @@
 internal import DataModel
 internal import Primitives
 
-/// What a block of an SSTable holds, as far as it tells by itself: without an index nothing else says it.
+/// The kind of an SSTable block, inferred from its contents for when the index is unavailable.
 enum BlockContents: Equatable {
     case rows
     case deletions
     case index
-    /// Rows or deletions: only the rows of the same partitions tell.
+    /// Rows or tombstones. Only the rows of the same partitions can decide which.
     case undecided
     case nothingKnown
 
-    /// Looks at a block until it can only be one thing.
+    /// Examines a block until at most one kind remains possible.
     ///
-    ///     rows        flags of static rows and deletions · bodies that are rows, of 9 bytes and more
-    ///     deletions   deletions of partitions · bodies that are ends of ranges with a deletion, of 17 bytes and more
-    ///     index       no flags · bodies that are places in front of the block, of 2 to 9 bytes
+    ///     rows        static row and tombstone flags · bodies are rows, at least 9 bytes
+    ///     deletions   partition tombstones · bodies are range ends with a deletion, at least 17 bytes
+    ///     index       no flags · bodies are locations before the block, 2 to 9 bytes
     init(_ block: Block, at offset: Int) {
         var candidates = Candidates(offset: offset)
         for index in 0..<block.segmentCount {
@@ -43,7 +43,7 @@ enum BlockContents: Equatable {
             if segment.flags.contains(.deletion) { rows = false }
             if !segment.flags.isDisjoint(with: [.staticRow, .hasStaticRow, .hasDeletions]) { deletions = false }
             if !segment.flags.isEmpty || segment.rowCount == 0 { index = false }
-            // A partition that nothing deletes has something else, be it in another block.
+            // A tombstone block has no empty partitions, but the rows of a data partition may be in another block.
             if segment.rowCount == 0, segment.flags.subtracting(continuing).isEmpty { deletions = false }
             var found = SegmentRows()
             found.begin(segment)
@@ -70,7 +70,7 @@ enum BlockContents: Equatable {
             var reader = ByteReader(unsafe RawSpan(_unsafeBytes: body))
             let end: [UInt8] = try reader.readArray(try reader.readLength())
             let deletion = try Deletion(from: &reader)
-            // Seconds since 1970, for the next thirty thousand years.
+            // A plausible time in seconds since 1970, for the next thirty thousand years.
             return reader.isAtEnd && 0...(1 << 40) ~= deletion.localSeconds
                 && end.withUnsafeBytes { ByteOrder.compare(start, $0) < 0 }
         } catch {

@@ -1,8 +1,8 @@
 internal import Environment
 internal import Primitives
 
-/// Gets the blocks of one file for one cursor: from the cache, from bytes read ahead, or from the system's page cache;
-/// what is in none of them is remembered as missing until `load` has read it.
+/// Fetches an SSTable's blocks for one cursor from the block cache, the read-ahead buffer or the OS page cache. Any
+/// other block is recorded as missing until `load` reads it.
 struct BlockFetcher {
     private static let firstReadAhead: Int = 32 * 1_024
     private static let largestReadAhead: Int = 256 * 1_024
@@ -10,24 +10,24 @@ struct BlockFetcher {
     let table: SSTable
     private let cache: BlockCache?
     private var missing: BlockLocation?
-    /// The part of the filter that must be read, and the one that was read last, nil when it is damaged.
+    /// The Bloom filter part that must be read, and the one that was read last, whose filter is nil if corrupt.
     private var missingPart: BlockLocation?
     private var loadedPart: (offset: Int, filter: PartitionFilter?)?
-    /// The block that could not be read last, and why.
+    /// The last block that could not be read, and the error.
     private var broken: (offset: Int, error: StorageError)?
-    /// The block that came last from the disk: kept by itself, so that the next call finds it even when the cache had
-    /// no room for it.
+    /// The last block read from disk. It is kept here so that the retried call finds it even if the cache had no space
+    /// for it.
     private var loaded: (offset: Int, block: Block)?
-    /// The index block that was used last at each depth below the root. A descent begins anew after each `load`, and comes to an
-    /// end only if it finds again what it has passed.
+    /// The last index block used at each depth below the root. A descent restarts after each `load`, and terminates
+    /// only if the blocks that it has already passed are still available.
     private var passed: [(offset: Int, block: Block)] = []
-    /// A run of the file that was read beyond the wanted block.
+    /// The read-ahead buffer.
     private var ahead: [UInt8] = []
     private var aheadOffset = 0
     private var readAhead: Int
     private let decompressor: BlockDecompressor
 
-    /// - Parameter isScan: whether blocks in a row are likely to be wanted. Without a cache that is taken for granted.
+    /// - Parameter isScan: whether consecutive blocks are likely to be read. This is assumed if there is no cache.
     init(_ table: SSTable, cache: BlockCache?, isScan: Bool) {
         self.table = table
         self.cache = cache
@@ -36,7 +36,7 @@ struct BlockFetcher {
             cache == nil ? BlockFetcher.largestReadAhead : (isScan ? BlockFetcher.firstReadAhead : 0)
     }
 
-    /// The block at a location; nil when `load` must read it first.
+    /// Returns the block at a location, or nil if `load` must read it first.
     mutating func block(_ location: BlockLocation) throws(StorageError) -> Block? {
         if let loaded, loaded.offset == location.offset { return loaded.block }
         if let cache {
@@ -52,7 +52,7 @@ struct BlockFetcher {
         return nil
     }
 
-    /// As `block`, for one of an index; the children of the root have the depth 0.
+    /// Like `block`, for an index block. The root's children have depth 0.
     mutating func indexBlock(_ location: BlockLocation, depth: Int) throws(StorageError) -> Block? {
         if depth < passed.count, passed[depth].offset == location.offset { return passed[depth].block }
         guard let block = try block(location) else { return nil }
@@ -61,7 +61,7 @@ struct BlockFetcher {
         return block
     }
 
-    /// Whether the file may have a partition; nil when `load` must read a part of its filter first.
+    /// Whether the SSTable may contain a token. Returns nil if `load` must first read a part of the Bloom filter.
     mutating func mayContain(_ ordinal: UInt64) -> Bool? {
         guard let cache, let parts = table.filterParts else { return true }
         if let answer = table.partMayContain(ordinal, cache) { return answer }
@@ -79,7 +79,7 @@ struct BlockFetcher {
             bytes = try await table.file.read(location.storedByteCount, at: location.offset)
         } catch {
             guard error.isUnreadable else { throw StorageError(error) }
-            // Without its part of the filter every partition may be in the file.
+            // Without its filter part, any partition may be in the SSTable.
             (loadedPart, missingPart) = ((location.offset, nil), nil)
             return
         }
@@ -88,7 +88,7 @@ struct BlockFetcher {
         missingPart = nil
     }
 
-    /// Reads what was missing, and some of what follows it.
+    /// Reads the missing block, with read-ahead.
     mutating func load() async throws(StorageError) {
         if let missingPart { return try await load(part: missingPart) }
         guard let location = missing else { return }
@@ -107,7 +107,7 @@ struct BlockFetcher {
         _ = try takeAhead(location)
     }
 
-    /// Reads a block and what follows it. Where the disk cannot read is damage, of the block that it is in.
+    /// Reads a block and the bytes after it. An unreadable sector counts as corruption of the block that contains it.
     private mutating func read(_ count: Int, at location: BlockLocation) async throws(StorageError) -> [UInt8] {
         do throws(DiskError) {
             return try await table.file.read(count, at: location.offset)
@@ -121,7 +121,7 @@ struct BlockFetcher {
         }
     }
 
-    /// The block from what was read ahead.
+    /// Decodes a block from the read-ahead buffer, if it is there.
     private mutating func takeAhead(_ location: BlockLocation) throws(StorageError) -> Block? {
         let start: Int = location.offset &- aheadOffset
         guard start >= 0, location.storedByteCount > 0, start <= ahead.count,

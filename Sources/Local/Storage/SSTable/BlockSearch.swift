@@ -1,22 +1,20 @@
 internal import CZstd
 internal import Primitives
 
-/// Finds where blocks begin and end in the bytes of a file, without any index.
+/// Finds block boundaries in an SSTable's bytes without an index.
 ///
-/// Blocks stand one after the other, and each ends with its kind, its length before compression, and a checksum that
-/// covers its place in the file and all of it (docs/formats/sstable.md, Blocks). So from a known start the end is the
-/// first place where the checksum fits. Behind damage no start is known: there every place that looks like a trailer is
-/// tried, and its checksum is run backwards until it meets a start. That costs as many steps as the trailer says that
-/// its block may have bytes.
+/// Blocks are contiguous. Each ends with its kind, its uncompressed length, and a checksum of its file offset and
+/// contents (docs/formats/sstable.md, Blocks). Given a start, the end is the first position where the checksum matches.
+/// After a corrupt range no start is known, so every plausible trailer is tried, and its checksum is run backward until
+/// it matches a start. That costs one step per byte that the trailer says its block may have.
 struct BlockSearch {
-    /// Behind damage no block is found that is larger than this before compression.
+    /// After a corrupt range, blocks with a larger uncompressed size are not found.
     static let rawByteCountLimit: Int = 64 << 20
 
     let bytes: [UInt8]
-    /// Where in the file they begin.
+    /// The file offset of `bytes`.
     let offset: Int
-    /// The state of a checksum that has taken in the place of a block, for each place from `offset` on, as far as
-    /// needed.
+    /// The initial checksum state for a block starting at each position from `offset`, computed on demand.
     private var starts: [UInt32] = []
 
     init(_ bytes: [UInt8], at offset: Int) {
@@ -24,13 +22,13 @@ struct BlockSearch {
         self.offset = offset
     }
 
-    /// A trailer as it may stand at any place.
+    /// A candidate block trailer.
     private struct Trailer {
         let kind: BlockKind
         let rawByteCount: Int
         let checksum: UInt32
 
-        /// Nil when no trailer has such bytes.
+        /// Returns nil if the bytes cannot be a trailer.
         @inline(__always)
         init?(_ place: UnsafeRawPointer) {
             guard let known = BlockKind(rawValue: place.load(as: UInt8.self) & ~BlockEnvelope.packedMark) else {
@@ -42,7 +40,7 @@ struct BlockSearch {
             checksum = UInt32(bigEndian: place.loadUnaligned(fromByteOffset: 5, as: UInt32.self))
         }
 
-        /// Whether a payload can have this many bytes.
+        /// Whether the trailer is consistent with this payload size.
         @inline(__always)
         func fits(_ payloadByteCount: Int) -> Bool {
             switch kind {
@@ -52,18 +50,17 @@ struct BlockSearch {
             }
         }
 
-        /// Whether these bytes, whose checksum fits, are a payload. Of the many places that are tried with zstd, where
-        /// any length fits, a few in a TiB have a fitting checksum by chance.
+        /// Whether bytes with a matching checksum really are a payload. Any length is plausible for zstd, so a few
+        /// candidates per TiB have a matching checksum by chance.
         func isOf(_ payload: UnsafeRawBufferPointer) -> Bool {
             kind == .plain || kind == .lz4
                 || ZSTD_findFrameCompressedSize(payload.baseAddress, payload.count) == payload.count
         }
     }
 
-    /// Where the block ends that begins at `start`, both counted from the first of the bytes; nil when none does that
-    /// ends in them.
+    /// Returns the end of the block at `start`, or nil if no block ends within `bytes`. Both are indexes into `bytes`.
     ///
-    /// Every byte is looked at once: about a GiB a second.
+    /// It examines each byte once, at about 1 GiB/s.
     func end(from start: Int) -> Int? {
         bytes.withUnsafeBytes { bytes in
             guard let base = bytes.baseAddress, start >= 0 else { return nil }
@@ -88,9 +85,9 @@ struct BlockSearch {
         }
     }
 
-    /// The block whose trailer stands at `trailer`, when it begins at `first` or later.
+    /// Returns the block whose trailer is at `trailer`, if it starts at or after `first`.
     ///
-    /// - Parameter steps: counts the bytes that were looked at.
+    /// - Parameter steps: incremented by the number of bytes examined.
     mutating func block(endingWithTrailerAt trailer: Int, from first: Int, _ steps: inout Int) -> Range<Int>? {
         let end: Int = trailer + BlockEnvelope.trailerByteCount
         guard first >= 0, first <= trailer, end <= bytes.count else { return nil }
@@ -134,20 +131,19 @@ struct BlockSearch {
         }
     }
 
-    /// The checksum of the place in the file that `index` has, which that of a block begins with.
+    /// The checksum of the file offset of `index`, which seeds the checksum of a block that starts there.
     private func place(_ index: Int) -> UInt32 {
         var place: UInt64 = UInt64(truncatingIfNeeded: offset + index).bigEndian
         return withUnsafeBytes(of: &place) { Checksum.crc32c($0) }
     }
 }
 
-/// CRC-32C, one byte at a time, from the end to the beginning.
+/// Runs CRC-32C backward, one byte at a time.
 ///
-/// Forwards a step is `state >> 8 ^ table[(state ^ byte) & 255]`. The highest bytes of the table's entries are all
-/// different, so that of the new state says which entry it was, and with it what the old state was.
+/// A forward step is `state >> 8 ^ table[(state ^ byte) & 255]`. The top bytes of the table entries are all distinct,
+/// so the top byte of the new state identifies the entry, and hence the previous state.
 private enum ReversedChecksum {
-    /// By the highest byte of a state: what has to be added to the rest of it, shifted, to have the state before a
-    /// zero.
+    /// Indexed by a state's top byte: the value to XOR with the shifted state to undo a step over a zero byte.
     static let table: [UInt32] = {
         var table = [UInt32](repeating: 0, count: 256)
         for index in 0..<256 {

@@ -1,19 +1,18 @@
 internal import DataModel
 internal import Primitives
 
-/// What the two trees of a file write into: one run of bytes, in the order in which blocks fill.
+/// The output stream that both trees of an SSTable share. Blocks are appended in the order in which they fill up.
 final class BlockOutput {
-    /// Not yet written to the disk.
+    /// Bytes not yet written to disk.
     var pending = ByteWriter(capacity: 64 * 1_024)
-    /// Where `pending` begins in the file.
+    /// The file offset of `pending`.
     private(set) var pendingOffset = 0
     private let compressor: BlockCompressor
-    /// For data blocks.
     private let dataCompressor: BlockCompressor
     private let plain = BlockCompressor(.none)
-    /// Nil where there is to be no dictionary.
+    /// Nil if no compression dictionary is to be trained.
     private var training: DictionaryTraining?
-    /// What data blocks are compressed with since it was made.
+    /// The trained dictionary, used for all data blocks after training.
     private var dictionary: [UInt8]?
 
     init(_ compression: BlockCompression, minimumRatio: Double, training: DictionaryTraining?) {
@@ -24,7 +23,6 @@ final class BlockOutput {
 
     var offset: Int { pendingOffset + pending.count }
 
-    /// Appends a data block.
     func appendData(_ raw: UnsafeRawBufferPointer, isPacked: Bool) -> BlockLocation {
         if training?.isOver == false, let made = training?.add(raw), dataCompressor.begin(with: made) {
             dictionary = made
@@ -32,22 +30,22 @@ final class BlockOutput {
         return BlockEnvelope.append(raw, at: offset, isPacked: isPacked, compressor: dataCompressor, to: &pending)
     }
 
-    /// Appends the dictionary, if one was made.
+    /// Appends the dictionary, if one was trained.
     func appendDictionary() -> BlockLocation? {
         dictionary.map { $0.withUnsafeBytes { append($0) } }
     }
 
-    /// Appends an index block, which does not look like rows.
+    /// Appends an index block. It does not use the dictionary, which is trained on rows.
     func append(_ raw: UnsafeRawBufferPointer) -> BlockLocation {
         BlockEnvelope.append(raw, at: offset, compressor: compressor, to: &pending)
     }
 
-    /// Appends a part that is not compressed.
+    /// Appends an uncompressed block.
     func appendPlain(_ raw: UnsafeRawBufferPointer) -> BlockLocation {
         BlockEnvelope.append(raw, at: offset, compressor: plain, to: &pending)
     }
 
-    /// The bytes to write next, and where; then they count as written.
+    /// Removes and returns the pending bytes, with their file offset.
     func takePending() -> (bytes: [UInt8], offset: Int) {
         let taken: (bytes: [UInt8], offset: Int) = (pending.array(), pendingOffset)
         pendingOffset += pending.count
@@ -56,26 +54,26 @@ final class BlockOutput {
     }
 }
 
-/// Writes one sorted tree of a file: data blocks, index blocks over them, and a root over these.
+/// Writes one sorted tree of an SSTable: data blocks, index blocks above them, and a root.
 ///
-///     data block ─▶ index block: first place of each data block ─▶ … ─▶ root: first place of each block below it
+///     data block ─▶ index block: separator of each data block ─▶ … ─▶ root: separator of each block below it
 ///
-/// Memory is bounded by one block of each level. In the first form there are two levels at most, and the root grows; later
-/// ones have a small root, since it stays in memory, and whatever is below it comes through the block cache.
+/// Memory use is one block per level. The first format has at most two index levels and an unbounded root. Later
+/// formats keep the root small because it stays in memory, and read the levels below it through the block cache.
 final class BlockTreeWriter {
     private static let indexByteCountLimit: Int = 16 * 1_024
-    /// A root stays in memory as long as its file is open.
+    /// The root stays in memory while its SSTable is open.
     private static let rootByteCountLimit: Int = 2 * 1_024
 
     private let output: BlockOutput
     private let form: SSTableForm
     private let blockByteCount: Int
-    /// Bytes from which on an index block ends.
+    /// The size at which an index block is cut.
     private let indexByteCount: Int
     private let data: any SegmentBuilder
-    /// From the one over the data blocks up. The last will be the root.
+    /// The index levels from the bottom up. The last becomes the root.
     private var levels = [IndexBuilder()]
-    /// The first place of the data block that is being filled.
+    /// The separator of the data block being filled.
     private var separator = Separator()
     /// The token of the last partition; nil before the first.
     private var lastOrdinal: UInt64?
@@ -83,11 +81,11 @@ final class BlockTreeWriter {
     private var key: [UInt8] = []
     private var deletion: Deletion = .none
     private var flags: SegmentFlags = []
-    /// Bytes of all data blocks as they are in memory.
+    /// The total in-memory size of all data blocks.
     private(set) var rawByteCount = 0
     private(set) var blockCount = 0
 
-    /// - Parameter hasRows: whether the bodies are rows, and not range deletions.
+    /// - Parameter hasRows: whether the bodies are rows rather than range tombstones.
     init(output: BlockOutput, form: SSTableForm, blockByteCount: Int, hasRows: Bool) {
         self.output = output
         self.form = form
@@ -131,8 +129,7 @@ final class BlockTreeWriter {
         data.endSegment(continuesAfter: false)
     }
 
-    /// Writes what is left. Returns where the root is, and how many index levels there are over the data, the root
-    /// included.
+    /// Writes the remaining blocks. Returns the root's location and the number of index levels, including the root.
     func finish() -> (root: BlockLocation, height: UInt8) {
         if !data.isEmpty { cut(continues: false) }
         var level = 0
@@ -150,7 +147,7 @@ final class BlockTreeWriter {
 
     private func cut(continues: Bool) {
         data.endSegment(continuesAfter: continues)
-        // What a packed block takes in memory is known by now; others are stored as they are there.
+        // A packed block's in-memory size is already known. Other blocks are stored in their in-memory layout.
         let memoryByteCount: Int = data.byteCount
         let location: BlockLocation = data.finish { bytes in
             rawByteCount += form == .first ? bytes.count : memoryByteCount
@@ -173,16 +170,16 @@ final class BlockTreeWriter {
     }
 }
 
-/// A place in the order of a tree that is not after the first row of a block, and after everything before the block.
+/// An index key that is not after a block's first row, and is after all rows of the preceding blocks.
 struct Separator {
     var ordinal: UInt64 = 0
     /// Empty when the block is the first with its token.
     var key: [UInt8] = []
-    /// Empty when the block starts with a partition's beginning.
+    /// Empty when the block starts at the beginning of a partition.
     var clustering: [UInt8] = []
 }
 
-/// Fills index blocks: separators as partitions and rows, locations as their bodies.
+/// Builds index blocks, which store separators as partitions and rows, and block locations as row bodies.
 final class IndexBuilder {
     private let builder = BlockBuilder()
     private(set) var first: Separator?
@@ -213,7 +210,7 @@ final class IndexBuilder {
 
     func finish(into output: BlockOutput) -> BlockLocation { finish { output.append($0) } }
 
-    /// Ends the block, hands its bytes to `body`, and is empty again.
+    /// Finishes the block, passes its bytes to `body`, and resets the builder.
     func finish<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         first = nil
         last = nil

@@ -1,12 +1,12 @@
 internal import Primitives
 
-/// Where the parts of a large filter are: each is a filter of its own for a run of the file's tokens.
+/// The directory of a partitioned Bloom filter. Each part is a separate filter for a range of the SSTable's tokens.
 ///
 ///     first tokens  1…  7…  9…   ─▶ the part with a token ─▶ block cache ─▶ its bits
 ///
-/// Only this stays in memory, three thousandths of the filter. The parts come through the block cache like other blocks.
+/// Only this directory, 0.3% of the filter, stays in memory. The parts are read through the block cache.
 struct FilterParts: Sendable {
-    /// What a part holds at most. It is read as a whole for one token, and costs an entry of the cache.
+    /// The maximum size of a part. A lookup reads an entire part, which occupies one cache entry.
     static let partByteCount: Int = 8 * 1_024
 
     /// The ordinal of the first token of each part, ascending.
@@ -25,14 +25,14 @@ struct FilterParts: Sendable {
 
     subscript(index: Int) -> BlockLocation { locations[index] }
 
-    /// The part that a token is in, if it is in any.
+    /// Returns the index of the only part that can contain a token.
     ///
-    /// Hot: once per large file and point read. Tokens are spread evenly, so a guess by proportion is right or nearly so.
+    /// Hot: once per large SSTable and point read. Tokens are uniformly distributed, so interpolation is nearly exact.
     func index(of ordinal: UInt64) -> Int {
         ordinals.withUnsafeBufferPointer { ordinals in
             let last: Int = ordinals.count &- 1
             guard last > 0, ordinal > ordinals[0] else { return 0 }
-            // The tokens of the last part end somewhere; they are taken to be as dense as the others.
+            // The end of the last part is unknown, so assume that it is as dense as the others.
             let width: UInt64 = (ordinals[last] &- ordinals[0]) / UInt64(last) | 1
             var index: Int = min(last, Int(truncatingIfNeeded: min((ordinal &- ordinals[0]) / width, UInt64(last))))
             var stepCount = 0
@@ -50,7 +50,7 @@ struct FilterParts: Sendable {
         }
     }
 
-    /// The last part that begins at or before a token, which is not before the first.
+    /// Binary search for the last part that starts at or before a token. The token must not precede the first part.
     @inline(never)
     private static func search(_ ordinals: UnsafeBufferPointer<UInt64>, _ ordinal: UInt64) -> Int {
         var low = 0
@@ -64,7 +64,7 @@ struct FilterParts: Sendable {
 
     // MARK: Encoding
 
-    /// The stored form begins with a zero, where a filter that is whole has how many bits a partition sets.
+    /// The encoding starts with a zero, where an unpartitioned filter stores its probe count.
     func write(to writer: inout ByteWriter) {
         writer.write(UInt8(0))
         writer.writeLength(count)
@@ -74,13 +74,13 @@ struct FilterParts: Sendable {
         }
     }
 
-    /// Reads what `write` wrote; nil when the bytes are none, or lead outside a file of `fileByteCount`.
+    /// Decodes the output of `write`. Returns nil if it is malformed or points outside a file of `fileByteCount` bytes.
     init?(_ stored: RawSpan, fileByteCount: Int) {
         do throws(DecodingError) {
             var reader = ByteReader(stored)
             let mark: UInt8 = try reader.readUInt8()
             let count: Int = try reader.readLength()
-            // Each takes ten bytes at least.
+            // Each entry is at least ten bytes.
             guard mark == 0, count > 0, count <= reader.remaining / 10 else { return nil }
             ordinals.reserveCapacity(count)
             locations.reserveCapacity(count)
@@ -97,31 +97,31 @@ struct FilterParts: Sendable {
     }
 }
 
-/// Makes the filter of a file while it is written, in memory for one part of it.
+/// Builds an SSTable's Bloom filter during the write, keeping only one part in memory.
 final class FilterWriter {
     private let chance: Double
-    /// Partitions of a part.
+    /// The maximum number of partitions per part.
     private let limit: Int
     /// Tokens since the last part, ascending.
     private var ordinals: [UInt64] = []
     private var parts = FilterParts()
     private var section = ByteWriter(capacity: 1_024)
 
-    /// Nil when `chance` asks for no filter.
+    /// Returns nil if `chance` disables the filter.
     init?(falsePositiveChance chance: Double) {
         guard chance > 0, chance < 1 else { return nil }
         self.chance = chance
         self.limit = Int(Double(FilterParts.partByteCount * 8) / FilterSize(chance: chance).bitsPerKey)
     }
 
-    /// Hot: once per partition that is flushed or compacted.
+    /// Hot: once per flushed or compacted partition.
     func insert(_ ordinal: UInt64, _ output: BlockOutput) {
         if ordinals.last == ordinal { return }
         if ordinals.count >= limit { writePart(output) }
         ordinals.append(ordinal)
     }
 
-    /// Writes what is left, and where the parts are. A filter of one part is that part.
+    /// Writes the last part and the directory. A filter with a single part has no directory.
     func finish(into output: BlockOutput) -> BlockLocation? {
         if parts.count == 0 { return writeOrdinals(output) }
         writePart(output)

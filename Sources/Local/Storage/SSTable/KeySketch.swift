@@ -1,21 +1,21 @@
 package import DataModel
 internal import Primitives
 
-/// Estimates how many different partitions some files have together, without reading them.
+/// Estimates the number of distinct partitions in a set of SSTables without reading them.
 ///
-/// HyperLogLog (Flajolet, Fusy, Gandouet, Meunier) over tokens with 2,048 registers: about 2.3 % off. Sketches of
-/// several files merge to the sketch of their union.
+/// It is a HyperLogLog (Flajolet, Fusy, Gandouet, Meunier) over tokens, with 2,048 registers and an error of about
+/// 2.3%. Merging sketches gives the sketch of the union.
 package struct KeySketch: Sendable, Equatable {
     static let registerCount: Int = 2_048
 
-    /// Empty until the first token, so that a statistic that nobody fills costs nothing.
+    /// Empty until the first insertion, so that an unused sketch costs nothing.
     private(set) var registers: [UInt8] = []
 
     package init() {}
 
     package mutating func insert(_ token: Token) {
         if registers.isEmpty { registers = [UInt8](repeating: 0, count: KeySketch.registerCount) }
-        // The tokens of a file come from a part of the ring, so their high bits are not random; a mix makes them so.
+        // An SSTable covers only part of the ring, so the high bits of its tokens are not random until they are mixed.
         var bits: UInt64 = token.ordinal &* 0xFF51_AFD7_ED55_8CCD
         bits ^= bits >> 33
         bits = bits &* 0xC4CE_B9FE_1A85_EC53
@@ -34,7 +34,7 @@ package struct KeySketch: Sendable, Equatable {
         for index in registers.indices { registers[index] = max(registers[index], other.registers[index]) }
     }
 
-    /// About how many different tokens were inserted.
+    /// The approximate number of distinct tokens inserted.
     package var estimate: Int {
         guard !registers.isEmpty else { return 0 }
         var sum: Double = 0
@@ -63,7 +63,7 @@ package struct KeySketch: Sendable, Equatable {
     }
 }
 
-/// The natural logarithm of a positive number, to about 12 digits, without a mathematics library.
+/// The natural logarithm of a positive number, to about 12 digits, without a math library.
 func naturalLogarithm(_ value: Double) -> Double {
     guard value > 0 else { return 0 }
     // ln x = exponent · ln 2 + 2 · artanh((m − 1) / (m + 1)) with 1 ≤ m < 2.

@@ -1,13 +1,13 @@
 internal import DataModel
 internal import Primitives
 
-/// Answers "this file has no such partition" from memory, nearly always and at most one cache line away.
+/// A Bloom filter over an SSTable's tokens. A lookup touches a single cache line.
 ///
-/// A blocked Bloom filter (Putze, Sanders, Singler, "Cache-, Hash- and Space-Efficient Bloom Filters"): a token picks a
-/// line of 512 bits, and all its bits are in that line. The token is a hash of the key already; it is mixed again
-/// because the tokens of one file come from a part of the ring.
+/// It is a blocked Bloom filter (Putze, Sanders, Singler, "Cache-, Hash- and Space-Efficient Bloom Filters"): a token
+/// selects a 512-bit line that holds all of its bits. The token is already a hash, but is mixed again because an
+/// SSTable covers only part of the ring.
 ///
-/// `Sendable` is unchecked because nothing is written after the filter was built or read.
+/// `Sendable` is unchecked because the filter is immutable once it is built or decoded.
 final class PartitionFilter: CachedPart, @unchecked Sendable {
     private static let lineByteCount: Int = 64
 
@@ -15,11 +15,11 @@ final class PartitionFilter: CachedPart, @unchecked Sendable {
     private let lineCount: Int
     private let probeCount: Int
 
-    /// An empty filter for about `partitionCount` partitions; nil when `chance` asks for none.
+    /// Creates an empty filter for about `partitionCount` partitions. Returns nil if `chance` disables the filter.
     init?(partitionCount: Int, falsePositiveChance chance: Double) {
         guard chance > 0, chance < 1 else { return nil }
         let size: FilterSize = FilterSize(chance: chance)
-        // Larger than any file can need: 32 GiB of filter.
+        // Cap the filter at 32 GiB, more than any SSTable needs.
         let bits: Double = min(Double(max(1, partitionCount)) * size.bitsPerKey, 0x1p38)
         self.lineCount = max(1, Int((bits / 512).rounded(.up)))
         self.probeCount = size.probeCount
@@ -29,7 +29,7 @@ final class PartitionFilter: CachedPart, @unchecked Sendable {
         super.init(byteCount: lineCount * PartitionFilter.lineByteCount)
     }
 
-    /// Reads what `write` wrote; nil when the bytes are no filter.
+    /// Decodes the output of `write`. Returns nil if it is malformed.
     init?(_ stored: UnsafeRawBufferPointer) {
         guard stored.count >= 5, let start = stored.baseAddress else { return nil }
         let count: Int = (stored.count - 1) / PartitionFilter.lineByteCount
@@ -49,7 +49,7 @@ final class PartitionFilter: CachedPart, @unchecked Sendable {
         lines.deallocate()
     }
 
-    /// Hot: once per partition that is flushed or compacted.
+    /// Hot: once per flushed or compacted partition.
     func insert(_ ordinal: UInt64) {
         var bits: UInt64 = PartitionFilter.mixed(ordinal)
         let line: UnsafeMutableRawPointer = lines + lineOffset(bits)
@@ -62,9 +62,9 @@ final class PartitionFilter: CachedPart, @unchecked Sendable {
         }
     }
 
-    /// False only when no partition with this token was inserted.
+    /// Returns false only if no partition with this token was inserted.
     ///
-    /// Hot: once per file per point read.
+    /// Hot: once per SSTable per point read.
     @inline(__always)
     func mayContain(_ ordinal: UInt64) -> Bool {
         var bits: UInt64 = PartitionFilter.mixed(ordinal)
@@ -78,7 +78,7 @@ final class PartitionFilter: CachedPart, @unchecked Sendable {
         return true
     }
 
-    /// Appends the stored form: how many bits a partition sets, then the lines.
+    /// Appends the encoded filter: the probe count, then the lines.
     func write(to writer: inout ByteWriter) {
         writer.write(UInt8(truncatingIfNeeded: probeCount))
         writer.write(UnsafeRawBufferPointer(start: lines, count: byteCount))
@@ -101,18 +101,18 @@ final class PartitionFilter: CachedPart, @unchecked Sendable {
     }
 }
 
-/// How many bits a filter spends on a partition to be wrong with a given chance.
+/// The bits per partition and the probe count that achieve a given false-positive chance.
 struct FilterSize {
     var bitsPerKey: Double
     var probeCount: Int
 
-    /// The smallest size, in steps of half a bit, whose expected chance is not above `chance`.
+    /// Finds the smallest size, in steps of half a bit, whose expected false-positive chance is at most `chance`.
     ///
-    /// Lines fill unevenly: with `b` bits a key a line holds a Poisson-distributed number of keys around 512 / b, and
-    /// the full lines answer wrongly more often. The expectation over that distribution is what is compared.
+    /// Lines fill unevenly. With `b` bits per key, the keys per line are Poisson-distributed around 512 / b, and fuller
+    /// lines give more false positives. The expectation is taken over that distribution.
     init(chance: Double) {
         let wanted: Double = max(chance, 0.000_01)
-        // No Bloom filter needs fewer than log2(1 / chance) / ln 2 bits a key.
+        // A Bloom filter needs at least log2(1 / chance) / ln 2 bits per key.
         var bits: Double = max(2, (Double(-wanted.exponent - 1) * 1.44).rounded(.down))
         while bits < 64 {
             let best: Int = max(1, min(24, Int(bits * 0.69)))

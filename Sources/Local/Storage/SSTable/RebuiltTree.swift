@@ -1,32 +1,32 @@
 internal import DataModel
 internal import Primitives
 
-/// Makes a new index over data blocks of one tree that were found without it, with entries that lead to the damage
-/// where something may be missing: whoever looks there is told so, and is not told that there is nothing.
+/// Rebuilds the index of one tree from data blocks that were found by scanning. Where data may be missing, an index
+/// entry points at the corrupt range, so that a read there fails instead of returning nothing.
 struct RebuiltTree: ~Copyable {
     private let holes: [BlockLocation]
-    /// Whether a partition may be gone with every hole; else only the rest of one that goes on there.
+    /// Whether any hole may have lost entire partitions, rather than only part of a partition that continues into it.
     private let isEveryHoleLoss: Bool
     private let index = IndexBuilder()
     private var previous: FoundBlock?
     private var nextHole = 0
-    /// The tokens of which something may be missing.
+    /// The token ranges in which data may be missing.
     private(set) var lost: [ClosedRange<Token>] = []
 
-    /// - Parameter holes: what is damaged of the file, ascending.
+    /// - Parameter holes: the corrupt ranges of the file, ascending.
     init(holes: [BlockLocation], isEveryHoleLoss: Bool) {
         self.holes = holes
         self.isEveryHoleLoss = isEveryHoleLoss
     }
 
-    /// Adds the next block of the tree, in the order of the file.
+    /// Adds the tree's next block, in file order.
     mutating func add(_ block: FoundBlock) {
-        // What is out of order is no block of this tree: better it is missing than that searches go astray.
+        // An out-of-order block does not belong to this tree. Omitting it is better than misdirecting searches.
         if let previous, !RebuiltTree.precedes(previous.last, block.last) { return }
         let hole: BlockLocation? = takeHole(before: block.location.offset)
         let isTorn: Bool = (previous?.continuesAfter ?? false) != block.continuesBefore
         if isTorn || (hole != nil && (isEveryHoleLoss || block.continuesBefore)) {
-            // Nine bytes are no block that begins there.
+            // A trailer-sized location at this offset is not a valid block, so reading it fails.
             let nothing = BlockLocation(
                 offset: block.location.offset, storedByteCount: BlockEnvelope.trailerByteCount)
             addLoss(at: hole ?? nothing, before: block)
@@ -38,7 +38,7 @@ struct RebuiltTree: ~Copyable {
         previous = block
     }
 
-    /// The tree, of one level; nil when it has no block.
+    /// Returns the tree, which has one index level, or nil if it has no blocks.
     mutating func finish() -> BlockTree? {
         guard let previous else { return nil }
         let hole: BlockLocation? = takeHole(before: .max)
@@ -57,7 +57,7 @@ struct RebuiltTree: ~Copyable {
         }
     }
 
-    /// The first hole between the last block and `offset`.
+    /// Consumes the holes between the previous block and `offset`, and returns the first.
     private mutating func takeHole(before offset: Int) -> BlockLocation? {
         var found: BlockLocation?
         while nextHole < holes.count, holes[nextHole].offset < offset {
@@ -67,9 +67,9 @@ struct RebuiltTree: ~Copyable {
         return found
     }
 
-    /// Has the index lead to a hole from behind the last block on.
+    /// Adds an index entry that maps the keys after the previous block to a hole.
     private mutating func addLoss(at hole: BlockLocation, before next: FoundBlock?) {
-        // A read of it needs no more than the beginning to fail.
+        // The start of the hole is enough to make a read fail.
         let location = BlockLocation(offset: hole.offset, storedByteCount: min(hole.storedByteCount, 4_096))
         let isTornBehind: Bool = previous?.continuesAfter ?? false
         if isTornBehind, let ordinal = previous?.last.ordinal { note(ordinal...ordinal) }
@@ -86,12 +86,12 @@ struct RebuiltTree: ~Copyable {
         }
         let isApart: Bool = next.first.ordinal > first.ordinal
         if isEveryHoleLoss, isApart { note(first.ordinal...(next.first.ordinal - 1)) }
-        // Between two partitions whose tokens follow each other is nothing.
+        // Nothing can be missing between partitions with adjacent tokens.
         guard isApart || isTornBehind || next.continuesBefore else { return }
         if RebuiltTree.precedes(first, next.first) {
             index.add(first, location)
         } else if next.continuesBefore {
-            // Another partition with the token of the one before.
+            // The next block continues a different partition with the same token as the previous one.
             index.add(Separator(ordinal: next.first.ordinal, key: next.first.key), location)
         }
     }
@@ -108,7 +108,7 @@ struct RebuiltTree: ~Copyable {
 }
 
 extension BlockLocation {
-    /// The last bytes of the block, which are none by themselves.
+    /// The block's last bytes, which are not a valid block on their own.
     fileprivate var end: BlockLocation {
         let count: Int = min(BlockEnvelope.trailerByteCount, storedByteCount)
         return BlockLocation(offset: offset + storedByteCount - count, storedByteCount: count)

@@ -1,32 +1,32 @@
 public import DataModel
 internal import Primitives
 
-/// The answer of one SSTable to a point read: what deletes, and the row.
+/// The result of a point read in one SSTable: the row and the tombstones that cover it.
 ///
-/// Kept and reused by whoever reads: it holds on to the blocks that its pointers go into until the next lookup.
+/// A reader reuses one value. It retains the blocks that its pointers refer to until the next lookup.
 public struct RowLookup {
     public enum Outcome: Sendable {
-        /// The file has nothing of the partition.
+        /// The SSTable does not contain the partition.
         case absent
-        /// The file has something of the partition; the fields say what.
+        /// The SSTable contains the partition, and the fields hold what was found.
         case present
-        /// A block is not in memory: read with a cursor.
+        /// A block is not in memory, so the caller must read with a cursor.
         case blocked
     }
 
     public fileprivate(set) var partitionDeletion: Deletion = .none
-    /// The range deletion that covers the clustering that was looked for.
+    /// The range tombstone that covers the requested clustering key.
     public fileprivate(set) var rangeDeletion: Deletion = .none
-    /// Empty when the file does not have the row.
+    /// Empty if the SSTable does not contain the row.
     public fileprivate(set) var row = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// Empty when there is none, or when it was not asked for.
+    /// Empty if there is none or it was not requested.
     public fileprivate(set) var staticRow = UnsafeRawBufferPointer(start: nil, count: 0)
     fileprivate(set) var rowBlock: Block?
     fileprivate var staticBlock: Block?
 
     public init() {}
 
-    /// Lets the blocks go.
+    /// Clears the result and releases its blocks.
     public mutating func reset() {
         partitionDeletion = .none
         rangeDeletion = .none
@@ -38,10 +38,10 @@ public struct RowLookup {
 }
 
 extension SSTable {
-    /// Looks one row up, and what deletes it.
+    /// Looks up one row and the tombstones that cover it.
     ///
-    /// Hot: once per file per point read, after `mightContain` did not rule the file out. Nothing is allocated when the
-    /// blocks are cached.
+    /// Hot: once per SSTable per point read, unless `mightContain` ruled it out. It does not allocate if the blocks are
+    /// cached.
     public func find(
         token: Token, key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, cache: BlockCache,
         into lookup: inout RowLookup
@@ -59,7 +59,7 @@ extension SSTable {
         return try findDeletions(ordinal, key, clustering, cache, &lookup)
     }
 
-    /// Looks the static row and the deletion of a partition up.
+    /// Looks up a partition's static row and tombstone.
     public func findHeader(
         token: Token, key: UnsafeRawBufferPointer, cache: BlockCache, into lookup: inout RowLookup
     ) throws(StorageError) -> RowLookup.Outcome {
@@ -96,7 +96,7 @@ extension SSTable {
         return .present
     }
 
-    /// The block of a tree in which a place is, if it is anywhere; nil when a block is not in memory.
+    /// Returns the data block of a tree that would contain a key, or nil if a block is not in memory.
     @inline(__always)
     private func leaf(
         of tree: BlockTree, _ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer,
@@ -124,7 +124,7 @@ extension SSTable {
     }
 }
 
-/// The body of a row of the deletions tree: where the range ends, and its deletion.
+/// The body of a row in the deletions tree: the end and the deletion of a range tombstone.
 struct StoredRange {
     var end: UnsafeRawBufferPointer
     var deletion: Deletion

@@ -3,16 +3,16 @@ package import Environment
 package import Primitives
 
 extension SSTable {
-    /// How much of the end of a file is read at once: everything that opening needs, but for files of the first form
-    /// and very large ones.
+    /// How much of a file's tail is fetched in one read. It covers all metadata, except in first-format and very large
+    /// files.
     private static let tailByteCount: Int = 32 * 1_024
 
-    /// Opens a finished file and reads what stays in memory.
+    /// Opens a complete SSTable and reads the parts that stay in memory.
     ///
     /// - Parameters:
-    ///   - clip: the tokens that are to be seen.
-    ///   - table: whose file it is. Given, the file opens without its filter and its statistics too (`flaw`).
-    /// - Throws: `.damaged` when any of that is not what was written.
+    ///   - clip: the tokens to expose.
+    ///   - table: the owning table. If given, a corrupt Bloom filter or corrupt statistics are tolerated (`flaw`).
+    /// - Throws: `.damaged` if any of those parts is corrupt.
     package static func open(
         path: String, disk: any Disk, clip: ClosedRange<Token> = Token.minimum...Token.maximum, of table: UUID? = nil
     ) async throws(StorageError) -> SSTable {
@@ -35,7 +35,7 @@ extension SSTable {
     ) async throws(StorageError) -> SSTable {
         let parts: SSTableParts = try await SSTableParts(path: path, file: file, tailByteCount: tailByteCount)
         let footer: SSTableFooter = parts.footer
-        // Without statistics everything may be in the file, and without a filter every partition may.
+        // Without statistics or a Bloom filter, assume that the SSTable may contain anything.
         var flaw: StorageError?
         var statistics: SSTableStatistics
         do throws(StorageError) {
@@ -64,7 +64,7 @@ extension SSTable {
 }
 
 extension SSTableStatistics {
-    /// Of a file of which nothing is known: whatever is asked may be in it.
+    /// Creates conservative statistics for an SSTable with unknown contents, so that no read skips it.
     init(unknownOf table: UUID, byteCount: Int) {
         self.init(tableID: table, generation: 0)
         (minTimestamp, maxTimestamp) = (.min, .max)
@@ -77,7 +77,7 @@ extension SSTableStatistics {
     }
 }
 
-/// Reads the parts at the end of a file, mostly out of one read.
+/// Reads the metadata at the end of an SSTable, usually with a single disk read.
 private struct SSTableParts {
     let path: String
     let file: any DiskFile
@@ -94,7 +94,7 @@ private struct SSTableParts {
         do throws(DiskError) {
             tail = try await file.read(size - offset, at: offset)
         } catch {
-            // What the disk cannot read need not be what opening needs.
+            // The unreadable sector may be in a part that opening does not need.
             guard error.isUnreadable, size - offset > SSTableFooter.largestByteCount else { throw StorageError(error) }
             offset = size - SSTableFooter.largestByteCount
             do throws(DiskError) { tail = try await file.read(size - offset, at: offset) } catch {
@@ -136,7 +136,7 @@ private struct SSTableParts {
         return .whole(filter)
     }
 
-    /// Nil when the file has none. Without it, nothing of the file can be read.
+    /// Returns nil if the SSTable has no dictionary. A corrupt dictionary makes the SSTable unreadable.
     func readDictionary() async throws(StorageError) -> BlockDictionary? {
         guard let location = footer.dictionary else { return nil }
         guard let dictionary = try await read(location).withUnsafeBytes({ BlockDictionary($0) }) else {
@@ -145,7 +145,7 @@ private struct SSTableParts {
         return dictionary
     }
 
-    /// The contents of a part.
+    /// Reads, verifies and decompresses one part.
     func read(_ location: BlockLocation) async throws(StorageError) -> [UInt8] {
         let memory: UnsafeMutableRawBufferPointer = try open(try await readStored(location), at: location)
         defer { memory.deallocate() }

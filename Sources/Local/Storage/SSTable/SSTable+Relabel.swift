@@ -2,10 +2,10 @@ internal import Environment
 internal import Primitives
 
 extension SSTable {
-    /// Where every form of the statistics has the table ID (docs/formats/sstable.md, Statistics).
+    /// The offsets of the table ID in every version of the statistics (docs/formats/sstable.md, Statistics).
     private static let tableIDOffsets: Range<Int> = 1..<17
 
-    /// Gives an SSTable another table ID, in place and durably. It must open without error, and must not be live.
+    /// Changes an SSTable's table ID, in place and durably. The SSTable must open without error and must not be live.
     static func relabel(_ path: String, as table: UUID, on disk: any Disk) async throws(StorageError) {
         let file: any DiskFile
         do throws(DiskError) { file = try await disk.open(path, .update) } catch { throw StorageError(error) }

@@ -2,21 +2,21 @@ internal import DataModel
 internal import Environment
 internal import Primitives
 
-/// A file to which no index leads any more, opened by what was found of it.
+/// An SSTable with an unusable index, opened from the blocks that a scan found.
 struct SalvagedTable: Sendable {
     let table: SSTable
-    /// The tokens of which something is missing, or may be: reads of them fail.
+    /// The tokens whose data may be incomplete. Reads of them fail.
     let lost: TokenRanges
 }
 
 extension SSTable {
-    /// Opens a file whose footer, root or index is damaged: finds its blocks by themselves, tells rows from deletions,
-    /// and makes new indexes over them in memory.
+    /// Opens an SSTable whose footer, root or index is corrupt. It scans for blocks, classifies them as rows or
+    /// tombstones, and builds new indexes in memory.
     ///
-    /// Takes memory of about a hundredth of the file, and as long as reading it does; about half a second more for each
-    /// damaged MiB.
+    /// It needs memory of about 1% of the file size. It takes as long as reading the file, plus about half a second per
+    /// corrupt MiB.
     ///
-    /// - Returns: nil when no row of it is found.
+    /// - Returns: nil if no rows are found.
     static func salvage(
         path: String, disk: any Disk, clip: ClosedRange<Token>, of owner: UUID
     ) async throws(StorageError) -> SalvagedTable? {
@@ -40,7 +40,7 @@ extension SSTable {
         _ path: String, _ file: any DiskFile, _ clip: ClosedRange<Token>, _ owner: UUID
     ) async throws(StorageError) -> SalvagedTable? {
         var finds: SalvageFinds = try await find(in: file, of: owner, dictionary: nil)
-        // What was compressed with a dictionary can be read once that is found, and it stands behind all of it.
+        // The dictionary follows all blocks that were compressed with it, so those need a second pass.
         if finds.hasUnreadBlocks, let dictionary = finds.dictionary {
             finds = try await find(in: file, of: owner, dictionary: dictionary)
         }
@@ -55,7 +55,7 @@ extension SSTable {
         return SalvagedTable(table: table, lost: trees.lost.clamped(to: clip))
     }
 
-    /// Looks at every part of a file in front of its footer.
+    /// Scans every part of the file before its footer.
     private static func find(
         in file: any DiskFile, of owner: UUID, dictionary: BlockDictionary?
     ) async throws(StorageError) -> SalvageFinds {
@@ -76,23 +76,22 @@ extension SSTable {
             }
             await Task.yield()
         }
-        // Unless the tail was found, what looks like a footer may be the start of a block in a file that was cut short.
+        // Unless the metadata was found, the presumed footer may be the start of a block in a truncated file.
         finds.addHole(BlockLocation(offset: chain.offset, storedByteCount: file.byteCount - chain.offset))
         return finds
     }
 }
 
-/// A data block that was found by itself.
+/// A data block that was found by scanning.
 struct FoundBlock {
     let location: BlockLocation
     var contents: BlockContents
-    /// Where it begins and ends in the order of its tree; the clustering of the beginning is empty where a partition
-    /// begins.
+    /// The block's first and last keys in its tree. `first` has an empty clustering key if a partition starts there.
     let first: Separator
     let last: Separator
     let continuesBefore: Bool
     let continuesAfter: Bool
-    /// Partitions that begin in it, and rows.
+    /// The number of partitions that start in the block.
     let partitionCount: Int
     let rowCount: Int
 
@@ -117,41 +116,42 @@ struct FoundBlock {
     }
 }
 
-/// What is found of a file while it is read from front to back, and what can be made of it.
+/// Collects the results of a sequential salvage scan and rebuilds the SSTable's trees from them.
 struct SalvageFinds {
     private let owner: UUID
     private(set) var statistics: SSTableStatistics?
     private(set) var dictionary: BlockDictionary?
-    /// Whether there are whole blocks that cannot be decompressed.
+    /// Whether any intact block could not be decompressed.
     private(set) var hasUnreadBlocks = false
     private var blocks: [FoundBlock] = []
-    /// By the place in `blocks` of one that may hold rows or deletions: the ordinals of its partitions.
+    /// The blocks that may hold either rows or tombstones: their index in `blocks` and their partitions' ordinals.
     private var undecided: [(place: Int, ordinals: [UInt64])] = []
     private var holes: [BlockLocation] = []
-    /// Whether the part behind the blocks has begun.
+    /// Whether the scan has reached the metadata after the data blocks.
     private var isInTail = false
-    /// The ordinals of partitions that have deletions, as their rows say; and of those whose deletions were found.
+    /// The ordinals of partitions whose rows are flagged as having tombstones, and of those whose tombstones were
+    /// found.
     private var deletedOrdinals: [UInt64] = []
     private var foundOrdinals: [UInt64] = []
 
-    /// - Parameter dictionary: that of the file, when it is known.
+    /// - Parameter dictionary: the SSTable's compression dictionary, if known.
     init(owner: UUID, dictionary: BlockDictionary?) {
         self.owner = owner
         self.dictionary = dictionary
     }
 
-    /// Takes note of bytes of which nothing is known.
+    /// Records a byte range with unknown contents.
     mutating func addHole(_ hole: BlockLocation) {
         if !isInTail { holes.append(hole) }
     }
 
-    /// Takes note of a whole block that cannot be read by itself.
+    /// Records an intact block that could not be decoded.
     mutating func addUnread(_ location: BlockLocation) {
         hasUnreadBlocks = true
         addHole(location)
     }
 
-    /// Takes a whole part of the file.
+    /// Adds an intact part of the file.
     mutating func add(
         _ stored: UnsafeRawBufferPointer, at location: BlockLocation, _ decompressor: BlockDecompressor
     ) throws(BlockDamage) {
@@ -168,17 +168,17 @@ struct SalvageFinds {
         add(block, at: location)
     }
 
-    /// Takes what is no block: a dictionary, the filter, the statistics.
+    /// Adds a part that is not a tree block: the dictionary, the Bloom filter or the statistics.
     private mutating func addOther(_ bytes: UnsafeRawBufferPointer) {
         if let found = BlockDictionary(bytes) {
             dictionary = found
         } else if let found = SalvageFinds.statistics([UInt8](bytes.prefix(64 * 1_024))), found.tableID == owner {
             statistics = found
         } else {
-            // Parts of the filter stand between the blocks.
+            // Bloom filter parts are interleaved with the data blocks.
             return
         }
-        // Nothing behind it is a block of rows.
+        // No data blocks follow the dictionary or the statistics.
         isInTail = true
     }
 
@@ -207,14 +207,13 @@ struct SalvageFinds {
 
     // MARK: Trees
 
-    /// Nil when there are no rows.
+    /// Returns nil if there are no rows.
     mutating func makeTrees() -> (rows: BlockTree, deletions: BlockTree?, lost: TokenRanges)? {
         let guesses: [Int] = decide()
         if isAllThere {
             holes = []
         } else if !holes.isEmpty {
-            // What would tell may be among what is damaged: better rows are missing than that deletions are read as
-            // rows.
+            // The deciding evidence may be in a hole. Losing rows is better than reading tombstones as rows.
             for place in guesses { blocks[place].contents = .nothingKnown }
             holes = (holes + guesses.map { blocks[$0].location }).sorted { $0.offset < $1.offset }
         }
@@ -234,10 +233,9 @@ struct SalvageFinds {
         return (rowsRoot, deletionsRoot, TokenRanges(lost + rowsTree.lost + deletionsTree.lost))
     }
 
-    /// Tells rows from deletions where the bytes of both could be the other: deletions are of partitions whose rows say
-    /// that there are some.
+    /// Classifies the ambiguous blocks. A block holds tombstones if all its partitions are flagged as having some.
     ///
-    /// - Returns: the places in `blocks` of those that are taken for rows, since nothing says that they are deletions.
+    /// - Returns: the indexes in `blocks` of those that are assumed to hold rows for lack of other evidence.
     private mutating func decide() -> [Int] {
         let deleted: Set<UInt64> = Set(deletedOrdinals)
         var guesses: [Int] = []
@@ -250,7 +248,7 @@ struct SalvageFinds {
         return guesses
     }
 
-    /// Whether the statistics count as much as was found: then no hole held anything but indexes.
+    /// Whether the counts found match the statistics, which means that the holes contained no data blocks.
     private var isAllThere: Bool {
         guard let statistics else { return false }
         var (partitionCount, rowCount, rangeCount): (Int, Int, Int) = (0, 0, 0)

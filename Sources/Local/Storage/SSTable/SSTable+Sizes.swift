@@ -2,7 +2,7 @@ internal import DataModel
 internal import Primitives
 
 extension SSTable {
-    /// The share of the file's size that some tokens have, by the positions of their blocks in the index.
+    /// Estimates how many of the SSTable's bytes belong to `tokens`, from the block offsets in the index.
     func byteCount(in tokens: ClosedRange<Token>, _ cache: BlockCache) async throws(StorageError) -> Int {
         let (first, last): (Token, Token) = (statistics.firstToken, statistics.lastToken)
         if tokens.contains(first), tokens.contains(last) { return byteCount }
@@ -14,7 +14,7 @@ extension SSTable {
             let whole: Int = try await offset(after: .maximum, &fetcher)
             return whole > 0 ? Int(Double(byteCount) * min(1, Double(max(0, end - start)) / Double(whole))) : byteCount
         } catch .damaged {
-            // Whoever reads the rows reports the corruption, or passes over it.
+            // The corruption is reported or skipped when the rows are read.
             return byteCount
         }
     }
@@ -23,7 +23,7 @@ extension SSTable {
         try await offset(before: token == .maximum ? .max : token.ordinal + 1, &fetcher)
     }
 
-    /// Where the data blocks end that begin with a smaller ordinal.
+    /// Returns the end offset of the data blocks that start with a smaller ordinal.
     private func offset(before ordinal: UInt64, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Int {
         var walk: TreeWalk = TreeWalk(rows)
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)

@@ -3,9 +3,9 @@ internal import Environment
 internal import Primitives
 
 extension SSTable {
-    /// Reads every block and says of which tokens something cannot be read.
+    /// Reads every block and returns the token ranges that have unreadable data.
     ///
-    /// - Throws: what is not damage: the disk fails, the file is closed.
+    /// - Throws: errors other than corruption, such as a disk failure or a closed file.
     func survey() async throws(StorageError) -> TokenRanges {
         var lost: TokenRanges = try await survey(rows)
         if let deletions { lost = lost.union(try await survey(deletions)) }
@@ -18,7 +18,7 @@ extension SSTable {
         let start = UnsafeRawBufferPointer(start: nil, count: 0)
         var isFirst = true
         var lost: [ClosedRange<Token>] = []
-        // Where the damage begins that has not ended yet.
+        // The first ordinal of the current corrupt range.
         var damageStart: UInt64?
         while true {
             do throws(StorageError) {
@@ -42,7 +42,7 @@ extension SSTable {
             }
             let block: Block? = try await block(at: walk, &fetcher)
             if let block, let begun = damageStart {
-                // A partition that goes on from a damaged block is lost as a whole.
+                // A partition that continues from a corrupt block is lost entirely.
                 let next: UInt64 = block.ordinal(0)
                 let isPartial: Bool = block.segment(0).flags.contains(.continuesBefore)
                 lost.append(SSTable.tokens(begun, isPartial || next == begun ? next : next - 1))
@@ -54,7 +54,7 @@ extension SSTable {
         }
     }
 
-    /// The data block that a walk stands at; nil when it is damaged.
+    /// Returns the data block at the position of `walk`, or nil if it is corrupt.
     private func block(at walk: TreeWalk, _ fetcher: inout BlockFetcher) async throws(StorageError) -> Block? {
         guard let location = walk.location else { return nil }
         do throws(StorageError) {

@@ -3,9 +3,9 @@ internal import Environment
 internal import Primitives
 
 extension SSTable {
-    /// Reads the whole file and holds it against itself: checksums, structure, order, rows, counts.
+    /// Reads the entire SSTable and checks its checksums, structure, order, rows and counts.
     ///
-    /// - Throws: `.damaged` at the first thing that is wrong.
+    /// - Throws: `.damaged` at the first inconsistency.
     package func verify() async throws(StorageError) {
         try await verifyFilter()
         var rowsCheck = TreeCheck(table: self)
@@ -58,7 +58,7 @@ extension SSTable {
         }
     }
 
-    /// Reads the parts of the filter that are not in memory.
+    /// Verifies the Bloom filter parts that do not stay in memory.
     private func verifyFilter() async throws(StorageError) {
         guard let filterParts else { return }
         for index in 0..<filterParts.count {
@@ -106,14 +106,14 @@ extension SSTable {
     }
 }
 
-/// The order and the counts of a tree, block after block.
+/// Checks the order of a tree's blocks and counts their contents.
 private struct TreeCheck {
     let table: SSTable
     var partitionCount = 0
     var rowCount = 0
     private var ordinal: UInt64 = 0
     private var key: [UInt8] = []
-    /// The clustering of the last row of the partition; nil before its first.
+    /// The clustering key of the partition's previous row. Nil before its first row.
     private var clustering: [UInt8]?
     private var isExpectingMore = false
 

@@ -3,35 +3,35 @@ internal import Environment
 internal import Primitives
 internal import Synchronization
 
-/// One immutable, sorted file of rows (docs/formats/sstable.md), open for reading.
+/// An immutable, sorted file of rows (docs/formats/sstable.md), open for reading.
 ///
-/// In memory it holds its statistics, the roots of its trees and a small filter; everything else comes through the block
-/// cache of the shard that reads, parts of a large filter too. A cursor keeps its file alive, and a file that was retired
-/// goes only when the last reference to it has gone.
+/// Its statistics, tree roots and Bloom filter, if small, stay in memory. Everything else, including the parts of a
+/// large filter, is read through the reading shard's block cache. A cursor retains its SSTable, and a retired SSTable
+/// is deleted only after the last reference is released.
 public final class SSTable: Sendable {
-    /// The key of this file in block caches: never the same for two opened files of one process.
+    /// The SSTable's key in block caches. It is unique among all SSTables that the process opens.
     let id: UInt64
     package let path: String
-    /// The tokens that are seen: a shard's slice of a file that it may share with others.
+    /// The visible tokens: one shard's slice of a file that several shards may share.
     package let clip: ClosedRange<Token>
     package let statistics: SSTableStatistics
     package let byteCount: Int
     let file: any DiskFile
     let rows: BlockTree
-    /// Nil when nothing in the file deletes a partition or a range.
+    /// The tree of partition and range tombstones. Nil if there are none.
     let deletions: BlockTree?
     package let form: SSTableForm
-    /// What zstd begins blocks with; nil when the file has none.
+    /// The zstd compression dictionary, if any.
     let dictionary: BlockDictionary?
     private let filter: PartitionFilter?
-    /// Where the parts of a filter are that is too large to stay in memory.
+    /// The directory of a Bloom filter that is too large to stay in memory.
     let filterParts: FilterParts?
-    /// The ordinals between which the file has partitions that are seen; low > high when there are none.
+    /// The range of ordinals of the visible partitions. Low is greater than high if there are none.
     private let lowOrdinal: UInt64
     private let highOrdinal: UInt64
     private let whenUnused = Hook<@Sendable (String) -> Void>()
     private let whenDamaged = Hook<@Sendable (StorageError) -> Void>()
-    /// What was damaged when the file was opened and can be done without: writing the file anew mends it.
+    /// Non-fatal corruption found while opening. Rewriting the SSTable fixes it.
     package let flaw: StorageError?
     /// The tokens that a salvage found incomplete. The rebuilt trees do not show which partitions lost their deletions.
     let lostInSalvage: TokenRanges
@@ -71,25 +71,25 @@ public final class SSTable: Sendable {
 
     package var generation: UInt64 { statistics.generation }
 
-    /// Whether writing the file anew would bring it into a newer form.
+    /// Whether rewriting the SSTable would upgrade its format.
     func isOlder(than form: SSTableForm) -> Bool {
         self.form < form || self.form == .first && statistics.formVersion != SSTableStatistics.currentForm
     }
 
-    /// The tokens between which the file has partitions that are seen; nil when there are none.
+    /// The token range of the visible partitions, or nil if there are none.
     package var tokens: ClosedRange<Token>? {
         lowOrdinal <= highOrdinal ? Token(ordinal: lowOrdinal)...Token(ordinal: highOrdinal) : nil
     }
 
-    /// Memory that the open file holds, without blocks in caches.
+    /// The memory held by the open SSTable, excluding cached blocks.
     package var residentByteCount: Int {
         filterByteCount + rows.root.byteCount + (deletions?.root.byteCount ?? 0) + (dictionary?.byteCount ?? 0)
     }
 
-    /// The part of that which the filter takes.
+    /// The Bloom filter's share of `residentByteCount`.
     package var filterByteCount: Int { filter?.byteCount ?? filterParts?.byteCount ?? 0 }
 
-    /// False only when the file has no partition with this token, as far as that is known without the cache.
+    /// Returns false only if the SSTable has no partition with this token. It does not consult a partitioned filter.
     @inline(__always)
     public func mightContain(_ token: Token) -> Bool {
         let ordinal: UInt64 = token.ordinal
@@ -97,10 +97,10 @@ public final class SSTable: Sendable {
         return filter?.mayContain(ordinal) ?? true
     }
 
-    /// False only when the file has no partition with this token. What must be waited for is taken for a yes: a cursor
-    /// asks again and waits.
+    /// Returns false only if the SSTable has no partition with this token. If the filter part is not in memory, it
+    /// returns true, and a cursor later loads the part and checks again.
     ///
-    /// Hot: once per file per point read. Of a small file at most one cache line is touched beyond the object.
+    /// Hot: once per SSTable per point read. For a small SSTable it touches at most one cache line besides the object.
     @inline(__always)
     public func mightContain(_ token: Token, _ cache: BlockCache) -> Bool {
         let ordinal: UInt64 = token.ordinal
@@ -109,7 +109,7 @@ public final class SSTable: Sendable {
         return filterParts == nil || partMayContain(ordinal, cache) ?? true
     }
 
-    /// What the filter's part for a token says; nil when it must be waited for, or is damaged.
+    /// Checks a token against its filter part. Returns nil if the part is not in memory or is corrupt.
     func partMayContain(_ ordinal: UInt64, _ cache: BlockCache) -> Bool? {
         guard let filterParts else { return nil }
         let location: BlockLocation = filterParts[filterParts.index(of: ordinal)]
@@ -125,7 +125,8 @@ public final class SSTable: Sendable {
         return takeFilterPart(UnsafeRawBufferPointer(scratch), at: location.offset, cache)
     }
 
-    /// Checks a part of the filter; nil when it is damaged, which whoever watches the file hears of. Reads do without it.
+    /// Verifies, decodes and caches a filter part. If it is corrupt, notifies the observer and returns nil; reads skip
+    /// it.
     func takeFilterPart(
         _ stored: UnsafeRawBufferPointer, at offset: Int, _ cache: BlockCache?
     ) -> PartitionFilter? {
@@ -144,33 +145,33 @@ public final class SSTable: Sendable {
         }
     }
 
-    /// A cursor over what a command wants of this file. Without a cache, blocks are read ahead in large pieces and
-    /// leave no trace: for compactions and streams.
+    /// Creates a cursor for `command`. Without a cache it reads ahead in large chunks and caches nothing, which suits
+    /// compaction and streaming.
     ///
-    /// - Parameter avoided: tokens that are passed over, with whatever is damaged of them; only for reads of everything.
+    /// - Parameter avoided: tokens to skip, along with any corruption in them. Only for full scans.
     package func makeCursor(
         _ command: ReadCommand, cache: BlockCache?, avoiding avoided: TokenRanges? = nil
     ) -> SSTableCursor {
         SSTableCursor(self, command, cache: cache, avoiding: avoided)
     }
 
-    /// Has `hear` told of the first damage that a read finds, on any thread.
+    /// Registers an observer for the first corruption that a read finds. It may be called on any thread.
     func watch(_ hear: @escaping @Sendable (StorageError) -> Void) {
         whenDamaged.set(hear)
     }
 
-    /// Says that the file is in no set of live files any more. Once the last reference has gone, `whenUnused` is called
-    /// with the path, from wherever that was; it should remove the file.
+    /// Marks the SSTable as no longer live. When the last reference is released, `whenUnused` is called on that thread
+    /// with the path, and should delete the file.
     package func retire(_ whenUnused: @escaping @Sendable (_ path: String) -> Void) {
         self.whenUnused.set(whenUnused)
     }
 
-    /// Lets the file go. Cursors that still read fail with `.closed`.
+    /// Closes the file. Cursors that are still reading fail with `.closed`.
     package func close() async {
         await file.close()
     }
 
-    /// The error for damage that a read has found; whoever watches the file hears of it.
+    /// Returns the error for corruption that a read found, and notifies the observer.
     func damaged(_ damage: BlockDamage) -> StorageError {
         let error: StorageError = .damaged(file: path, offset: damage.offset, reason: damage.reason)
         let hear: (@Sendable (StorageError) -> Void)? = whenDamaged.take()
@@ -178,7 +179,7 @@ public final class SSTable: Sendable {
         return error
     }
 
-    /// Whether a location from an index lies in the file.
+    /// Throws unless a location from an index is within the file.
     func check(_ location: BlockLocation) throws(StorageError) {
         guard location.offset >= 0, location.storedByteCount >= BlockEnvelope.trailerByteCount,
             location.storedByteCount <= byteCount, location.offset <= byteCount - location.storedByteCount
@@ -187,7 +188,7 @@ public final class SSTable: Sendable {
         }
     }
 
-    /// Checks and decompresses a stored block.
+    /// Verifies and decompresses a stored block.
     func decode(
         _ stored: UnsafeRawBufferPointer, at offset: Int, _ decompressor: BlockDecompressor
     ) throws(StorageError) -> Block {
@@ -199,7 +200,7 @@ public final class SSTable: Sendable {
         }
     }
 
-    /// The block at a location, from the cache or from the page cache of the system; nil when it must be waited for.
+    /// Returns a block from the block cache or the OS page cache, or nil if it requires disk I/O.
     ///
     /// Hot: two or three times per point read.
     @inline(__always)
@@ -220,18 +221,18 @@ public final class SSTable: Sendable {
     }
 }
 
-/// What a file has of a filter in memory.
+/// The in-memory part of an SSTable's Bloom filter.
 enum StoredFilter {
     case none
     case whole(PartitionFilter)
     case parts(FilterParts)
 }
 
-/// A sorted tree of a file: its root, which stays in memory, and how many levels of index it has, the root included.
+/// A sorted tree of an SSTable: its root, which stays in memory, and its number of index levels including the root.
 struct BlockTree: Sendable {
     let root: Block
     let height: UInt8
-    /// The block that the root leads to, when it is only one; nil otherwise.
+    /// The root's only child, or nil if it has several.
     let only: BlockLocation?
 
     init(root: Block, height: UInt8) {

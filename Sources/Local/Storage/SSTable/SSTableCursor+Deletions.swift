@@ -2,7 +2,7 @@ internal import DataModel
 internal import Primitives
 
 extension SSTableCursor {
-    /// How far the partition's deletions have been gathered.
+    /// The progress of collecting the partition's tombstones.
     enum DeletionsStage {
         case seek
         case fetch(isFirst: Bool)
@@ -10,7 +10,7 @@ extension SSTableCursor {
         case done
     }
 
-    /// Gathers the partition's deletion and the range deletions that meet the wanted slices. False when blocked.
+    /// Collects the partition tombstone and the range tombstones that intersect the slices. Returns false if blocked.
     func fetchDeletions() throws(StorageError) -> Bool {
         guard let tree = table.deletions else { throw lostDeletions() }
         while true {
@@ -44,7 +44,7 @@ extension SSTableCursor {
         }
     }
 
-    /// Takes the range deletions of one block.
+    /// Collects the range tombstones of one block.
     private func gather(_ block: Block, isFirst: Bool) throws(StorageError) {
         guard let index = block.find(ordinal, key) else { throw lostDeletions() }
         let segment: BlockSegment = block.segment(index)

@@ -2,17 +2,17 @@ internal import DataModel
 internal import Primitives
 
 extension SSTableCursor {
-    /// What `nextRow` does next.
+    /// The state of `nextRow`.
     enum RowStage {
-        /// Finds the rows of slice `sliceIndex`, in the current segment if they can be there.
+        /// Looks for the rows of slice `sliceIndex`, starting in the current segment.
         case slice
-        /// Finds their block by the index.
+        /// Finds their block through the index.
         case locate
-        /// Gets the block at `location`, then stands where the slice begins in it.
+        /// Fetches the block at `location` and seeks to the start of the slice.
         case fetchSlice
-        /// Moves to the neighbouring block of the partition.
+        /// Moves to the partition's adjacent block.
         case advance
-        /// Gets the block at `location`, then stands at its near end.
+        /// Fetches the block at `location` and seeks to its near end.
         case fetchNeighbour
         /// Steps through the current segment.
         case step
@@ -91,7 +91,7 @@ extension SSTableCursor {
         if sliceIndex >= 0, ByteOrder.precedes(bound, slices[sliceIndex].end) { slices[sliceIndex].end = bound }
     }
 
-    /// False when blocked.
+    /// Returns false if blocked.
     private func take(_ movement: TreeWalk.Movement, then stage: RowStage) throws(StorageError) -> Bool {
         switch movement {
         case .blocked: return false
@@ -104,7 +104,7 @@ extension SSTableCursor {
         }
     }
 
-    /// The partition's segment in the block at `location`; nil when blocked.
+    /// Returns the partition's segment in the block at `location`, or nil if blocked.
     private func fetchSegment() throws(StorageError) -> BlockSegment? {
         guard let next = try fetcher.block(location) else { return nil }
         guard let index = next.find(ordinal, key) else { throw lostPartition() }
@@ -116,7 +116,7 @@ extension SSTableCursor {
 
     private var segment: BlockSegment? { block?.segment(segmentIndex) }
 
-    // MARK: Forwards
+    // MARK: Forward
 
     private func beginSliceForwards() -> Bool {
         guard let segment, sliceIndex < slices.count else {
@@ -134,7 +134,7 @@ extension SSTableCursor {
         return false
     }
 
-    /// Whether the current row is inside the slice; else the next slice is next.
+    /// Returns whether the current row is within the slice, and otherwise moves to the next slice.
     private func acceptForwards() -> Bool {
         let clustering: UnsafeRawBufferPointer = rows.clustering
         if slices[sliceIndex].end.withUnsafeBytes({ ByteOrder.compare(clustering, $0) < 0 }) {
@@ -146,7 +146,7 @@ extension SSTableCursor {
         return false
     }
 
-    // MARK: Backwards
+    // MARK: Backward
 
     private func beginSliceBackwards() -> Bool {
         guard let segment, sliceIndex >= 0 else {

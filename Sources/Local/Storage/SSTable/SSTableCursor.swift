@@ -1,35 +1,36 @@
 package import DataModel
 internal import Primitives
 
-/// Walks what a command wants of one SSTable: partitions in ascending order, and the rows of each in either direction.
+/// Iterates over the data that a command selects from one SSTable: partitions ascending, rows in either direction.
 ///
-/// Confined to the loop of its shard. A call that needs a block which is not in memory changes nothing and says
-/// `.blocked`; after `load` the same call goes on where it was. It keeps its file, and the blocks that it points into.
+/// It is confined to its shard's event loop. A call that needs a block that is not in memory returns `.blocked` without
+/// advancing, and resumes when repeated after `load`. The cursor retains its SSTable and the blocks that it points
+/// into.
 package final class SSTableCursor: SourceCursor {
-    /// What `nextPartition` does next.
+    /// The state of `nextPartition`.
     enum PartitionStage {
-        /// Asks the filter for the one partition that is wanted.
+        /// Checks the Bloom filter for a single-partition read.
         case ask(Token)
-        /// Finds the block where the wanted partitions begin.
+        /// Finds the block where the selected partitions start.
         case seek
-        /// Gets the block at `location`, then enters it.
+        /// Fetches the block at `location` and enters it.
         case fetch(Entry)
-        /// Looks at the segments from `segmentIndex` on.
+        /// Examines the segments from `segmentIndex` onward.
         case scan
         /// Moves to the next block.
         case advance
-        /// Finds the last block of the partition, whose further rows nobody wants.
+        /// Seeks to the partition's last block, skipping its remaining rows.
         case skip
         /// Finds the static row, which is in an earlier block of the partition.
         case header
-        /// Gets the partition's deletions.
+        /// Fetches the partition's tombstones.
         case deletions
-        /// Stands on a partition.
+        /// The cursor is on a partition.
         case ready
         case ended
     }
 
-    /// Where in a block that was fetched the search for a partition goes on.
+    /// Where the search for a partition continues in a newly fetched block.
     enum Entry {
         case start
         case first
@@ -41,19 +42,19 @@ package final class SSTableCursor: SourceCursor {
     var fetcher: BlockFetcher
     private var stage: PartitionStage = .seek
     var walk: TreeWalk
-    /// The data block that `walk` is to lead to.
+    /// The data block that `walk` points to.
     var location = BlockLocation(offset: 0, storedByteCount: 0)
-    /// The block of the current row, and its segment of the partition.
+    /// The block that contains the current row.
     var block: Block?
     var segmentIndex = 0
-    /// Whether `walk` has left `block`.
+    /// Whether `walk` has moved away from `block`.
     var hasLeftBlock = false
     private var isPastStart = false
     private let isOnePartition: Bool
     private let wholeTokens: (after: Token, before: Token)?
-    /// What is passed over, with whatever is damaged of it.
+    /// The tokens to skip, along with any corruption in them.
     private let avoided: TokenRanges?
-    /// Where damage begins that was passed over, and what it is, until it is known where it ends.
+    /// The start and the error of a skipped corrupt range, kept until its end is known.
     private var passed: (ordinal: UInt64, reason: StorageError)?
 
     package private(set) var token: Token = .minimum
@@ -63,16 +64,16 @@ package final class SSTableCursor: SourceCursor {
     package var rangeDeletions: [RangeDeletion] = []
     private var keyBlock: Block?
     private var staticBlock: Block?
-    /// Where the partition's first block is, when only its static row is wanted of it.
+    /// The location of the partition's first block, if it is needed only for the static row.
     private var headerLocation: BlockLocation?
 
-    // Rows of the partition.
+    // Row iteration state.
     var slices: [ClusteringSlice] = []
     var sliceIndex = 0
     var rowStage: RowStage = .done
     var rows = SegmentRows()
 
-    // Deletions of the partition.
+    // Tombstone collection state.
     var deletionsStage: DeletionsStage = .seek
     var deletionsWalk: TreeWalk?
     var deletionsLocation = BlockLocation(offset: 0, storedByteCount: 0)
@@ -106,7 +107,7 @@ package final class SSTableCursor: SourceCursor {
         do throws(StorageError) {
             try await fetcher.load()
         } catch .damaged where avoided != nil {
-            // The step that wanted the block fails again, and knows how to go on.
+            // The step that needs the block fails again and handles the corruption.
         }
     }
 
@@ -129,7 +130,7 @@ package final class SSTableCursor: SourceCursor {
         return PartitionLane(block, from: segmentIndex, before: min(wholeTokens.before, table.clip.upperBound))
     }
 
-    /// What goes wrong here is met again by `nextPartition`, if the read comes so far.
+    /// Errors are ignored here: `nextPartition` encounters them again if the read gets that far.
     package func extend(_ lane: inout PartitionLane, for batch: RowBatch) {
         guard !hasLeftBlock, let left = block, batch.hold(left) else { return }
         stage = .advance
@@ -148,7 +149,7 @@ package final class SSTableCursor: SourceCursor {
         stage = .scan
     }
 
-    /// Leaves out the block that could not be read.
+    /// Skips the block that could not be read.
     private func passOver(_ reason: StorageError) throws(StorageError) {
         let first: UInt64
         switch stage {
@@ -160,8 +161,8 @@ package final class SSTableCursor: SourceCursor {
         stage = .advance
     }
 
-    /// Looks whether what was passed over is among what is avoided, once it is known where it ends: damage that nobody
-    /// knew of must not be lost in silence.
+    /// Once the end of a skipped range is known, checks that it is within `avoided`. Previously unknown corruption must
+    /// not drop data silently.
     private func checkPassed(upTo block: Block?) throws(StorageError) {
         guard let passed, let avoided else { return }
         self.passed = nil
@@ -214,7 +215,7 @@ package final class SSTableCursor: SourceCursor {
         }
     }
 
-    /// Decides how to get from the current partition to the next.
+    /// Chooses how to move from the current partition to the next.
     private func leavePartition() {
         rowStage = .done
         guard !isOnePartition, let block else {
@@ -229,7 +230,7 @@ package final class SSTableCursor: SourceCursor {
         }
     }
 
-    /// False when blocked.
+    /// Returns false if blocked.
     private func take(_ movement: TreeWalk.Movement, _ entry: Entry) -> Bool {
         switch movement {
         case .blocked: return false
@@ -241,7 +242,7 @@ package final class SSTableCursor: SourceCursor {
         return true
     }
 
-    /// Leads `walk` to the first wanted partition; to the wanted rows, when only one partition is wanted.
+    /// Moves `walk` to the first selected partition, or directly to the selected rows in a single-partition read.
     private func seekStart() throws(StorageError) -> Bool {
         let start: PartitionPosition = command.partitions.start
         var clustering: [UInt8] = []
@@ -294,11 +295,11 @@ package final class SSTableCursor: SourceCursor {
         }
     }
 
-    /// The segment with all rows of the partition that a range begins with, when only the partition's head is in the block
-    /// before; nil otherwise.
+    /// Returns the segment with the rows of a range's first partition if only its header is in the previous block, or
+    /// nil.
     ///
-    /// The index leads there when the first of the rows has an empty clustering key: that is not after the place that was
-    /// sought.
+    /// The index points there when the first row has an empty clustering key, because that key is not after the seek
+    /// target.
     private func rowsOfFirst(in block: Block) -> Int? {
         let start: PartitionPosition = command.partitions.start
         guard let key = start.key, !start.isAfter, table.clip.contains(start.token) else { return nil }
@@ -311,7 +312,7 @@ package final class SSTableCursor: SourceCursor {
         }
     }
 
-    /// Goes on to the next segment that begins a wanted partition. Hot: once per partition that is scanned.
+    /// Advances to the next segment that starts a selected partition. Hot: once per scanned partition.
     private func scan() {
         guard let block else {
             stage = .ended
@@ -363,7 +364,7 @@ package final class SSTableCursor: SourceCursor {
         }
     }
 
-    /// Gets the first block of the partition for its static row. False when blocked.
+    /// Fetches the partition's first block for its static row. Returns false if blocked.
     private func fetchHeader() throws(StorageError) -> Bool {
         if headerLocation == nil {
             var walk = TreeWalk(table.rows)

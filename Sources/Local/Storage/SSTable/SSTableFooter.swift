@@ -1,15 +1,15 @@
 internal import Primitives
 
-/// The last bytes of an SSTable: where its parts stand (docs/formats/sstable.md, Footer).
+/// The footer of an SSTable, which locates its parts (docs/formats/sstable.md, Footer).
 ///
 ///     footer := [dictionary ·] data root · deletions root · filter · statistics
 ///                                                                        each: offset u64 · stored byte count u32
 ///               · data height u8 · deletions height u8 · zero u16 · version u32 · CRC-32C u32 · magic u64
 ///
-/// A part that the file does not have has the byte count 0. The checksum covers the footer's own offset and everything
-/// before the checksum, so a file that was cut or extended is noticed. The first form has no dictionary.
+/// An absent part has a byte count of 0. The checksum covers the footer's own offset and its preceding fields, so a
+/// truncated or extended file is detected. The first format has no dictionary.
 struct SSTableFooter: Equatable {
-    /// Of any form.
+    /// The largest footer size of any format.
     static let largestByteCount: Int = 80
     private static let locationByteCount: Int = 12
     /// "MRTLTSST".
@@ -49,11 +49,11 @@ struct SSTableFooter: Equatable {
         writer.write(SSTableFooter.magic)
     }
 
-    /// Reads the footer at the end of a file.
+    /// Parses the footer at the end of a file.
     ///
     /// - Parameters:
-    ///   - tail: the last bytes of the file, `largestByteCount` at least where it has as many.
-    ///   - end: where the file ends.
+    ///   - tail: the last bytes of the file, at least `largestByteCount` unless the file is shorter.
+    ///   - end: the file size.
     init(_ tail: [UInt8], endingAt end: Int) throws(BlockDamage) {
         func damage(_ reason: String) -> BlockDamage {
             BlockDamage(offset: max(0, end - SSTableFooter.largestByteCount), reason: reason)
@@ -64,7 +64,8 @@ struct SSTableFooter: Equatable {
         let number: UInt32 = last[0..<4].reduce(0) { $0 << 8 | UInt32($1) }
         let magic: UInt64 = last[8..<16].reduce(0) { $0 << 8 | UInt64($1) }
         guard magic == SSTableFooter.magic else { throw damage("the file does not end like an SSTable") }
-        // What a later release wrote has its checksum at the same place, but nobody knows where it begins.
+        // A newer format's checksum is at the same position, but cannot be verified because the footer's start is
+        // unknown.
         guard let form = SSTableForm(rawValue: number) else {
             throw damage("its version is \(number), and this release reads up to \(SSTableForm.newest.rawValue)")
         }
@@ -98,7 +99,7 @@ struct SSTableFooter: Equatable {
         }
     }
 
-    /// Nil for a part that the file does not have.
+    /// Returns nil for an absent part.
     private static func readLocation(_ reader: inout ByteReader) throws(DecodingError) -> BlockLocation? {
         let offset: UInt64 = try reader.readUInt64()
         let count: UInt32 = try reader.readUInt32()

@@ -1,8 +1,8 @@
-/// The forms of SSTable files, each of which this release reads (docs/formats/sstable.md). Which one is written is a
-/// setting (`StorageOptions.fileForm`), since other nodes and the release before have to read it.
+/// The SSTable formats that this release reads (docs/formats/sstable.md). The format to write is configurable
+/// (`StorageOptions.fileForm`), because peers and the previous release must be able to read it.
 public enum SSTableForm: UInt32, Comparable, Sendable, CaseIterable {
     case first = 1
-    /// Packed blocks, filters in parts, roots that do not grow with the file, dictionaries.
+    /// Adds packed blocks, partitioned Bloom filters, bounded roots and compression dictionaries.
     case packed = 2
 
     public static let newest: SSTableForm = .packed

@@ -1,15 +1,14 @@
-/// The names of SSTables in the folder of their table.
+/// SSTable file names.
 package enum SSTableName {
-    /// The name of a finished file.
+    /// The name of a complete SSTable.
     package static func file(_ generation: UInt64) -> String { "\(generation).sst" }
 
-    /// The name under which a file is written.
+    /// The name of an SSTable while it is being written.
     package static func temporary(_ generation: UInt64) -> String { file(generation) + temporaryEnding }
 
-    /// What the name of a file has behind it while the file is written.
     static let temporaryEnding = ".tmp"
 
-    /// The generation of a finished file's name; nil for other names.
+    /// Parses the generation from a complete SSTable's name. Returns nil for other names.
     package static func generation(of name: String) -> UInt64? {
         guard name.hasSuffix(".sst") else { return nil }
         let digits: Substring = name.dropLast(4)
@@ -17,6 +16,6 @@ package enum SSTableName {
         return generation
     }
 
-    /// Whether a name is of a file that was never finished.
+    /// Whether `name` belongs to an unfinished SSTable.
     package static func isTemporary(_ name: String) -> Bool { name.hasSuffix(".sst.tmp") }
 }

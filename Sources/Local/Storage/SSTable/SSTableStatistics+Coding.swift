@@ -1,12 +1,12 @@
 internal import DataModel
 internal import Primitives
 
-/// The stored form of the statistics (docs/formats/sstable.md, Statistics).
+/// The encoding of the statistics (docs/formats/sstable.md, Statistics).
 extension SSTableStatistics {
-    /// The second form has the histograms of the partitions.
+    /// Version 2 adds the partition histograms.
     package static let currentForm: UInt8 = 2
     private static let firstForm: UInt8 = 1
-    /// That of packed files: what is mostly small takes few bytes, and there is no sketch.
+    /// The version for packed SSTables. It uses variable-length integers and has no key sketch.
     static let packedForm: UInt8 = 3
 
     func write(to writer: inout ByteWriter) {

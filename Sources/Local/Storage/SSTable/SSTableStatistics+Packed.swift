@@ -1,7 +1,7 @@
 internal import DataModel
 internal import Primitives
 
-/// The stored form of the statistics of packed files (docs/formats/sstable.md, Statistics).
+/// The encoding of the statistics of packed SSTables (docs/formats/sstable.md, Statistics).
 extension SSTableStatistics {
     func writePacked(to writer: inout ByteWriter) {
         writer.write(SSTableStatistics.packedForm)
@@ -59,7 +59,7 @@ extension SSTableStatistics {
     }
 
     private static func readTimes(_ reader: inout ByteReader) throws(DecodingError) -> TombstoneHistogram {
-        // The histogram reads its own form, which is wider and checks itself.
+        // Convert to the histogram's own wider encoding, whose decoder validates it.
         var writer = ByteWriter()
         let count: Int = try reader.readLength()
         guard count <= TombstoneHistogram.pointLimit else {
@@ -76,7 +76,7 @@ extension SSTableStatistics {
         return try TombstoneHistogram(from: &whole)
     }
 
-    /// How many buckets have anything; for each how far it is from the one before, and its count; sum, least, greatest.
+    /// Writes the number of non-empty buckets, each one's index delta and count, and then the sum, minimum and maximum.
     private static func write(_ histogram: LogHistogram, to writer: inout ByteWriter) {
         let filled: [(bucket: Int, count: UInt64)] = histogram.filledBuckets
         writer.writeLength(filled.count)

@@ -1,56 +1,54 @@
 package import DataModel
 package import Primitives
 
-/// What is known about the contents of an SSTable without reading them: reads skip files by it, compaction picks files
-/// by it.
+/// Metadata about an SSTable's contents. Reads use it to skip SSTables, and compaction uses it to select them.
 package struct SSTableStatistics: Sendable, Equatable {
     package var tableID: UUID
     package var generation: UInt64
-    /// Everything that the commit log of the writing shard held up to here, and that belongs to this table, is in this
-    /// file or in older ones. 0 when the file does not come from a memtable.
+    /// All of the table's writes up to this position in the writing shard's commit log are in this SSTable or in older
+    /// ones. It is 0 unless the SSTable was flushed from a memtable.
     package var logPosition: UInt64 = 0
     package var createdSeconds: Int64 = 0
-    /// For strategies with levels.
+    /// The level, for leveled compaction strategies.
     package var level: UInt32 = 0
-    /// When the data was last repaired; 0 for never.
+    /// When the data was last repaired, or 0 if never.
     package var repairedAtSeconds: Int64 = 0
 
-    /// The smallest and the largest timestamp of anything in the file, in microseconds. `minTimestamp > maxTimestamp`
-    /// only when there is nothing.
+    /// The minimum and maximum timestamps in microseconds. `minTimestamp > maxTimestamp` only if the SSTable is empty.
     package var minTimestamp: Int64 = .max
     package var maxTimestamp: Int64 = .min
-    /// The same for when tombstones were made and values expire, in seconds; `.max` and `.min` when nothing does.
+    /// The range of local deletion and expiration times in seconds. `.max` and `.min` if there are none.
     package var minLocalDeletionSeconds: Int64 = .max
     package var maxLocalDeletionSeconds: Int64 = .min
-    /// Whether everything in the file dies at `maxLocalDeletionSeconds` or before: nothing lives for ever.
+    /// Whether all data is deleted or expires by `maxLocalDeletionSeconds`.
     package var isAllMortal = true
 
     package var firstToken: Token = .maximum
     package var lastToken: Token = .minimum
     package var firstKey: [UInt8] = []
     package var lastKey: [UInt8] = []
-    /// Bounds of the clustering keys of rows and of the ends of range deletions; min > max when there are none.
+    /// Bounds on the clustering keys of rows and range tombstones. Min is greater than max if there are none.
     package var minClustering: [UInt8] = ClusteringBound.afterEverything
     package var maxClustering: [UInt8] = []
 
     package var partitionCount = 0
     package var rowCount = 0
     package var cellCount = 0
-    /// Tombstones of every kind, and values with a time to live.
+    /// Counts all kinds of tombstones, and values with a TTL.
     package var tombstoneCount = 0
     package var partitionDeletionCount = 0
     package var rangeDeletionCount = 0
     package var staticRowCount = 0
     package var tombstoneDropTimes = TombstoneHistogram()
     package var keySketch = KeySketch()
-    /// Bytes of the data blocks before compression.
+    /// The uncompressed size of the data blocks.
     package var rawByteCount = 0
-    /// Bytes of the largest partition before compression.
+    /// The uncompressed size of the largest partition.
     package var largestPartitionByteCount = 0
-    /// Bytes before compression, and cells, of each partition. Empty in files of the first form.
+    /// Histograms of uncompressed bytes and of cells per partition. Empty in version 1 of the statistics.
     package var partitionByteCounts = LogHistogram()
     package var partitionCellCounts = LogHistogram()
-    /// The form in which the statistics were stored.
+    /// The version of the statistics encoding.
     package var formVersion: UInt8 = SSTableStatistics.currentForm
 
     package init(tableID: UUID, generation: UInt64) {
@@ -58,13 +56,13 @@ package struct SSTableStatistics: Sendable, Equatable {
         self.generation = generation
     }
 
-    /// Whether a slice of rows can meet a row or a range deletion of the file. Partition deletions and static rows are
-    /// not asked: look at their counts.
+    /// Whether a slice may intersect a row or range tombstone of the SSTable. It ignores partition tombstones and
+    /// static rows, so the caller must check their counts.
     package func mayIntersect(_ start: [UInt8], _ end: [UInt8]) -> Bool {
         ByteOrder.compare(start, maxClustering) <= 0 && ByteOrder.compare(minClustering, end) < 0
     }
 
-    /// The share of tombstones that were made before `seconds` among all cells.
+    /// The ratio of tombstones created before `seconds` to all cells.
     package func droppableTombstoneRatio(before seconds: Int64) -> Double {
         let all: Int = max(cellCount + rangeDeletionCount + partitionDeletionCount, rowCount)
         return all == 0 ? 0 : Double(tombstoneDropTimes.count(before: seconds)) / Double(all)

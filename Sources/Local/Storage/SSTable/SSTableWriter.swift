@@ -2,7 +2,7 @@ package import DataModel
 package import Environment
 package import Primitives
 
-/// A finished SSTable: where it is and what is known about it.
+/// The path, size and statistics of a complete SSTable.
 package struct SSTableDescription: Sendable, Equatable {
     package var path: String
     package var byteCount: Int
@@ -11,27 +11,28 @@ package struct SSTableDescription: Sendable, Equatable {
     package var generation: UInt64 { statistics.generation }
 }
 
-/// Writes one SSTable, front to back, with memory bounded by a few blocks.
+/// Writes one SSTable sequentially, with memory bounded by a few blocks.
 ///
-/// One owner calls, for each partition in ascending order of (token, key): `beginPartition`, then `setStaticRow`, then
-/// `addRangeDeletion` and then `addRow` in ascending order, then `endPartition`; and `drain` whenever `needsDrain`
-/// says so. In the end `finish` or `abort`. The file has its name only once it is complete and durable.
+/// For each partition in ascending (token, key) order, its single owner calls `beginPartition`, `setStaticRow`,
+/// `addRangeDeletion`, `addRow` and `endPartition`, with ranges and rows ascending. It calls `drain` whenever
+/// `needsDrain` is true, and finally `finish` or `abort`. The file gets its final name only once it is complete and
+/// durable.
 package final class SSTableWriter {
     package struct Options: Sendable {
         package var tableID: UUID
         package var generation: UInt64
-        /// The file's name, where it is not that of its generation.
+        /// Overrides the file name, which is otherwise derived from the generation.
         package var name: String?
         package var compression: BlockCompression
-        /// Bytes of a data block before compression.
+        /// The uncompressed size of a data block.
         package var blockByteCount: Int
-        /// How many times smaller a block must become for its compressed form to be kept.
+        /// The minimum compression ratio for a block to be stored compressed.
         package var minimumRatio: Double
-        /// How much of a file zstd has seen when it gets a dictionary. Files of the first form have none.
+        /// The amount of data after which a zstd dictionary is trained. The first format has no dictionary.
         package var trainingByteCount: Int = DictionaryTraining.startByteCount
         package var form: SSTableForm
         package var filterChance: Double
-        /// How many partitions will come, about: it sizes the filter of the first form.
+        /// The estimated number of partitions, which sizes the Bloom filter in the first format.
         package var expectedPartitionCount: Int
         package var logPosition: UInt64 = 0
         package var createdSeconds: Int64 = 0
@@ -56,26 +57,26 @@ package final class SSTableWriter {
         }
     }
 
-    /// No row is larger than this.
+    /// The maximum size of a row.
     static let rowByteCountLimit: Int = 1 << 28
     private static let drainByteCount: Int = 256 * 1_024
 
     private let directory: String
     private let disk: any Disk
     private let file: any DiskFile
-    /// Where the file will be.
+    /// The final path.
     private let path: String
     private let form: SSTableForm
     private let output: BlockOutput
     private let rows: BlockTreeWriter
     private let deletions: BlockTreeWriter
     private let filter: FilterWriter?
-    /// Of the first form, which has it whole.
+    /// The unpartitioned Bloom filter of the first format.
     private let wholeFilter: PartitionFilter?
     private var statistics: SSTableStatistics
     private var isFinished = false
 
-    // The partition that is being written.
+    // The state of the current partition.
     private var token: Token = .minimum
     private var key: [UInt8] = []
     private var partitionDeletion: Deletion = .none
@@ -84,7 +85,7 @@ package final class SSTableWriter {
     private var hasRowsSegment = false
     private var hasRangeDeletions = false
     private var partitionByteCount = 0
-    /// Cells of the partitions before this one.
+    /// The number of cells in the preceding partitions.
     private var earlierCellCount = 0
     private var body = ByteWriter(capacity: 64)
 
@@ -132,7 +133,7 @@ package final class SSTableWriter {
         self.statistics = statistics
     }
 
-    /// Bytes written so far, drained or not.
+    /// The bytes written so far, including buffered ones.
     package var byteCount: Int { output.offset }
     package var partitionCount: Int { statistics.partitionCount }
 
@@ -184,7 +185,7 @@ package final class SSTableWriter {
         partitionByteCount += range.start.count + body.count
     }
 
-    /// Hot: once per row that is flushed or compacted.
+    /// Hot: once per flushed or compacted row.
     package func addRow(clustering: UnsafeRawBufferPointer, row: UnsafeRawBufferPointer) throws(StorageError) {
         require(isInPartition, "rows belong to a partition")
         guard row.count <= SSTableWriter.rowByteCountLimit, clustering.count <= SSTableWriter.rowByteCountLimit else {
@@ -212,7 +213,7 @@ package final class SSTableWriter {
         }
         statistics.lastToken = token
         statistics.partitionCount += 1
-        // It sizes the filters of the first form; the others follow from what is written.
+        // The sketch sizes Bloom filters in the first format. Later formats size them from the data written.
         if form == .first { statistics.keySketch.insert(token) }
         statistics.largestPartitionByteCount = max(statistics.largestPartitionByteCount, partitionByteCount)
         statistics.partitionByteCounts.record(UInt64(partitionByteCount))
@@ -252,13 +253,13 @@ package final class SSTableWriter {
         }
     }
 
-    // MARK: To the disk
+    // MARK: Disk output
 
-    /// Whether enough is waiting for the disk that `drain` should be called before more is added.
+    /// Whether the buffer is large enough that `drain` should be called before adding more.
     @inline(__always)
     package var needsDrain: Bool { output.pending.count >= SSTableWriter.drainByteCount }
 
-    /// Writes what is waiting.
+    /// Writes the buffered bytes to disk.
     package func drain() async throws(StorageError) {
         guard !output.pending.isEmpty else { return }
         let (bytes, offset) = output.takePending()
@@ -269,9 +270,9 @@ package final class SSTableWriter {
         }
     }
 
-    /// Completes the file, makes it durable and gives it its name.
+    /// Completes the SSTable, syncs it and renames it to its final name.
     ///
-    /// - Returns: nil when nothing was added; there is then no file.
+    /// - Returns: nil if nothing was added, in which case no file remains.
     package func finish() async throws(StorageError) -> SSTableDescription? {
         require(!isInPartition && !isFinished, "a file is finished once, between partitions")
         guard statistics.partitionCount > 0 else {
@@ -292,14 +293,14 @@ package final class SSTableWriter {
         return SSTableDescription(path: path, byteCount: output.offset, statistics: statistics)
     }
 
-    /// Gives the file up and removes it. Errors are of no interest: a file that stays is removed at the next start.
+    /// Abandons and deletes the file. Errors are ignored, because a leftover file is deleted at the next startup.
     package func abort() async {
         isFinished = true
         await file.close()
         do throws(DiskError) {
             try await disk.remove(path + SSTableName.temporaryEnding)
         } catch {
-            // The temporary name is never read; the engine removes what is left of such files when it opens.
+            // Temporary files are never read, and the engine deletes leftovers when it opens.
         }
     }
 

@@ -1,21 +1,21 @@
 internal import DataModel
 internal import Primitives
 
-/// Walks the rows of one segment, in either direction, putting their clustering keys together.
+/// Iterates over the rows of one segment in either direction, expanding their prefix-compressed clustering keys.
 ///
-/// Hot: once per row that is scanned. Warm, it allocates nothing. What it points to is valid until it moves, and as
-/// long as the block of its segment is.
+/// Hot: once per scanned row. It does not allocate once warm. Its pointers are valid until it moves, and only while the
+/// segment's block is alive.
 struct SegmentRows: ~Copyable {
     private var segment: BlockSegment?
-    /// Forwards: the row after the current one. Backwards: unused.
+    /// The index of the next row. Used only when iterating forward.
     private var nextIndex = 0
     private var nextPointer = UnsafeRawPointer(bitPattern: 1)
-    /// Forwards: the current clustering. Backwards: those of the current sixteen rows, end to end.
+    /// Forward: the current clustering key. Backward: the concatenated keys of the current sixteen rows.
     private var bytes = ByteWriter(capacity: 64)
     private(set) var body = UnsafeRawBufferPointer(start: nil, count: 0)
     private var currentStart = 0
     private var currentEnd = 0
-    // Backwards: the rows between two restarts.
+    // Backward iteration: the rows between two restart points.
     private var restart = 0
     private var ends: [Int] = []
     private var bodies: [UnsafeRawBufferPointer] = []
@@ -23,14 +23,13 @@ struct SegmentRows: ~Copyable {
 
     init() {}
 
-    /// The clustering key of the current row.
     var clustering: UnsafeRawBufferPointer {
         bytes.withUnsafeBytes { UnsafeRawBufferPointer(rebasing: $0[currentStart..<currentEnd]) }
     }
 
-    // MARK: Forwards
+    // MARK: Forward
 
-    /// Stands before the first row.
+    /// Positions the iterator before the first row.
     mutating func begin(_ segment: BlockSegment) {
         begin(segment, restart: 0)
     }
@@ -44,13 +43,13 @@ struct SegmentRows: ~Copyable {
         currentEnd = 0
     }
 
-    /// Moves to the next row; false at the end.
+    /// Advances to the next row. Returns false at the end.
     @inline(__always)
     mutating func next() -> Bool {
         guard let segment, nextIndex < segment.rowCount, let pointer = nextPointer else { return false }
         let row = BlockRow(at: pointer)
         bytes.truncate(to: min(row.shared, bytes.count))
-        // Neighbours mostly differ in their last byte.
+        // Adjacent keys usually differ only in their last byte.
         if row.suffix.count == 1 { bytes.write(row.suffix[0]) } else { bytes.write(row.suffix) }
         currentEnd = bytes.count
         body = row.body
@@ -59,8 +58,8 @@ struct SegmentRows: ~Copyable {
         return true
     }
 
-    /// Moves on as long as a batch takes the rows, whose last one is the current one. For short clustering keys alone: those
-    /// are copied without a look at their lengths.
+    /// Adds the following rows to a batch whose last row is the current one, while it accepts them. It handles only
+    /// short clustering keys, which it copies with one fixed-size store.
     mutating func addFollowing(to batch: RowBatch) {
         typealias Key = SIMD32<UInt8>
         guard let rowCount = segment?.rowCount, var pointer = nextPointer, let last = batch.rows.last?.clustering,
@@ -96,7 +95,7 @@ struct SegmentRows: ~Copyable {
         )
     }
 
-    /// Moves to the first row that is not before `target`; false when all are.
+    /// Moves to the first row at or after `target`. Returns false if there is none.
     mutating func seek(_ segment: BlockSegment, _ target: [UInt8]) -> Bool {
         if target.isEmpty {
             begin(segment)
@@ -110,7 +109,7 @@ struct SegmentRows: ~Copyable {
         return false
     }
 
-    /// Moves to the last row that is not after `target`, or, when all are, stands before the first.
+    /// Moves to the last row at or before `target`. If there is none, moves before the first row and returns false.
     mutating func seek(_ segment: BlockSegment, floorOf target: [UInt8]) -> Bool {
         let found: Int? = target.withUnsafeBytes { segment.floor($0)?.index }
         guard let found else {
@@ -122,9 +121,9 @@ struct SegmentRows: ~Copyable {
         return true
     }
 
-    // MARK: Backwards
+    // MARK: Backward
 
-    /// Stands after the last row that is before `target`.
+    /// Positions the iterator after the last row that precedes `target`.
     mutating func beginBackwards(_ segment: BlockSegment, before target: [UInt8]) {
         self.segment = segment
         guard segment.rowCount > 0 else {
@@ -141,7 +140,7 @@ struct SegmentRows: ~Copyable {
         }
     }
 
-    /// Stands after the last row.
+    /// Positions the iterator after the last row.
     mutating func beginBackwards(_ segment: BlockSegment) {
         self.segment = segment
         guard segment.rowCount > 0 else {
@@ -152,7 +151,7 @@ struct SegmentRows: ~Copyable {
         gather(BlockSegment.restartCount(segment.rowCount) &- 1)
     }
 
-    /// Moves to the row before; false at the start.
+    /// Moves to the previous row. Returns false at the start.
     mutating func previous() -> Bool {
         if place == 0 {
             guard restart > 0 else { return false }
@@ -170,7 +169,7 @@ struct SegmentRows: ~Copyable {
         body = bodies[index]
     }
 
-    /// Puts the rows of one restart side by side, and stands after them.
+    /// Decodes the rows of one restart interval and positions the iterator after them.
     private mutating func gather(_ restart: Int) {
         self.restart = restart
         bytes.removeAll(keepingAtMost: 64 * 1_024)

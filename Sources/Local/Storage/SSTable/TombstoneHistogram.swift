@@ -1,12 +1,12 @@
 internal import Primitives
 
-/// When the tombstones of a file may be dropped, coarsely: points in time, and how many were made about then.
+/// An approximate histogram of the local deletion times of an SSTable's tombstones.
 ///
-/// At most 100 points; the two that are closest become one (Ben-Haim and Tom-Tov, "A Streaming Parallel Decision Tree
-/// Algorithm"), as in Cassandra's statistics.
+/// It has at most 100 points. As in Cassandra, it merges the two closest when it overflows (Ben-Haim and Tom-Tov, "A
+/// Streaming Parallel Decision Tree Algorithm").
 package struct TombstoneHistogram: Sendable, Equatable {
     static let pointLimit: Int = 100
-    /// Times are rounded up to this many seconds first, which makes most inserts find their point.
+    /// Times are rounded up to a multiple of this, so that most insertions hit an existing point.
     static let roundingSeconds: Int64 = 60
 
     package struct Point: Sendable, Equatable {
@@ -37,7 +37,7 @@ package struct TombstoneHistogram: Sendable, Equatable {
         if points.count > TombstoneHistogram.pointLimit { mergeClosest() }
     }
 
-    /// How many tombstones were made before `seconds`, about.
+    /// The approximate number of tombstones created before `seconds`.
     package func count(before seconds: Int64) -> Int {
         var sum = 0
         for point in points where point.seconds < seconds { sum += point.count }

@@ -1,9 +1,9 @@
 internal import DataModel
 internal import Primitives
 
-/// A path through the index of a tree to one data block, that can be moved to the next and to the one before.
+/// A cursor over a tree's index. It holds the path to one data block and can move to the next or previous block.
 ///
-/// A movement that a missing index block stops has moved nothing, and is made again after it was loaded.
+/// A move that is blocked by a missing index block has no effect, and must be repeated after the block is loaded.
 struct TreeWalk {
     enum Movement {
         case moved(BlockLocation)
@@ -11,19 +11,19 @@ struct TreeWalk {
         case blocked
     }
 
-    /// The most levels of index that a tree has: beyond that its root grows.
+    /// The maximum number of index levels. Beyond that, the root grows instead.
     static let heightLimit: UInt8 = 4
 
-    /// A place in an index block of one level.
+    /// A position in the index block of one level.
     private struct Step {
         var block: Block
         var place: BlockPlace
     }
 
     let tree: BlockTree
-    /// From the root down; whole when it ends at the lowest index level.
+    /// The path from the root. It is complete when it ends at the lowest index level.
     private var path: [Step] = []
-    /// What the last movement had of its path when it came to a block that was missing or damaged.
+    /// The partial path of the last move, if that move reached a missing or corrupt block.
     private var broken: [Step]?
 
     init(_ tree: BlockTree) {
@@ -32,22 +32,22 @@ struct TreeWalk {
 
     private var isWhole: Bool { path.count == Int(tree.height) }
 
-    /// The ordinal of the token of the first partition in the data block; nil before the first movement.
+    /// The token ordinal of the data block's first partition. Nil before the first move.
     var ordinal: UInt64? { path.last.map { $0.block.ordinal($0.place.segment) } }
 
-    /// The data block that the walk stands at; nil before the first movement.
+    /// The current data block. Nil before the first move.
     var location: BlockLocation? { isWhole ? path.last.map { BlockLocation($0.place.body) } : nil }
 
-    /// Leaves out the index block that a movement could not read: the next one leads behind it.
+    /// Skips the index block that a move could not read, so that the next move continues after it.
     ///
-    /// - Returns: the ordinal of the first token that it leads to.
+    /// - Returns: the ordinal of the first token under that block.
     mutating func passOver() -> UInt64 {
         if let broken { path = broken }
         broken = nil
         return ordinal ?? 0
     }
 
-    /// Moves to the data block in which a place is, if it is anywhere; to the first when the place is before them all.
+    /// Moves to the data block that would contain a key, or to the first block if the key precedes them all.
     mutating func seek(
         _ ordinal: UInt64, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer,
         _ fetcher: inout BlockFetcher
@@ -63,7 +63,7 @@ struct TreeWalk {
         try move(&fetcher, { $0.block.place(before: $0.place) }, { $0.lastPlace })
     }
 
-    /// Moves on the lowest level where that is possible, then down again along one side.
+    /// Moves sideways at the lowest possible level, then descends along one edge.
     private mutating func move(
         _ fetcher: inout BlockFetcher, _ neighbour: (Step) -> BlockPlace?, _ side: (Block) -> BlockPlace?
     ) throws(StorageError) -> Movement {
@@ -82,7 +82,7 @@ struct TreeWalk {
         return .end
     }
 
-    /// Goes on from a path to the lowest index level, and takes the path when it gets there.
+    /// Extends a partial path to the lowest index level, and makes it the current path on success.
     private mutating func descend(
         _ start: [Step], _ fetcher: inout BlockFetcher, _ choose: (Block) -> BlockPlace?
     ) throws(StorageError) -> Movement {

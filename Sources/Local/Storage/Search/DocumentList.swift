@@ -1,10 +1,10 @@
 import DataModel
 
-/// The documents of a segment that is in memory: for each, its place and its number of tokens.
+/// The documents of an in-memory segment: the row key and token count of each.
 struct DocumentList {
     private var lengths: [UInt32] = []
     private var places: [UInt8] = []
-    /// Where each place starts, and where the last one ends.
+    /// The start offset of each row key, followed by the end of the last.
     private var offsets: [Int] = [0]
     private(set) var tokenCount: Int = 0
 

@@ -3,14 +3,15 @@ import Primitives
 
 /// Reads one segment of an index file through the block cache, for one search.
 final class FileSegment: TextSegment {
-    /// The documents before some place, and their tokens of text.
+    /// The number of documents before a row key, and their total number of text tokens.
     private typealias Boundary = (document: Int, tokenCount: Int)
 
     let isOrdered: Bool = true
     let summary: SegmentSummary
     private let file: SSTable
     private let number: Int
-    /// The tokens that are still read from the table's SSTable. A compaction has moved the others, which count there.
+    /// The tokens still served by the table's SSTable. Compaction has moved the others, which are counted in its
+    /// output.
     private let visible: ClosedRange<Token>
     private let cache: BlockCache
     private var chunkTable: HeldBytes?
@@ -163,7 +164,7 @@ final class FileSegment: TextSegment {
         if bound.ordinal < summary.tokens.lowerBound.ordinal { return (0, 0) }
         let table: HeldBytes = try await loadChunkTable()
         defer { withExtendedLifetime(table) {} }
-        // The last chunk that starts before the place, or the first.
+        // Find the last chunk that starts before the row key, or the first chunk.
         var (low, high): (Int, Int) = (0, table.bytes.count / TextEntries.chunkEntryByteCount - 1)
         while low < high {
             let middle: Int = (low + high + 1) / 2

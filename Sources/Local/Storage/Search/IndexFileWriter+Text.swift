@@ -2,9 +2,10 @@ import DataModel
 import Environment
 import Primitives
 
-/// Files of full-text indexes. An SSTable's texts are read in order, and written as a segment whenever enough are in memory.
+/// Writes full-text index files. It reads an SSTable's texts in order and writes a segment whenever enough are
+/// buffered.
 extension IndexFileWriter {
-    /// Bounds the length of a posting list, which is read as a whole.
+    /// Bounds the length of a posting list, which is always read entirely.
     private static var segmentDocumentCount: Int { internalLimit(1 << 17, small: 5) }
     private static let segmentByteCount: Int = 64 << 20
 

@@ -1,11 +1,11 @@
 import DataModel
 import Primitives
 
-/// A segment that documents are added to: that of a memtable, or one that is about to be written to a file.
+/// A growing segment, either that of a memtable or one that is about to be written to a file.
 ///
-/// Confined to the loop of its shard. Documents are only appended, so a search can pause while more arrive.
+/// It is confined to its shard's event loop. Documents are only appended, so a search can suspend while more arrive.
 final class MemorySegment: TextSegment {
-    /// What a term costs besides its bytes and postings.
+    /// The memory overhead of a term, excluding its bytes and postings.
     private static let termByteCount: Int = 96
 
     private struct Content {
@@ -18,7 +18,7 @@ final class MemorySegment: TextSegment {
     let isOrdered: Bool = false
     private let analyzer: Analyzer
     private var content: Content = Content()
-    /// The newest document for the hash of each place; nil where no place comes twice.
+    /// The newest document for each row key hash. Nil if row keys never repeat.
     private var newest: [UInt64: Int]?
     /// Documents whose row was written again. They stay searchable, since a later write can have an older timestamp, but
     /// they do not count in the statistics.
@@ -38,14 +38,14 @@ final class MemorySegment: TextSegment {
             + content.lists.count * MemorySegment.termByteCount + 32 * (newest?.count ?? 0) + 16 * overwritten.count
     }
 
-    /// Hot: once for each text that is written, flushed or compacted.
+    /// Hot: once per text that is written, flushed or compacted.
     func add(_ text: UnsafeRawBufferPointer, at place: UnsafeRawBufferPointer) {
         guard MemorySegment.add(text, at: place, analyzer, to: &content), newest != nil else { return }
         let hash: UInt64 = Murmur3.hash(unsafe RawSpan(_unsafeBytes: place)).low
         if let earlier = newest?.updateValue(documentCount - 1, forKey: hash) { overwritten.insert(earlier) }
     }
 
-    /// False for a text without terms, which is no document.
+    /// Returns false for a text without terms, which is not added as a document.
     private static func add(
         _ text: UnsafeRawBufferPointer, at place: UnsafeRawBufferPointer, _ analyzer: Analyzer,
         to content: inout Content
@@ -65,7 +65,7 @@ final class MemorySegment: TextSegment {
         return length > 0
     }
 
-    /// The numbers of the terms, in the order of their bytes.
+    /// Returns the term numbers, sorted by term bytes.
     func sortedTerms() async -> [Int] {
         var sorted: [Int] = []
         for group in content.terms.groups() {

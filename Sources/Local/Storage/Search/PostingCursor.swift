@@ -1,4 +1,4 @@
-/// The bytes of a posting list, or of another value of an index, with what keeps them in memory.
+/// The bytes of a posting list or another index value, with the owner that keeps them alive.
 struct HeldBytes {
     private final class Copy {
         let bytes: UnsafeMutableRawBufferPointer
@@ -25,7 +25,7 @@ struct HeldBytes {
     }
 }
 
-/// Cursors over posting lists, with the memory that they need.
+/// A set of posting list cursors and the memory that backs them.
 final class PostingCursors {
     let all: UnsafeMutableBufferPointer<PostingCursor>
     private let lists: [HeldBytes]
@@ -53,7 +53,7 @@ final class PostingCursors {
 ///
 /// Hot: the inner loop of every text search (Benchmarks/search.py). A malformed list ends early and sets `isCorrupt`.
 struct PostingCursor {
-    /// After all documents.
+    /// A sentinel greater than all document numbers.
     static let end: Int = .max
 
     private let list: UnsafeRawBufferPointer
@@ -64,27 +64,27 @@ struct PostingCursor {
     private var lastBlock: Int = 0
     private var lastDocument: Int = -1
 
-    /// The block that `skip` has come to, and its last document; `end` after the last block.
+    /// The block that `skip` has reached, and its last document, which is `end` after the last block.
     private var block: Int = 0
     private(set) var blockEnd: Int = -1
     private var decodedBlock: Int = -1
     private var frequencies: (offset: Int, width: Int) = (0, 0)
     private var lengths: (offset: Int, width: Int) = (0, 0)
     private var index: Int = 0
-    /// Where `seek` has come to.
+    /// The document that `seek` has reached.
     private(set) var document: Int = -1
 
     private var weight: Double = 0
     private var averageLength: Double = 1
     private var slope: Double = 0
-    /// The least damping per occurrence in the last block.
+    /// The smallest damping per occurrence in the last block.
     private var lastDamping: Double = 0
-    /// No document of the list has a higher score.
+    /// An upper bound on the scores in the list.
     private(set) var highestScore: Double = 0
-    /// No document in the current block has a higher score.
+    /// An upper bound on the scores in the current block.
     private(set) var highestScoreInBlock: Double = 0
 
-    /// - Parameter buffer: room for the documents of a block.
+    /// - Parameter buffer: space for the decoded documents of one block.
     init(_ list: UnsafeRawBufferPointer, buffer: UnsafeMutablePointer<UInt32>) {
         (self.list, self.documents) = (list, buffer)
         count = PostingCursor.count(of: list)
@@ -114,7 +114,7 @@ struct PostingCursor {
         boundBlock()
     }
 
-    /// Moves to the first block that can have a document from `target` on, without decoding it.
+    /// Moves to the first block that may contain a document at or after `target`, without decoding it.
     @inline(__always)
     mutating func skip(to target: Int) {
         if blockEnd >= target { return }
@@ -131,7 +131,7 @@ struct PostingCursor {
             block > lastBlock ? 0 : weight / (1 + (block == lastBlock ? lastDamping : leastDamping(of: block)))
     }
 
-    /// Moves to the first document from `target` on.
+    /// Moves to the first document at or after `target`.
     @inline(__always)
     mutating func seek(_ target: Int) {
         if document >= target { return }
@@ -146,7 +146,8 @@ struct PostingCursor {
         document = unsafe Int(documents[index])
     }
 
-    /// After `seek`, passes documents up to `last` that score less than `least`, and returns their number. It stays in the block.
+    /// After `seek`, skips documents up to `last` in the current block that score below `least`, and returns their
+    /// count.
     @inline(__always)
     mutating func passScores(below least: Double, through last: Int) -> Int {
         let first: Int = index
@@ -162,7 +163,7 @@ struct PostingCursor {
     /// The number of documents before the current one.
     var rank: Int { document == PostingCursor.end ? count : decodedBlock * PostingListBuilder.blockCount + index }
 
-    /// Of the current document.
+    /// The score of the current document.
     @inline(__always)
     var score: Double {
         BM25.score(weight, number(frequencies, index) &+ 1, number(lengths, index), slope: slope)
@@ -179,7 +180,7 @@ struct PostingCursor {
         block == lastBlock ? lastDocument : Int(list.littleEndian32(at: skipOffset(block)))
     }
 
-    /// The stored value holds for the average length at the time. With a longer average it shrinks at most in proportion.
+    /// The stored value assumes the average length at write time. A larger average shrinks it at most proportionally.
     @inline(__always)
     private func leastDamping(of block: Int) -> Double {
         let stored: Double = Double(Float(bitPattern: list.littleEndian32(at: skipOffset(block) &+ 8)))
@@ -194,7 +195,7 @@ struct PostingCursor {
         return Int(truncatingIfNeeded: bits) & (1 &<< column.width &- 1)
     }
 
-    /// Decodes the documents of a block and returns the last; nil if the block is malformed.
+    /// Decodes the documents of a block and returns the last one, or nil if the block is malformed.
     @inline(never)
     private mutating func decode(_ block: Int) -> Int? {
         let start: Int = blocksOffset + (block == 0 ? 0 : Int(list.littleEndian32(at: skipOffset(block - 1) + 4)))

@@ -1,4 +1,4 @@
-/// Builds the posting list of a term: the documents that have it, how often, and their lengths (docs/formats/sstable.md).
+/// Builds a term's posting list: its documents, with their term frequencies and lengths (docs/formats/sstable.md).
 struct PostingListBuilder {
     static let blockCount: Int = 128
     static let skipByteCount: Int = 16
@@ -14,11 +14,11 @@ struct PostingListBuilder {
 
     var count: Int { skips.count / PostingListBuilder.skipByteCount * PostingListBuilder.blockCount + tail.count }
 
-    /// Counts one occurrence in the newest document, and returns by how many bytes the builder has grown.
+    /// Counts one occurrence in the newest document, and returns the builder's growth in bytes.
     ///
-    /// Hot: once for each token that is indexed.
+    /// Hot: once per indexed token.
     ///
-    /// - Parameter documents: has all documents before this one.
+    /// - Parameter documents: must contain all documents before this one.
     @inline(__always)
     mutating func add(_ document: Int, _ documents: borrowing DocumentList) -> Int {
         let last: Int = tail.count &- 1
@@ -84,7 +84,7 @@ struct PostingListBuilder {
         }
     }
 
-    /// Appends numbers with the bits that the largest needs, and returns that width.
+    /// Bit-packs numbers at the width that the largest needs, and returns that width.
     private static func append(_ numbers: Slice<UnsafeMutableBufferPointer<UInt32>>, to bytes: inout [UInt8]) -> UInt8 {
         let width: Int = 32 - numbers.reduce(0, |).leadingZeroBitCount
         var (bits, bitCount): (UInt64, Int) = (0, 0)

@@ -1,18 +1,18 @@
 import Environment
 
-/// Lets other requests on the loop run while a text search goes on, and decides when the search gives up.
+/// Yields periodically during a text search, and aborts the search at its deadline or expansion limit.
 struct SearchTurn {
-    /// Postings in a turn: a fraction of a millisecond.
+    /// The number of postings between yields, which take a fraction of a millisecond.
     static var stepLimit: Int { internalLimit(32_768, small: 16) }
-    /// In a search of one partition, reading its rows costs less than more terms than this.
+    /// In a single-partition search, reading the rows is cheaper than expanding prefixes to more terms than this.
     private static let partitionExpansionLimit: Int = 2_000
 
     private let time: any TimeSource
     private let deadlineNanoseconds: UInt64
     private var stepCount: Int = 0
-    /// How many more terms the prefixes may stand for.
+    /// The number of additional terms that prefixes may expand to.
     private var expansionsLeft: Int
-    /// If so, what the search has found is incomplete.
+    /// Whether the search was aborted, in which case its results are incomplete.
     private(set) var hasGivenUp: Bool
 
     init(_ command: IndexCommand, _ time: any TimeSource) {
@@ -30,7 +30,7 @@ struct SearchTurn {
         if time.monotonicNanoseconds >= deadlineNanoseconds { hasGivenUp = true }
     }
 
-    /// Counts a term that has a prefix of the query, and the steps of its list.
+    /// Counts one term of a prefix expansion, and the steps spent on its posting list.
     mutating func countExpansion(_ steps: Int) async {
         expansionsLeft -= 1
         if expansionsLeft < 0 { hasGivenUp = true }

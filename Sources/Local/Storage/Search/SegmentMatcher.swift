@@ -1,6 +1,6 @@
-/// Finds the documents of a segment that meet all clauses of a search, in ascending order.
+/// Finds the documents of a segment that satisfy all clauses of a search, in ascending order.
 ///
-/// A clause of one term is a cursor, which skips blocks. All other clauses are combined in a bitmap.
+/// A single-term clause uses a cursor, which skips blocks. All other clauses are combined in a bitmap.
 final class SegmentMatcher {
     private let cursors: PostingCursors
     private let bitmap: [UInt64]?
@@ -11,7 +11,7 @@ final class SegmentMatcher {
         self.bitmap = bitmap
     }
 
-    /// Nil if no document can match, or if the search has given up.
+    /// Returns nil if no document can match or the search was aborted.
     static func make(
         _ clauses: [TextClause], _ segment: any TextSegment, _ documents: Range<Int>, _ turn: inout SearchTurn
     ) async throws(StorageError) -> SegmentMatcher? {
@@ -62,7 +62,7 @@ final class SegmentMatcher {
 
     var isCorrupt: Bool { cursors.isCorrupt }
 
-    /// The first matching document from `start` on, or `PostingCursor.end`. Starts must not decrease.
+    /// Returns the first match at or after `start`, or `PostingCursor.end`. `start` must not decrease between calls.
     func firstMatch(from start: Int) -> Int {
         let all: UnsafeMutableBufferPointer<PostingCursor> = cursors.all
         var candidate: Int = start

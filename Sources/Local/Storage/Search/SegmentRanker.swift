@@ -2,15 +2,15 @@ import Environment
 
 /// Finds the documents of a segment whose scores reach a rising threshold, and skips the blocks that cannot.
 ///
-/// It is MaxScore (Turtle and Flood, 1995) with the bounds of blocks (Ding and Suel, 2011). Terms whose highest scores
-/// together stay below the threshold are optional: they are looked up only for documents that the other terms bring.
+/// It implements MaxScore (Turtle and Flood, 1995) with block-max bounds (Ding and Suel, 2011). Terms whose maximum
+/// scores sum to less than the threshold are optional: they are looked up only for documents that match another term.
 ///
 /// Hot: Benchmarks/search.py.
 struct SegmentRanker {
-    /// Bounds are rounded, and sums are taken in another order than the final one.
+    /// Allows for rounded bounds, and for sums computed in a different order than the final score.
     private static let margin: Double = 1 - 1e-5
 
-    /// By ascending highest score.
+    /// Sorted by ascending maximum score.
     private let cursors: PostingCursors
     /// The indexes of the cursors, in the order of the query's terms.
     private let termOrder: [Int]
@@ -20,10 +20,10 @@ struct SegmentRanker {
     private let end: Int
     private var next: Int
     private var optionalCount: Int = 0
-    /// Lower scores are not wanted.
+    /// Documents with lower scores are skipped.
     var threshold: Float
 
-    /// - Parameter lists: those of the terms that the segment has, in the order of the query, each with its weight.
+    /// - Parameter lists: the posting lists and weights of the terms that the segment contains, in query order.
     init(
         _ lists: [(list: HeldBytes, weight: Double)], averageLength: Double, _ matcher: SegmentMatcher?,
         _ documents: Range<Int>, threshold: Float
@@ -47,9 +47,9 @@ struct SegmentRanker {
     var isAtEnd: Bool { next >= end }
     var isCorrupt: Bool { cursors.isCorrupt || matcher?.isCorrupt == true }
 
-    /// Works for about one turn, and returns its number of steps.
+    /// Runs until it is time to yield, and returns the number of steps.
     ///
-    /// - Parameter take: is given each document that reaches the threshold, and returns the new threshold.
+    /// - Parameter take: called with each document that reaches the threshold. It returns the new threshold.
     mutating func run(_ take: (Int, Float) -> Float) -> Int {
         let all: UnsafeMutableBufferPointer<PostingCursor> = cursors.all
         let stepLimit: Int = SearchTurn.stepLimit
@@ -74,8 +74,8 @@ struct SegmentRanker {
 
     /// Scores documents up to `last`, or until the threshold rises.
     ///
-    /// - Parameter bound: the sum of the highest scores that the terms have up to there. A document cannot compete if one term
-    ///   falls short of its highest score by more than `bound - least`, so the cursor of that term passes it.
+    /// - Parameter bound: the sum of the terms' maximum scores up to `last`. A document cannot compete if one term
+    ///   falls short of its maximum by more than `bound - least`, so that term's cursor skips it.
     @inline(__always)
     private mutating func score(
         through last: Int, _ least: Double, _ bound: Double, _ all: UnsafeMutableBufferPointer<PostingCursor>,
@@ -129,7 +129,7 @@ struct SegmentRanker {
 /// The best documents of an ordered segment so far. They are added in ascending order, so the earlier one wins a tie.
 struct BestDocuments {
     private let limit: Int
-    /// The best first.
+    /// Sorted by descending score.
     private(set) var all: [(document: Int, score: Float)] = []
     private(set) var threshold: Float
 

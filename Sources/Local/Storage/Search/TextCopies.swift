@@ -1,15 +1,15 @@
 import DataModel
 import Primitives
 
-/// Finds the SSTables that hold copies of the same texts, so that they are compacted together.
+/// Finds SSTables that contain duplicates of the same texts, so that they are compacted together.
 ///
-/// Term statistics are sums over SSTables. A ring change streams a range from several replicas, and a compaction strategy can
-/// leave these copies apart for good, so that their rows would count several times.
+/// Term statistics are summed over SSTables. A ring change streams a range from several replicas, and a compaction
+/// strategy may never merge those SSTables, so their rows would be counted several times.
 struct TextCopies {
-    /// Documents of each SSTable that are looked up in the others.
+    /// The number of documents per SSTable that are looked up in the others.
     private static let sampleCount: Int = 64
-    /// Copies are worth a compaction from this share of their SSTables' documents on, and new SSTables are worth a look from
-    /// this share of the bytes on. So the work stays in proportion to what has arrived.
+    /// Duplicates are compacted once they reach this fraction of their SSTables' documents. New SSTables are checked
+    /// once they reach this fraction of the bytes. This keeps the work proportional to the data that has arrived.
     private static let leastShare: Double = 0.05
 
     /// The index of one SSTable.
@@ -20,13 +20,13 @@ struct TextCopies {
         var documentCount: Int { segments.reduce(0) { $0 + $1.summary.documentCount } }
     }
 
-    /// The generations of the SSTables in which the last look found few copies. Those of a group are not among them, so
-    /// what an interrupted compaction has left of it gets another look.
+    /// The generations of the SSTables in which the last check found few duplicates. Group members are excluded, so
+    /// that the remains of an interrupted compaction are checked again.
     private var examined: Set<UInt64> = []
-    /// The generations of SSTables to compact together. None is in two groups.
+    /// Disjoint sets of SSTable generations to compact together.
     private(set) var groups: [Set<UInt64>] = []
 
-    /// Whether a look at some SSTables could find more than the last one.
+    /// Whether enough of `files` is new to justify another check.
     func wantsLook(at files: [LiveSSTable], _ index: TableIndex) -> Bool {
         var (newByteCount, byteCount): (Int, Int) = (0, 0)
         for file in TextCopies.suspects(among: files, index) {
@@ -68,14 +68,14 @@ struct TextCopies {
         return indexed.filter { (file: LiveSSTable) in indexed.contains { mayShareWrites(file, $0) } }
     }
 
-    /// Copies have the same timestamps, which successive flushes rarely have.
+    /// Duplicates have overlapping timestamps, which successive flushes rarely do.
     private static func mayShareWrites(_ one: LiveSSTable, _ other: LiveSSTable) -> Bool {
         one.generation != other.generation && one.entry.tokens.overlaps(other.entry.tokens)
             && one.table.statistics.minTimestamp <= other.maximumTimestamp
             && other.table.statistics.minTimestamp <= one.maximumTimestamp
     }
 
-    /// A source and those that have its rows too; nil if the copies are few.
+    /// Returns the generations of a source and of those that duplicate its rows, or nil if there are few duplicates.
     private static func group(of source: Source, among others: [Source]) async throws(StorageError) -> Set<UInt64>? {
         let stride: Int = max(1, source.documentCount / sampleCount)
         var group: Set<UInt64> = [source.file.generation]
@@ -109,7 +109,7 @@ struct TextCopies {
 extension TableStore {
     var textIndexes: [TableIndex] { indexes.filter { $0.target.analyzers != nil } }
 
-    /// Looks for copies in each full-text index, and plans anew.
+    /// Checks each full-text index for duplicates, and invalidates the compaction plans.
     func findTextCopies(among files: [LiveSSTable]) async throws(StorageError) {
         defer { forgetPlans() }
         for index in textIndexes where index.copies.wantsLook(at: files, index) {

@@ -1,7 +1,7 @@
 import DataModel
 import Environment
 
-/// How the file of a full-text index stores its segments (docs/formats/sstable.md, Full-text indexes).
+/// The layout of the segments in a full-text index file (docs/formats/sstable.md, Full-text indexes).
 ///
 ///     key segment u16          row 01: the chunk table; rows 02 · number u32: chunks of documents
 ///     key segment u16 · term   row 01: the posting list
@@ -10,9 +10,10 @@ enum TextEntries {
     static let summariesKey: [UInt8] = [0xFF, 0xFF]
     static let mostSegmentCount: Int = 0xFFFF
     static let onlyRow: [UInt8] = [0x01]
-    /// Documents in a chunk.
+    /// The number of documents per chunk.
     static var chunkCount: Int { internalLimit(64, small: 2) }
-    /// Of an entry of the chunk table: the token of the chunk's first document, and the tokens of text before the chunk.
+    /// A chunk table entry holds the ring token of the chunk's first document and the count of text tokens before the
+    /// chunk.
     static let chunkEntryByteCount: Int = 16
 
     static func key(_ segment: Int, _ term: [UInt8] = []) -> [UInt8] {
@@ -46,15 +47,15 @@ enum TextEntries {
     }
 }
 
-/// What is known of a segment in a file without reading it.
+/// The metadata of a segment in an index file.
 struct SegmentSummary {
     static let byteCount: Int = 32
 
     let documentCount: Int
-    /// Documents in each chunk.
+    /// The number of documents per chunk.
     let chunkCount: Int
     let tokenCount: Int
-    /// Of the first and the last document, on the ring.
+    /// The ring tokens of the first and last documents.
     let tokens: ClosedRange<Token>
 
     /// - Parameter documents: at least one, in order.
@@ -63,7 +64,7 @@ struct SegmentSummary {
         tokens = documents.token(of: 0)...documents.token(of: documents.count - 1)
     }
 
-    /// Nil for malformed bytes.
+    /// Returns nil if the bytes are malformed.
     init?(_ bytes: UnsafeRawBufferPointer, at offset: Int) {
         guard offset + SegmentSummary.byteCount <= bytes.count else { return nil }
         let first: UInt64 = bytes.littleEndian64(at: offset + 16)

@@ -7,8 +7,8 @@ import Primitives
 struct TextIndexSearch {
     private typealias UnindexedText = (text: [UInt8], place: [UInt8])
 
-    /// How much text that is not indexed yet is analysed for one search, at one token for each character. With more, scanning the
-    /// table costs less than indexing it for each request.
+    /// The maximum amount of unindexed text to analyze for one search, assuming one token per character. Beyond it,
+    /// scanning the table is cheaper than indexing the text for each request.
     private static let unindexedByteLimit: Int = 1 << 20
     private static let unindexedMemoryLimit: Int = 8 << 20
 
@@ -40,7 +40,7 @@ struct TextIndexSearch {
         if !view.rows.isEmpty {
             let (texts, isAll): ([UnindexedText], Bool) = try await unindexedTexts(
                 byteLimit: TextIndexSearch.unindexedByteLimit / analyzer.chain.tokensPerCharacter)
-            // Only statistics have a use for a part of the rows.
+            // Only a statistics request can use partial data.
             if !isAll, !search.goal.isStatistics { return .notReady }
             let unindexed: MemorySegment = MemorySegment(analyzer, hasOverwrites: false)
             isComplete = await fill(unindexed, with: texts) && isAll
@@ -62,7 +62,7 @@ struct TextIndexSearch {
         }
     }
 
-    /// For each file, those of its segments that can have a wanted place, in order.
+    /// Returns, for each index file, the segments that intersect the searched partitions, in order.
     private func fileSegments() async throws(StorageError) -> [[any TextSegment]] {
         var sources: [[any TextSegment]] = []
         for (generation, file, tokens) in view.files {
@@ -74,7 +74,7 @@ struct TextIndexSearch {
         return sources
     }
 
-    /// Reads the texts that the index lacks, up to a limit. That costs little beside analysing them.
+    /// Reads the unindexed texts, up to a limit. Reading is cheap compared with analyzing them.
     private mutating func unindexedTexts(byteLimit: Int) async throws(StorageError) -> ([UnindexedText], isAll: Bool) {
         let cursor: ReadCursor = ReadCursor(sources: view.rows, isReversed: false)
         var texts: [UnindexedText] = []
@@ -97,7 +97,7 @@ struct TextIndexSearch {
         return (texts, false)
     }
 
-    /// False if the texts take too much memory or time.
+    /// Returns false if the texts need too much memory or time.
     private mutating func fill(_ segment: MemorySegment, with texts: [UnindexedText]) async -> Bool {
         for (text, place) in texts {
             guard segment.byteCount <= TextIndexSearch.unindexedMemoryLimit, !turn.hasGivenUp else { return false }
@@ -112,7 +112,7 @@ struct TextIndexSearch {
     private mutating func matches(in sources: [[any TextSegment]]) async throws(StorageError) -> IndexAnswer {
         var found: FoundPlaces = FoundPlaces(limit: max(1, command.placeLimit))
         for segments in sources {
-            // One more than the limit shows that there are further places.
+            // One match beyond the limit shows that the result is incomplete.
             var wantedCount: Int = found.limit + 1
             for segment in segments where wantedCount > 0 {
                 guard !turn.hasGivenUp else { return .tooMany }
@@ -163,7 +163,7 @@ struct TextIndexSearch {
         return .ranked(best.all)
     }
 
-    /// Nil if no document of the segment can match.
+    /// Returns nil if no document of the segment can match.
     private mutating func ranker(
         of segment: any TextSegment, _ terms: [[UInt8]], _ scoring: BM25, threshold: Float
     ) async throws(StorageError) -> SegmentRanker? {
@@ -183,7 +183,7 @@ struct TextIndexSearch {
         return SegmentRanker(lists, averageLength: scoring.averageLength, matcher, documents, threshold: threshold)
     }
 
-    /// Reads the places of only those documents that are among the best in the end.
+    /// Ranks an ordered segment, and reads the row keys of only the final top documents.
     private mutating func rank(
         ordered segment: any TextSegment, _ ranker: inout SegmentRanker, _ best: inout BestPlaces
     ) async throws(StorageError) {
@@ -214,11 +214,11 @@ struct TextIndexSearch {
     }
 }
 
-/// The best distinct places so far.
+/// The highest-scoring distinct rows so far.
 private struct BestPlaces {
     let limit: Int
     private(set) var all: [RankedPlace] = []
-    /// A place with exactly this score can still win by its position.
+    /// A row with exactly this score can still win by its ring position.
     private(set) var threshold: Float = 0
 
     init(limit: Int) {

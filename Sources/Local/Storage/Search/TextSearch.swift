@@ -1,20 +1,20 @@
 import DataModel
 import Primitives
 
-/// What a full-text index is asked for.
+/// A request to a full-text index.
 package struct TextSearch: Hashable, Sendable {
     package enum Goal: Hashable, Sendable {
-        /// The matching places, in the order of the ring.
+        /// The keys of the matching rows, in ring order.
         case matches
-        /// The matching places with the highest scores.
+        /// The keys of the highest-scoring matching rows.
         case best(BM25)
-        /// The statistics of some terms among the rows of some tokens.
+        /// Statistics for the given terms over the rows in the given token ranges.
         case statistics(terms: [[UInt8]], TokenRanges)
 
         var isStatistics: Bool { if case .statistics = self { true } else { false } }
     }
 
-    /// A document matches if it meets all of them.
+    /// A document matches if it satisfies all clauses.
     package var clauses: [TextClause]
     package var goal: Goal
 
@@ -24,7 +24,7 @@ package struct TextSearch: Hashable, Sendable {
     }
 }
 
-/// A condition that a document meets by having one of some terms, or a term with a prefix.
+/// A condition that a document satisfies if it contains one of `terms`, or a term that starts with `prefix`.
 package struct TextClause: Hashable, Sendable {
     package var terms: [[UInt8]]
     package var prefix: [UInt8]?
@@ -37,10 +37,10 @@ package struct TextClause: Hashable, Sendable {
     package var isEmpty: Bool { terms.isEmpty && prefix == nil }
 }
 
-/// What BM25 needs to know of a table. A document is a value with at least one term.
+/// The table statistics that BM25 needs. A document is a value with at least one term.
 public struct TextStatistics: Hashable, Sendable {
     package var documentCount: Int = 0
-    /// Of all documents together.
+    /// The total over all documents.
     package var tokenCount: Int = 0
     /// For each term, the number of documents that have it.
     package var frequencies: [Int]
@@ -59,10 +59,10 @@ public struct TextStatistics: Hashable, Sendable {
     }
 }
 
-/// A row with the score that an index has for it. The row may have another text by now.
+/// A row key with its score in the index. The row's text may have changed since it was indexed.
 public struct RankedPlace: Hashable, Sendable {
     package var score: Float
-    /// The bytes of an `IndexPlace`.
+    /// An encoded `IndexPlace`.
     package var place: [UInt8]
 
     package init(score: Float, place: [UInt8]) {
@@ -70,9 +70,9 @@ public struct RankedPlace: Hashable, Sendable {
         self.place = place
     }
 
-    /// The first `limit` distinct places, by descending score and then in the order of the ring.
+    /// Returns the first `limit` distinct rows, by descending score and then in ring order.
     ///
-    /// Applied to the joined results for several sources, it gives the result for all of them together.
+    /// Applying it to the concatenated results of several sources gives their combined result.
     package static func best(_ places: [RankedPlace], limit: Int) -> [RankedPlace] {
         var seen: TermTable = TermTable()
         var best: [RankedPlace] = []
@@ -90,7 +90,8 @@ public struct RankedPlace: Hashable, Sendable {
 ///
 ///     score = Σ weight × f / (f + k1 × (1 − b + b × length / average length))
 ///
-/// An index and a row must give the same bits, so both add `score` up in the order of `terms` and then round to `Float`.
+/// Scores from an index and from a row must be bit-identical, so both sum in the order of `terms`, then round to
+/// `Float`.
 package struct BM25: Hashable, Sendable {
     private static let k1: Double = 1.2
     private static let b: Double = 0.75

@@ -3,21 +3,21 @@ import Primitives
 
 /// A part of a full-text index: documents numbered from 0, and a posting list for each of their terms.
 protocol TextSegment: AnyObject {
-    /// Whether the documents are in the order of their places, and no place comes twice.
+    /// Whether the documents are sorted by row key, without duplicates.
     var isOrdered: Bool { get }
-    /// What to throw when a posting list is malformed.
+    /// The error to throw for a malformed posting list.
     var corruption: StorageError { get }
 
-    /// Documents among which are all with places in a slice. In an ordered segment there are no others.
+    /// Returns a range that includes all documents within `slice`. It is exact for an ordered segment.
     func documents(in slice: ClusteringSlice) async throws(StorageError) -> Range<Int>
 
-    /// Nil for a document of an unordered segment that is outside of the slice.
+    /// Returns a document's row key, or nil if the segment is unordered and the document is outside `slice`.
     func place(of document: Int, in slice: ClusteringSlice) async throws(StorageError) -> [UInt8]?
 
-    /// - Parameter term: as `StoredTerm` gives it.
+    /// - Parameter term: encoded by `StoredTerm`.
     func postings(of term: [UInt8]) async throws(StorageError) -> HeldBytes?
 
-    /// Calls `take` with the posting list of each term that has a prefix, unless the search gives up.
+    /// Calls `take` with the posting list of each term that starts with `prefix`, unless the search is aborted.
     func forEachPostings(
         withPrefix prefix: [UInt8], _ turn: inout SearchTurn, _ take: (UnsafeRawBufferPointer) -> Int
     ) async throws(StorageError)
@@ -25,7 +25,7 @@ protocol TextSegment: AnyObject {
     func statistics(of terms: [[UInt8]], in tokens: TokenRanges) async throws(StorageError) -> TextStatistics
 }
 
-/// A term as a full-text index stores it: a long one is shortened, and ends with a hash of all of it.
+/// The stored encoding of a full-text term. A long term is truncated and ends with a hash of the entire term.
 enum StoredTerm {
     static let byteLimit: Int = 255
     private static let keptByteCount: Int = byteLimit - 15
@@ -39,6 +39,6 @@ enum StoredTerm {
         return stored
     }
 
-    /// What the stored forms of all terms with a prefix begin with.
+    /// Returns the common stored prefix of all terms that start with `prefix`.
     static func prefix(_ prefix: [UInt8]) -> [UInt8] { Array(prefix.prefix(keptByteCount)) }
 }

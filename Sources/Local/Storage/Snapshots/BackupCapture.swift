@@ -2,7 +2,7 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// The SSTables of a table at one moment. They stay readable as long as this exists.
+/// A point-in-time set of a table's SSTables. They stay readable for the lifetime of this value.
 package struct BackupCapture: Sendable {
     package struct File: Sendable {
         package let captured: CapturedFile
@@ -19,13 +19,13 @@ package struct BackupCapture: Sendable {
 }
 
 extension StorageEngine {
-    /// Flushes a table and holds all its intact SSTables; nil if there is no such table.
+    /// Flushes a table and retains all its intact SSTables. Returns nil if the table does not exist.
     package func captureForBackup(table id: UUID) async throws(StorageError) -> BackupCapture? {
         try await flush(tables: [id])
         let parts: [BackupCapture?] = try await fromEachShard("capture a table") { (shard) -> BackupCapture? in
             guard let table = shard.table(id), !table.isDropped else { return nil }
             var capture: BackupCapture = BackupCapture()
-            // Cleanup goes file by file, so tokens that are not owned may have rows whose tombstones are gone.
+            // Cleanup runs one SSTable at a time, so unowned tokens may have rows whose tombstones are gone.
             capture.lacking = table.incompleteRanges.union(TokenRanges(table.owned?.missing(in: shard.tokens) ?? []))
             for file in table.sstables {
                 guard let tokens = file.table.tokens else { continue }
@@ -45,14 +45,14 @@ extension StorageEngine {
     }
 }
 
-/// Reads a captured SSTable from front to back and checks its checksums, so that corruption is not copied unnoticed.
+/// Reads a captured SSTable sequentially and verifies its checksums, so that corruption is not copied unnoticed.
 package struct CheckedFileReader {
     private let file: BackupCapture.File
     private var chain: BlockChain
     private var offset: Int = 0
     private var fetcher: BlockFetcher
     private var walk: TreeWalk
-    /// The row block that the walk of the index has reached.
+    /// The data block that the index cursor has reached.
     private var upcoming: BlockLocation?
     private var isWalking: Bool = true
 
@@ -65,9 +65,9 @@ package struct CheckedFileReader {
         self.walk = TreeWalk(file.captured.table.rows)
     }
 
-    /// The next `count` bytes, or the rest; nil at the end.
+    /// Returns up to `count` more bytes, or nil at the end.
     ///
-    /// - Throws: `.damaged`, of which self-healing is told too.
+    /// - Throws: `.damaged`, which is also reported to self-healing.
     package mutating func next(_ count: Int) async throws(StorageError) -> [UInt8]? {
         let table: SSTable = file.captured.table
         let end: Int = min(offset + count, table.byteCount)
@@ -91,7 +91,7 @@ package struct CheckedFileReader {
         return bytes
     }
 
-    /// Row blocks, which are most of the file, are found through the index; the others by search.
+    /// Data blocks, which make up most of the file, are located through the index. Other blocks are found by scanning.
     private mutating func nextPart() async throws(StorageError) -> BlockChain.Part? {
         let start: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
         while isWalking, (upcoming?.offset ?? -1) < chain.offset {
@@ -102,7 +102,7 @@ package struct CheckedFileReader {
                 case .moved(let location): upcoming = location
                 }
             } catch {
-                // The search reaches the index blocks too, and reports what is wrong with them.
+                // The scan also reaches the index blocks and reports their corruption.
                 isWalking = false
             }
         }

@@ -1,25 +1,26 @@
 package import DataModel
 
-/// The names of files in snapshots and backups.
+/// The names of SSTables in snapshots and backups.
 ///
 ///     0-17.sst                                      shard 0, generation 17
-///     0-17.8000000000000000-bfffffffffffffff.sst    the same, of which only these tokens count (as ordinals)
+///     0-17.8000000000000000-bfffffffffffffff.sst    the same, with only these tokens visible (as ordinals)
 ///
-/// A file is seen in part while a merge has gone through the rest of it already, and where shards share it after their number
-/// has changed. Whoever takes such a copy in must not see more: what was merged may have been deleted since.
+/// An SSTable is partly visible when a compaction has already processed the rest, or when shards share it after a
+/// change of shard count. An import must not read beyond those tokens, because the compacted data may have been deleted
+/// since.
 package enum CopyName {
     static func of(_ file: LiveSSTable, shard: Int) -> String {
         of(generation: file.generation, shard: shard, tokens: file.isSeenWhole ? nil : file.table.tokens)
     }
 
-    /// - Parameter tokens: nil if the whole file counts.
+    /// - Parameter tokens: nil if the entire SSTable is visible.
     static func of(generation: UInt64, shard: Int, tokens: ClosedRange<Token>?) -> String {
         let name: String = "\(shard)-\(generation)"
         guard let seen = tokens else { return name + ".sst" }
         return "\(name).\(hex(seen.lowerBound))-\(hex(seen.upperBound)).sst"
     }
 
-    /// The tokens that count of a copy with this path; all when it does not say.
+    /// Returns the visible tokens encoded in a path, or all tokens if it specifies none.
     package static func tokens(of path: String) -> ClosedRange<Token> {
         let name: Substring = path.split(separator: "/").last ?? ""
         let parts: [Substring] = name.split(separator: ".")
@@ -36,7 +37,7 @@ package enum CopyName {
 }
 
 extension LiveSSTable {
-    /// Whether everything that is in the file is seen of it.
+    /// Whether all data in the file is visible.
     var isSeenWhole: Bool {
         let statistics: SSTableStatistics = table.statistics
         return table.tokens.map { $0.contains(statistics.firstToken) && $0.contains(statistics.lastToken) } ?? false

@@ -2,17 +2,17 @@ import DataModel
 import Environment
 import Primitives
 
-/// Keeps SSTables for a day from which the node is about to remove rows that no user deleted.
+/// Keeps SSTables for a day when the node is about to remove rows from them that no user deleted.
 ///
-/// They are ordinary snapshots, named for the reason and the hour: `cleanup-1767225600000`. All shards add to the same
-/// one. Unlike other snapshots they are removed early, oldest first, when the disk is short of space.
+/// These are ordinary snapshots, named for the reason and the hour: `cleanup-1767225600000`. All shards add to the same
+/// one. Unlike other snapshots they are removed early, oldest first, when disk space is low.
 struct SafetySnapshots: Sendable {
     enum Reason: String {
         /// Rows of ranges that the node does not own.
         case cleanup
         /// Healthy SSTables in which self-healing replaces rows.
         case selfHealing = "self-healing"
-        /// Corrupt SSTables. They are kept apart because an import refuses them.
+        /// Corrupt SSTables. They are kept separately because an import rejects them.
         case corrupt
     }
 
@@ -25,12 +25,12 @@ struct SafetySnapshots: Sendable {
 
     private var folder: String { dataDirectory + "/snapshots" }
 
-    /// Links files into the snapshot of the present hour, durably.
+    /// Durably links files into the snapshot for the current hour.
     ///
     /// - Parameters:
     ///   - files: their paths, and their names in the snapshot.
     ///   - schema: the statement that creates the table.
-    ///   - shard: keeps the temporary files of shards apart.
+    ///   - shard: makes temporary file names unique per shard.
     func keep(
         _ files: [(path: String, name: String)], of table: TableDefinition, schema: String?, for reason: Reason,
         shard: Int, nowMilliseconds now: Int64
@@ -43,14 +43,14 @@ struct SafetySnapshots: Sendable {
             expiresMilliseconds: hour + SafetySnapshots.lifeMilliseconds)
         manifest.givesWay = true
         try await disk.createDirectory(directory)
-        // First, so that a crash leaves no links that never expire.
+        // Write the manifest first, so that a crash cannot leave links that never expire.
         try await disk.replace(SnapshotManifest.name, with: manifest.text, in: directory, shard: shard)
         for path in [directory, parent, folder, dataDirectory] { try await disk.syncDirectory(path) }
         for file in files { try await link(file.path, as: file.name, in: directory) }
         if let schema {
             try await disk.replace(SnapshotManifest.schemaName, with: schema + "\n", in: directory, shard: shard)
         }
-        // Other shards add files meanwhile: the one that writes last has seen them all.
+        // Other shards add files concurrently. Repeating ensures that the last writer lists them all.
         repeat {
             manifest.files = try await sstables(in: directory)
             try await disk.replace(SnapshotManifest.name, with: manifest.text, in: directory, shard: shard)
@@ -58,14 +58,14 @@ struct SafetySnapshots: Sendable {
         try await disk.syncDirectory(directory)
     }
 
-    /// Removes these snapshots, oldest first, until `wanted` bytes are free.
+    /// Removes safety snapshots, oldest first, until `wanted` bytes are free.
     ///
-    /// - Returns: the names of those that were removed.
+    /// - Returns: the names of the removed snapshots.
     func giveWay(until wanted: Int) async throws(DiskError) -> [String] {
         guard try await disk.freeByteCount(dataDirectory) < wanted else { return [] }
         var removed: [String] = []
         for (name, directory) in try await all() {
-            // The manifest goes last: without it the rest would never expire.
+            // Remove the manifest last, because without it the remaining files would never expire.
             let files: [String] = try await disk.list(directory).filter { $0 != SnapshotManifest.name }
             for file in files + [SnapshotManifest.name] { try await disk.remove("\(directory)/\(file)") }
             try await disk.remove(directory)
@@ -76,7 +76,7 @@ struct SafetySnapshots: Sendable {
         return removed
     }
 
-    /// The directory of each table in each of these snapshots, oldest first.
+    /// Returns each table's directory in each safety snapshot, oldest first.
     private func all() async throws(DiskError) -> [(name: String, directory: String)] {
         var found: [(created: Int64, name: String, directory: String)] = []
         for name in try await names(in: folder) {
@@ -100,7 +100,7 @@ struct SafetySnapshots: Sendable {
         // A missing SSTable is still readable while it is open, but cannot be linked.
         guard let source = try await disk.kind(of: path) else { return }
         var target: String = "\(directory)/\(name)"
-        // Generations start again when the number of shards changes.
+        // Generations restart when the shard count changes.
         if case .file(let byteCount)? = try await disk.kind(of: target), source != .file(byteCount: byteCount) {
             target = "\(directory)/\(byteCount)-\(name)"
         }
@@ -117,7 +117,7 @@ struct SafetySnapshots: Sendable {
 }
 
 extension Disk {
-    /// Replaces a text file atomically. The shard keeps the temporary files of several writers apart.
+    /// Replaces a text file atomically. `shard` gives concurrent writers distinct temporary files.
     func replace(_ name: String, with text: String, in directory: String, shard: Int) async throws(DiskError) {
         let temporary: String = "\(directory)/\(name).\(shard).tmp"
         let file: any DiskFile = try await open(temporary, .update)
@@ -135,7 +135,7 @@ extension Disk {
 }
 
 extension StorageEngine {
-    /// Removes the snapshots that cleanup and self-healing have made, if the disk is short of space.
+    /// Removes the snapshots created by cleanup and self-healing if disk space is low.
     package func makeRoom() async throws(StorageError) {
         let shard: ShardStore = shards[0]
         try await LoopCall<Void>("make room", on: shard.loop, of: host) { () throws(StorageError) in

@@ -2,22 +2,21 @@ import DataModel
 import Environment
 import Primitives
 
-/// Makes hard links to the SSTables of one shard, for incremental backups, snapshots and safety snapshots.
+/// Creates hard links to the SSTables of one shard, for incremental backups, snapshots and safety snapshots.
 ///
-/// The failure of an incremental backup is reported and not thrown: the data is safe without the backup.
+/// A failed incremental backup is reported rather than thrown, because the data is safe without the backup.
 ///
-/// `Sendable` is unchecked because everything but `tableText`, which has a lock, is used on the loop of its shard.
+/// `Sendable` is unchecked because it is only used on its shard's event loop, except for `tableText`, which has a lock.
 final class ShardBackups: @unchecked Sendable {
-    /// The index of the shard.
     private let index: Int
     private let host: Host
     private let options: StorageOptions
     private let health: StorageHealth
-    /// Concurrent compactions, flushes and streams of a shard would write the same temporary files.
+    /// Serializes a shard's compactions, flushes and streams, which would otherwise write the same temporary files.
     private let writers: SerialGate = SerialGate()
-    /// Where flushed files get a second name; nil when that is not wanted.
+    /// The directory for incremental backups, or nil if they are disabled.
     var backupFolder: String?
-    /// How tables are written as statements, for snapshots.
+    /// Formats a table definition as CQL, for snapshots.
     let tableText = Hook<@Sendable (TableDefinition) -> String>()
 
     init(shard index: Int, host: Host, options: StorageOptions, health: StorageHealth) {
@@ -32,8 +31,8 @@ final class ShardBackups: @unchecked Sendable {
 
     /// Links SSTables that were just flushed, streamed or imported, if backups are enabled.
     ///
-    /// Called before the manifest lists them. After a crash in between, their rows are replayed or fetched again, so the
-    /// backup has them twice and not never.
+    /// It runs before the manifest lists them. After a crash in between, their rows are replayed or fetched again, so
+    /// the backup may contain them twice but never misses them.
     func backUp(_ files: [LiveSSTable], of table: TableStore) async {
         guard let directory = backupDirectory(of: table), !files.isEmpty else { return }
         do throws(DiskError) {
@@ -48,8 +47,7 @@ final class ShardBackups: @unchecked Sendable {
         }
     }
 
-    /// Adds `schema.cql` to a table's backup, if it exists: the replay of the commit log links SSTables before tables can
-    /// be described.
+    /// Adds `schema.cql` to a table's existing backup. Commit log replay links SSTables before tables can be described.
     func describeBackup(of table: TableStore) async {
         guard let directory = backupDirectory(of: table) else { return }
         do throws(DiskError) {
@@ -66,7 +64,7 @@ final class ShardBackups: @unchecked Sendable {
         return "\(backupFolder)/\(Snapshot.folderName(table.definition))"
     }
 
-    /// A generation that no manifest has recorded is used again after a crash, so its name may be taken.
+    /// A generation that no manifest has recorded is reused after a crash, so its name may already exist.
     private func link(_ file: LiveSSTable, into directory: String) async throws(DiskError) {
         let name: String = CopyName.of(file, shard: index)
         var target: String = "\(directory)/\(name)"
@@ -87,12 +85,12 @@ final class ShardBackups: @unchecked Sendable {
 
     // MARK: Snapshots
 
-    /// Gives every live file of a table a second name in `directory`, which exists. Flushed before, this is all there
-    /// is.
+    /// Hard-links every live SSTable of a table into `directory`, which must exist. After a flush, this covers all
+    /// data.
     ///
-    /// - Parameter pace: how many each second; nil for no limit.
+    /// - Parameter pace: the maximum links per second, or nil for no limit.
     func linkFiles(of table: TableStore, into directory: String, pace: Int? = nil) async throws(StorageError) {
-        // The list keeps the files alive: no compaction removes one before it has its second name.
+        // This list retains the SSTables, so that compaction cannot delete one before it is linked.
         let files: [LiveSSTable] = table.sstables
         for (place, file) in files.enumerated() {
             if let pace, place > 0 { try await pause(.nanoseconds(1_000_000_000 / Int64(pace))) }
@@ -108,7 +106,7 @@ final class ShardBackups: @unchecked Sendable {
                 try await host.disk.link(
                     file.path, to: "\(directory)/\(index)-\(SSTableName.file(file.entry.generation))")
             } catch {
-                // Of a file that is missing there is nothing to keep.
+                // A missing file cannot be linked.
             }
         }
     }
@@ -127,8 +125,8 @@ final class ShardBackups: @unchecked Sendable {
         SafetySnapshots(disk: host.disk, dataDirectory: options.dataDirectory)
     }
 
-    /// Keeps SSTables recoverable before rows are removed from them. On a full disk it reports that it cannot, and
-    /// returns: removing the rows is what makes room.
+    /// Links SSTables into a safety snapshot before rows are removed from them. On a full disk it reports the failure
+    /// and returns normally, because removing the rows is what frees space.
     func keepRecoverable(
         _ files: [LiveSSTable], of table: TableStore, for reason: SafetySnapshots.Reason
     ) async throws(StorageError) {
@@ -159,13 +157,14 @@ final class ShardBackups: @unchecked Sendable {
         }
     }
 
-    /// Removes safety snapshots until `byteCount` bytes are free, besides what flushes need.
+    /// Removes safety snapshots until `byteCount` bytes are free, in addition to the space that flushes need.
     func makeRoom(for byteCount: Int = 0) async {
         do throws(DiskError) {
             let names: [String] = try await safetySnapshots.giveWay(until: byteCount + options.memtableByteCount)
             if !names.isEmpty { health.report(.snapshotsGaveWay(names)) }
         } catch {
-            // Another shard is removing the same snapshot, or the disk fails, which the caller's next write reports.
+            // Either another shard is removing the same snapshot, or the disk failed and the caller's next write
+            // reports it.
         }
     }
 }

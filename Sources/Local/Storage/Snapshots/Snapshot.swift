@@ -1,37 +1,36 @@
 import DataModel
 package import Primitives
 
-/// A copy of one table's files, by hard links.
+/// A snapshot of one table, made of hard links to its SSTables.
 package struct Snapshot: Sendable, Hashable {
     package var name: String
     package var keyspace: String
     package var table: String
     package var tableID: UUID
     package var createdMilliseconds: Int64
-    /// When it is removed by itself; nil for never.
+    /// When the snapshot expires, or nil if never.
     package var expiresMilliseconds: Int64?
-    /// Bytes of all its files.
     package var byteCount: Int
-    /// Bytes of the files that are there for the snapshot's sake alone.
+    /// The size of the files that only the snapshot keeps on disk.
     package var ownByteCount: Int
-    /// Where it is.
     package var folder: String
 
     private static let folderNameByteLimit: Int = 255
 
-    /// The name of a table's folder within a snapshot. A table name that is too long for file systems loses its beginning.
+    /// The name of a table's directory in a snapshot. A table name too long for the file system is truncated at the
+    /// front.
     static func folderName(_ table: TableDefinition) -> String {
         let room: Int = max(1, folderNameByteLimit - "\(table.keyspace).-\(table.id)".utf8.count)
         return "\(table.keyspace).\(table.name.suffix(room))-\(table.id)"
     }
 
-    /// Whether a path is the folder of a change log, which only safety snapshots have.
+    /// Whether a path is the directory of a change log, which only safety snapshots contain.
     package static func isChangeLog(folder path: String) -> Bool {
         guard let name = path.split(separator: "/").last else { return false }
         return parts(of: String(name))?.table.hasSuffix(TableDefinition.changeLogSuffix) == true
     }
 
-    /// The parts of such a name; nil for other names.
+    /// Parses a name created by `folderName`. Returns nil for other names.
     static func parts(of name: String) -> (keyspace: String, table: String, id: UUID)? {
         guard name.utf8.count > 38, let id = UUID(text: String(name.suffix(36))), let dot = name.firstIndex(of: ".")
         else { return nil }
@@ -39,19 +38,19 @@ package struct Snapshot: Sendable, Hashable {
         return (String(name[..<dot]), String(rest), id)
     }
 
-    /// Whether a name can be that of a folder below the snapshots' folder, and of nothing else.
+    /// Whether `name` is a valid snapshot name, which can only refer to a direct child of the snapshots directory.
     package static func isName(_ name: String) -> Bool {
         !name.isEmpty && name.utf8.count <= 200 && name != "." && name != ".."
             && name.utf8.allSatisfy { $0 > 0x20 && $0 != 0x2F && $0 != 0x7F }
     }
 }
 
-/// What `manifest.json` of a snapshot says: the names of its files, when it was made, and when it goes.
+/// The contents of a snapshot's `manifest.json`: its file names, creation time and expiration time.
 struct SnapshotManifest: Equatable {
     var files: [String]
     var createdMilliseconds: Int64
     var expiresMilliseconds: Int64?
-    /// Whether the node removes the snapshot early when the disk is short of space (`SafetySnapshots`).
+    /// Whether the node removes the snapshot early when disk space is low (`SafetySnapshots`).
     var givesWay = false
 
     static let name = "manifest.json"
@@ -76,7 +75,7 @@ struct SnapshotManifest: Equatable {
         self.expiresMilliseconds = expiresMilliseconds
     }
 
-    /// Nil for a text that is no manifest.
+    /// Returns nil if `text` is not a valid manifest.
     init?(_ text: String) {
         guard let json = try? JSONValue(parsing: text), case .object(let members) = json else { return nil }
         func number(_ name: String) -> Int64? {

@@ -1,17 +1,17 @@
 import DataModel
 package import Primitives
 
-/// Finds out which partitions of a shard are read and written most, while somebody wants to know
-/// (`nodetool toppartitions`).
+/// Tracks a shard's most frequently read and written partitions while `nodetool toppartitions` runs.
 ///
-/// Every request counts, in a table of bounded size: when it is full, the rarer half is forgotten, and a partition that
-/// comes back after that may have up to `error` more requests than are counted for it.
+/// Every request is counted in a bounded table. When it is full, the less frequent half is evicted, so the count of a
+/// partition that returns later may be too low by up to `error`.
 ///
-/// `Sendable` is unchecked because it is used on the shard's loop only, and handed out when it is used no more.
+/// `Sendable` is unchecked because it is only used on the shard's event loop, and is handed out only after sampling
+/// ends.
 package final class PartitionSampler: @unchecked Sendable {
     package enum Kind: Int, Sendable, CaseIterable {
         case reads, writes
-        /// Bytes of mutations instead of their number.
+        /// Counts mutation bytes rather than mutations.
         case writtenBytes
     }
 
@@ -25,14 +25,13 @@ package final class PartitionSampler: @unchecked Sendable {
         package var count: Int
     }
 
-    /// What was counted of one kind.
+    /// The counts for one `Kind`.
     package struct Counts: Sendable {
         package fileprivate(set) var byPartition: [Partition: Int] = [:]
-        /// What may be missing in a count.
+        /// The maximum amount by which a count may be too low.
         package fileprivate(set) var error = 0
         package fileprivate(set) var total = 0
 
-        /// Adds what another shard has counted.
         package mutating func add(_ other: Counts) {
             byPartition.merge(other.byPartition, uniquingKeysWith: +)
             error = max(error, other.error)
@@ -41,7 +40,7 @@ package final class PartitionSampler: @unchecked Sendable {
 
         package init() {}
 
-        /// The partitions with the greatest counts, greatest first.
+        /// Returns the partitions with the highest counts, in descending order.
         package func top(_ count: Int) -> [Entry] {
             let all: [Entry] = byPartition.map { Entry(partition: $0.key, count: $0.value) }
             let sorted: [Entry] = all.sorted { left, right in
@@ -53,7 +52,7 @@ package final class PartitionSampler: @unchecked Sendable {
         }
     }
 
-    /// Tables that are looked at; all when empty.
+    /// The tables to sample, or empty for all.
     private let tables: Set<UUID>
     private let capacity: Int
     package private(set) var counts: [Counts] = Kind.allCases.map { _ in Counts() }

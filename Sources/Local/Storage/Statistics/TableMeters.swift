@@ -2,24 +2,23 @@ import DataModel
 import Environment
 public import Primitives
 
-/// How long reads and writes of a table took on one shard, and what they met: for operators.
+/// Latency and read histograms of one table on one shard, for operators.
 ///
-/// Rows that are read and written the fast way are measured one in sixteen, each then counting for sixteen, once the
-/// first few hundred have been seen; everything else is measured always. Counts of reads and writes are exact and
-/// elsewhere (`TableStatistics`).
+/// After the first few hundred requests, fast-path reads and writes are sampled one in sixteen, with a weight of
+/// sixteen. All other requests are always measured. The exact read and write counts are in `TableStatistics`.
 public struct TableMeters: Sendable, Hashable {
     public var readNanoseconds = LogHistogram()
     public var writeNanoseconds = LogHistogram()
-    /// Reads of ranges of partitions.
+    /// The latency of partition range reads.
     public var rangeNanoseconds = LogHistogram()
-    /// SSTables that a read of a partition looked into.
+    /// The number of SSTables accessed per single-partition read.
     public var filesPerRead = LogHistogram()
     public var rowsPerRead = LogHistogram()
     public var tombstonesPerRead = LogHistogram()
 
     public init() {}
 
-    /// How much the measurement of the request with this number counts for; 0 when it is not measured.
+    /// The sample weight of the request with this sequence number, or 0 if it is not measured.
     ///
     /// Hot: once per request.
     @inline(__always)
@@ -28,7 +27,6 @@ public struct TableMeters: Sendable, Hashable {
         return number < 256 ? 1 : 0
     }
 
-    /// Adds what another shard has measured.
     public mutating func add(_ other: TableMeters) {
         readNanoseconds.add(other.readNanoseconds)
         writeNanoseconds.add(other.writeNanoseconds)
@@ -39,7 +37,7 @@ public struct TableMeters: Sendable, Hashable {
     }
 }
 
-/// Measures one read through a cursor. Confined to the shard's loop.
+/// Measures one cursor read. It is confined to the shard's event loop.
 final class ReadMeter {
     private let table: TableStore
     private let startNanoseconds: UInt64
@@ -54,7 +52,7 @@ final class ReadMeter {
         self.startNanoseconds = table.shard.time.monotonicNanoseconds
     }
 
-    /// The read has passed many rows that are dead, the last of them this one: others around it may be as well.
+    /// Reports that the read passed many dead rows, ending with this one, so nearby rows may be dead too.
     func suspectDead(_ token: Token, _ key: UnsafeRawBufferPointer, _ clustering: UnsafeRawBufferPointer) {
         let place = DeadRows.Place(token: token, key: [UInt8](key), clustering: [UInt8](clustering))
         if table.dead.suspect(place) { table.searchDeadRows() }
@@ -64,9 +62,9 @@ final class ReadMeter {
         if isRange { table.rangeCount &-= 1 } else { table.readCount &-= 1 }
     }
 
-    /// The read has ended, or is not to go on.
+    /// Records a finished or aborted read.
     ///
-    /// - Parameter absent: files that had nothing of the one partition that was read.
+    /// - Parameter absent: the number of SSTables that did not contain the partition of a single-partition read.
     func end(sources: Int, absent: Int, rows: Int, tombstones: Int) {
         if isDone { return }
         isDone = true

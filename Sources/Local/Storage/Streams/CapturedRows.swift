@@ -2,23 +2,23 @@ import DataModel
 import Environment
 import Primitives
 
-/// Reads rows of a capture in the order of their tokens, a chunk at a time: merged, and with nothing purged.
+/// Reads the rows of a stream capture in token order, one chunk at a time. Rows are merged, and nothing is purged.
 ///
 ///     chunk     := flags u8 · partition*
 ///     partition := token i64 · key · deletion 16 · static row · range count u32 · range* · row* · 0 u8
 ///     range     := start · end · deletion 16
 ///     row       := 1 u8 · clustering · body
 ///
-/// Byte runs are a u32 length and the bytes. With flag 1 the chunk begins with rows of the partition that the one before
-/// it ended in; with flag 2 it ends inside its last partition, whose 0 is then missing; with flag 4 it is the last one.
+/// Byte strings have a u32 length prefix. Flag 1 means that the chunk continues the previous chunk's last partition.
+/// Flag 2 means that it ends inside a partition, whose terminating 0 is omitted. Flag 4 marks the last chunk.
 ///
-/// `Sendable` is unchecked because one caller uses it at a time, and each cursor only on the loop of its shard.
+/// `Sendable` is unchecked because it has one caller at a time, and each cursor is only used on its shard's event loop.
 package final class CapturedRows: @unchecked Sendable {
     private let capture: StreamCapture
-    /// What is still to be read: runs of tokens, each of one shard, ascending.
+    /// The remaining token ranges, ascending. Each is within one shard.
     private var pieces: ArraySlice<Piece>
     private var position: StreamPosition?
-    /// Reads the first of the pieces.
+    /// The cursor over the first piece.
     private var cursor: ReadCursor?
     private var isInPartition = false
     private var output = ByteWriter(capacity: 1 << 12)
@@ -30,7 +30,7 @@ package final class CapturedRows: @unchecked Sendable {
         let run: ClosedRange<Token>
     }
 
-    /// Rows between two looks at what else the loop has to do.
+    /// The number of rows between yields to other tasks on the event loop.
     private static let rowsPerTurn: Int = 128
 
     init(_ capture: StreamCapture, _ wanted: TokenRanges, from position: StreamPosition?) {
@@ -45,8 +45,8 @@ package final class CapturedRows: @unchecked Sendable {
         self.pieces = pieces[...]
     }
 
-    /// The next chunk, of about `byteCount` bytes; a row is never cut, so one with a large row is larger. After the last
-    /// chunk none may be asked for.
+    /// Returns the next chunk, of about `byteCount` bytes. Rows are never split, so a large row makes the chunk larger.
+    /// Must not be called after the last chunk.
     package func next(byteCount: Int) async throws(StorageError) -> [UInt8] {
         let continues: Bool = isInPartition
         output.removeAll(keepingAtMost: 4 << 20)
@@ -68,7 +68,7 @@ package final class CapturedRows: @unchecked Sendable {
         return output.array()
     }
 
-    /// Adds what a piece has until the chunk is full; true when the piece is read to its end. On the loop of its shard.
+    /// Fills the chunk from a piece and returns whether the piece is exhausted. Runs on its shard's event loop.
     private func fill(_ piece: Piece, _ byteCount: Int) async throws(StorageError) -> Bool {
         if self.cursor == nil { self.cursor = try makeCursor(piece) }
         guard let cursor = self.cursor else { return true }
@@ -95,7 +95,7 @@ package final class CapturedRows: @unchecked Sendable {
         }
     }
 
-    /// Nil when nothing of the piece is wanted any more.
+    /// Returns nil if nothing remains to be read in the piece.
     private func makeCursor(_ piece: Piece) throws(StorageError) -> ReadCursor? {
         let command: ReadCommand
         if let position {
@@ -145,7 +145,7 @@ package final class CapturedRows: @unchecked Sendable {
     }
 }
 
-/// What the first byte of a chunk says.
+/// The flags in the first byte of a chunk.
 struct ChunkFlags: OptionSet {
     let rawValue: UInt8
 

@@ -2,13 +2,13 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// What another node says about a file that it hands over as it is.
+/// A peer's description of an SSTable that it offers to stream unchanged.
 package struct OfferedFile: Sendable, Hashable {
-    /// Names the file in the session.
+    /// Identifies the file within the stream session.
     package var number: UInt32
     package var byteCount: Int
     package var rowCount: Int
-    /// The tokens between which its partitions are to be seen.
+    /// The token range of its visible partitions.
     package var tokens: ClosedRange<Token>
     package var fingerprint: UUID
 
@@ -21,11 +21,11 @@ package struct OfferedFile: Sendable, Hashable {
     }
 }
 
-/// Takes one whole file of another node: front to back, then it is held against what is known of it.
+/// Receives an entire SSTable from a peer sequentially, then verifies it against the offer.
 ///
-///     bytes ─▶ 17.sst.tmp of the first shard that has its tokens ─▶ verified ─▶ 17.sst ─▶ links in the further shards
+///     bytes ─▶ 17.sst.tmp of the first shard that has its tokens ─▶ verified ─▶ 17.sst ─▶ links in the other shards
 ///
-/// Used by one task at a time; `Sendable` is unchecked for that reason. The files come to `TableIngest` at the end.
+/// `Sendable` is unchecked because one task uses it at a time. The finished SSTables are added to the `TableIngest`.
 package final class FileIngest: @unchecked Sendable {
     private let ingest: TableIngest
     package let offer: OfferedFile
@@ -61,9 +61,9 @@ package final class FileIngest: @unchecked Sendable {
         } catch { throw StorageError(error) }
     }
 
-    /// Writes the bytes that follow those that came before.
+    /// Appends the next bytes of the file.
     ///
-    /// - Throws: `.tooLarge` when there are more than were offered.
+    /// - Throws: `.tooLarge` if the file exceeds the offered size.
     package func add(_ bytes: [UInt8]) async throws(StorageError) {
         guard bytes.count <= offer.byteCount - byteCount else {
             throw .tooLarge(byteCount: byteCount + bytes.count, limit: offer.byteCount)
@@ -75,11 +75,10 @@ package final class FileIngest: @unchecked Sendable {
         byteCount += bytes.count
     }
 
-    /// Makes the file durable and holds it against itself and against the offer. It is not live before the ingest is
-    /// committed.
+    /// Syncs the file, verifies it and checks it against the offer. It becomes live only when the ingest is committed.
     ///
-    /// - Parameter checksum: CRC-32C of the file where it comes from.
-    /// - Throws: `.damaged` when anything does not agree.
+    /// - Parameter checksum: the file's CRC-32C on the sender.
+    /// - Throws: `.damaged` on any mismatch.
     package func finish(checksum stored: UInt32) async throws(StorageError) {
         let folder: String = first.shard.directory.folder
         let path: String = folder + "/" + SSTableName.file(generation)
@@ -104,7 +103,7 @@ package final class FileIngest: @unchecked Sendable {
         isEnded = true
     }
 
-    /// Reads all of it.
+    /// Reads and verifies the entire SSTable.
     private func verify(_ path: String) async throws(StorageError) {
         let table: SSTable = try await SSTable.open(path: path, disk: ingest.host.disk, clip: offer.tokens)
         do throws(StorageError) {
@@ -122,7 +121,7 @@ package final class FileIngest: @unchecked Sendable {
         await table.close()
     }
 
-    /// Gives a shard its name of the file, and opens it there.
+    /// Links the file into a shard's directory and opens it there.
     private func take(_ path: String, into ingest: ShardIngest, isFirst: Bool) async throws(StorageError) {
         let (offer, generation): (OfferedFile, UInt64) = (offer, generation)
         let shard: ShardStore = ingest.shard
@@ -147,7 +146,7 @@ package final class FileIngest: @unchecked Sendable {
         try await call.value()
     }
 
-    /// Gives the file up, as far as it is not in the ingest yet.
+    /// Abandons the file, unless it was already added to the ingest.
     package func abort() async {
         guard !isEnded else { return }
         isEnded = true
@@ -161,13 +160,13 @@ package final class FileIngest: @unchecked Sendable {
                 try await first.shard.host.disk.remove(
                     first.shard.directory.folder + "/" + SSTableName.temporary(generation))
             } catch {
-                // It is one of the two names at most; one that stays is removed at the next start.
+                // At most one of the two names exists. A leftover file is deleted at the next startup.
             }
         }
         do throws(StorageError) {
             try await call.value()
         } catch {
-            // Nothing above fails.
+            // The call above never throws.
         }
     }
 }

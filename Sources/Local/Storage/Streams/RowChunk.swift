@@ -1,9 +1,9 @@
 import DataModel
 import Primitives
 
-/// Takes a chunk of streamed rows apart (`CapturedRows`). It comes from another node: nothing in it is trusted.
+/// Parses a chunk of streamed rows (`CapturedRows`). The chunk comes from a peer and is untrusted.
 struct RowChunk {
-    /// The head of a partition.
+    /// A partition header.
     struct Partition {
         var token: Token
         var key: [UInt8]
@@ -14,7 +14,7 @@ struct RowChunk {
 
     enum Part {
         case partition(Partition)
-        /// Places in `bytes`.
+        /// Ranges within `bytes`.
         case row(clustering: Range<Int>, body: Range<Int>)
         case endOfPartition
         case end
@@ -25,7 +25,7 @@ struct RowChunk {
     private var offset = 1
     private var isInPartition: Bool
 
-    /// A key is no longer than this.
+    /// The maximum length of a key.
     private static let keyByteCountLimit: Int = 65_535
 
     init(_ bytes: [UInt8]) throws(DecodingError) {
@@ -36,7 +36,7 @@ struct RowChunk {
         if flags.isSuperset(of: [.isCut, .isLast]) { throw .invalid(offset: 0, what: "a last chunk that is cut") }
     }
 
-    /// The next part; `.end` when there is none.
+    /// Returns the next part, or `.end`.
     mutating func next() throws(DecodingError) -> Part {
         guard offset < bytes.count else {
             guard isInPartition == flags.contains(.isCut) else {

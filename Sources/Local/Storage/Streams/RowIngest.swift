@@ -2,13 +2,13 @@ import DataModel
 import Environment
 import Primitives
 
-/// Writes rows that come from elsewhere, in order, into new files of one shard that no manifest lists yet.
+/// Writes incoming sorted rows to new SSTables of one shard, which no manifest lists yet.
 ///
-/// Confined to the loop of its shard; `Sendable` is unchecked for that reason. `TableIngest` goes there for each call.
+/// `Sendable` is unchecked because it is confined to its shard's event loop. `TableIngest` hops there for each call.
 final class RowIngest: @unchecked Sendable {
     private let shard: ShardStore
     private let table: TableStore
-    /// What was asked for; rows of other tokens are refused.
+    /// The requested token ranges. Rows outside them are rejected.
     private let ranges: TokenRanges
     private let expectedPartitionCount: Int
     private let fileByteCountLimit: Int
@@ -17,17 +17,17 @@ final class RowIngest: @unchecked Sendable {
     private(set) var files: [LiveSSTable] = []
     private(set) var rowCount = 0
 
-    /// The partition that is being written, and the last row of it.
+    /// The partition being written, and its last row.
     private var partition: (token: Token, key: [UInt8])?
     private var clustering: [UInt8]?
-    /// The last partition of the file that is being written.
+    /// The last partition in the current SSTable.
     private var last: (token: Token, key: [UInt8])?
-    /// How far the rows have come.
+    /// The position that the stream has reached.
     private(set) var position: StreamPosition?
 
-    /// Rows between two looks at what else the loop has to do.
+    /// The number of rows between yields to other tasks on the event loop.
     private static let rowsPerTurn: Int = 128
-    /// What another node says of its number of partitions sizes a filter only up to here.
+    /// Caps the peer's partition count estimate, which sizes the Bloom filter.
     private static let expectationLimit: Int = 1 << 22
 
     init(
@@ -43,8 +43,8 @@ final class RowIngest: @unchecked Sendable {
 
     /// Writes a chunk.
     ///
-    /// - Returns: whether it was the last one.
-    /// - Throws: `.decoding` when it is not what comes after the chunk before; the rows before are not to be used then.
+    /// - Returns: whether it was the last chunk.
+    /// - Throws: `.decoding` if it does not follow the previous chunk. The rows already written must then be discarded.
     func add(_ bytes: [UInt8]) async throws(StorageError) -> Bool {
         var chunk: RowChunk = try decoded { () throws(DecodingError) in try RowChunk(bytes) }
         guard chunk.flags.contains(.continues) == (partition != nil) else {
@@ -68,7 +68,7 @@ final class RowIngest: @unchecked Sendable {
         }
     }
 
-    /// Ends the file that is being written: what comes next need not continue it.
+    /// Finishes the current SSTable, so that the next chunk does not have to continue it.
     func interrupt() async throws(StorageError) {
         if partition != nil { writer?.endPartition() }
         partition = nil
@@ -76,7 +76,7 @@ final class RowIngest: @unchecked Sendable {
         try await finishFile()
     }
 
-    /// Gives up everything.
+    /// Discards all SSTables written so far.
     func abort() async {
         if let writer {
             self.writer = nil

@@ -2,25 +2,24 @@ import DataModel
 import Environment
 import Primitives
 
-/// Where SSTables come from that were not flushed or compacted on this node.
+/// The source of SSTables that were not flushed or compacted on this node.
 package enum FileOrigin: Sendable {
-    /// Another replica: the files hold only the token ranges that this node asked for.
+    /// Another replica. The SSTables contain only the token ranges that this node requested.
     case stream
-    /// An operator: the files may hold any tokens.
+    /// An operator. The SSTables may contain any tokens.
     case `import`
 }
 
 /// The one entry point for SSTables from outside the node.
 extension ShardStore {
-    /// Adds the finished files of an ingest to its table, atomically for readers and for crash recovery. The files are
-    /// durable already.
+    /// Adds an ingest's finished, durable SSTables to its table, atomically for readers and for crash recovery.
     ///
-    /// The files are refused if the table was dropped, recreated or truncated after the ingest began.
+    /// The SSTables are rejected if the table was dropped, recreated or truncated after the ingest started.
     func addFiles(
         _ files: [LiveSSTable], of ingest: ShardIngest, origin: FileOrigin
     ) async throws(StorageError) -> TableIngest.Outcome {
         let table: TableStore = ingest.table
-        // A truncation has the gate while it takes the list of files: it sees all of these or none.
+        // Truncation holds the gate while it lists the SSTables, so it sees all of these or none.
         await maintenance.flusher.flushGate.enter()
         defer { maintenance.flusher.flushGate.leave() }
         if isClosed { throw .closed }
@@ -32,7 +31,7 @@ extension ShardStore {
         defer { onFilesAdded?(table) }
         defer { if origin == .import { observer?.imported(into: table) } }
         try await table.change(files.compactMap(\.table.tokens)) { () throws(StorageError) in
-            // From here on nothing is undone: the disk may have taken the edit even when it failed.
+            // Nothing is rolled back from here on, because the manifest edit may be on disk even if it fails.
             try await directory.editManifest { manifest in
                 manifest.add(files.map(\.entry), to: table.id, flushed: .start)
             }
@@ -40,9 +39,9 @@ extension ShardStore {
         }
         suspect(files, of: table)
         maintenance.scheduler.requestCompaction(table)
-        // The memtable may have copies of these texts, and `TextCopies` compares only SSTables.
+        // The memtable may contain duplicates of these texts, and `TextCopies` compares only SSTables.
         if !table.textIndexes.isEmpty, table.memtable != nil, hasLog { maintenance.flusher.requestFlush(table) }
-        // A stream is followed by more streams, so optional compactions wait until they have ended.
+        // More streams usually follow, so optional compactions wait until they have finished.
         if origin == .stream { maintenance.scheduler.waitForQuiet() }
         return .live
     }

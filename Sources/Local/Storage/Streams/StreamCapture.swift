@@ -2,22 +2,22 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// A live file of which all that this node shows of it is wanted: it is handed over as it is.
+/// A live SSTable whose visible data is all requested, so that it can be streamed as an entire file.
 package struct CapturedFile: Sendable {
     package let table: SSTable
-    /// The tokens between which the file has partitions that are seen here.
+    /// The token range of the partitions that are visible on this node.
     package let tokens: ClosedRange<Token>
     let deletions: DeletionSummary
 
     package var byteCount: Int { table.byteCount }
     package var rowCount: Int { table.statistics.rowCount }
 
-    /// Tells files apart that do not hold the same: made of all that the file says about itself, among it when and under
-    /// which number it was written, its keys, its counts and its timestamps.
+    /// Distinguishes SSTables with different contents. It hashes all the metadata, including the creation time,
+    /// generation, keys, counts and timestamps.
     package var fingerprint: UUID {
         var writer = ByteWriter(capacity: 8_192)
         table.statistics.write(to: &writer)
-        // Files that came from different replicas can agree in all else, but not in the generation that they got here.
+        // SSTables received from different replicas can match in everything except their local generation.
         writer.writeUTF8(String(table.path.split(separator: "/").last ?? ""))
         writer.write(UInt64(table.byteCount))
         writer.write(tokens.lowerBound.value)
@@ -27,12 +27,12 @@ package struct CapturedFile: Sendable {
     }
 }
 
-/// What a table held in some ranges at one moment. The files stay readable as long as this exists, whatever compaction
-/// and truncation do meanwhile.
+/// A point-in-time view of a table's data in some token ranges. Its SSTables stay readable for the lifetime of the
+/// capture, regardless of compaction and truncation.
 package final class StreamCapture: Sendable {
     package let tableID: UUID
     package let ranges: TokenRanges
-    /// The files that go as they are.
+    /// The SSTables that are streamed as entire files.
     package let files: [CapturedFile]
     /// The requested tokens for which this replica was incomplete: the capture may lack rows and tombstones there.
     package let lacking: TokenRanges
@@ -48,19 +48,19 @@ package final class StreamCapture: Sendable {
         self.lacking = TokenRanges(parts.flatMap(\.lacking.runs))
     }
 
-    /// The deletion summaries of `files`, followed by that of the rest.
+    /// The deletion summaries of `files`, followed by that of the data streamed as rows.
     package var deletions: [DeletionSummary] {
         files.map(\.deletions) + [parts.reduce(DeletionSummary.none) { $0.merged(with: $1.restDeletions) }]
     }
 
-    /// How much there is of rows that are read and sent one by one, about.
+    /// Estimates the amount of data that is streamed row by row.
     package func estimatedRest(in wanted: TokenRanges) -> (byteCount: Int, partitionCount: Int) {
         var byteCount = 0.0
         var partitionCount = 0.0
         for file in parts.flatMap(\.rest) {
             guard let tokens = file.tokens else { continue }
             let statistics: SSTableStatistics = file.statistics
-            // Of a file that other shards see too only a part of its tokens is here.
+            // Only part of the tokens of an SSTable shared with other shards is visible here.
             let all: ClosedRange<Token> =
                 min(statistics.firstToken, tokens.lowerBound)...max(statistics.lastToken, tokens.upperBound)
             let share: Double = wanted.clamped(to: tokens).share(of: all)
@@ -70,9 +70,9 @@ package final class StreamCapture: Sendable {
         return (Int(byteCount), Int(partitionCount.rounded(.up)))
     }
 
-    /// Reads rows of some of the ranges from the files that do not go as they are.
+    /// Returns a reader for the rows in `wanted`, from the SSTables that are not streamed as entire files.
     ///
-    /// - Parameter position: where an earlier reader of the same ranges has stopped.
+    /// - Parameter position: where an earlier reader of the same ranges stopped.
     package func rows(in wanted: TokenRanges, from position: StreamPosition? = nil) -> CapturedRows {
         CapturedRows(self, wanted, from: position)
     }
@@ -82,14 +82,14 @@ package final class StreamCapture: Sendable {
 struct ShardCapture: Sendable {
     let shard: ShardStore
     var whole: [CapturedFile] = []
-    /// Those of which some tokens are wanted and others not, and those that are too small to be worth a file elsewhere.
+    /// The SSTables streamed as rows, such as those that are only partly requested or too small to send as a file.
     var rest: [SSTable] = []
     var restDeletions: DeletionSummary = .none
     /// The tokens to skip in the SSTables of `rest`, by path: those that are unreadable or are being cleaned up.
     var avoided: [String: TokenRanges] = [:]
     var lacking: TokenRanges = .none
 
-    /// Captures nothing.
+    /// Creates an empty capture.
     init(of shard: ShardStore) {
         self.shard = shard
     }
@@ -97,20 +97,21 @@ struct ShardCapture: Sendable {
     init(_ table: TableStore, _ ranges: TokenRanges, wholeByteCount: Int) {
         self.shard = table.shard
         self.lacking = TokenRanges(table.incompleteRanges.runs.flatMap { ranges.clamped(to: $0).runs })
-        // Cleanup goes file by file, so these tokens may have rows whose tombstones are already gone.
+        // Cleanup runs one SSTable at a time, so these tokens may have rows whose tombstones are already gone.
         let foreign: TokenRanges = TokenRanges(ranges.runs.flatMap { table.owned?.missing(in: $0) ?? [] })
         for file in table.sstables.sorted(by: { $0.generation < $1.generation }) {
             guard let tokens = file.table.tokens, ranges.intersects(tokens) else { continue }
             if foreign.intersects(tokens) { avoided[file.table.path] = foreign }
             if let damaged = table.damaged[file.generation] {
-                // Rows that cannot be read are noticed here; a damaged file would only be noticed where it goes.
+                // Streaming rows detects unreadable ones on this node. In an entire file, only the receiver would
+                // detect them.
                 rest.append(file.table)
                 if let lost = damaged.lost, !lost.isEmpty {
                     avoided[file.table.path] = lost.union(foreign)
                     lacking = lacking.union(TokenRanges(lost.runs.flatMap { ranges.clamped(to: $0).runs }))
                 }
             } else if ranges.contains(tokens), !foreign.intersects(tokens), file.byteCount >= wholeByteCount,
-                // Of a newer form are files that were imported; others cannot read them yet.
+                // An imported SSTable may have a newer format that peers cannot read yet.
                 file.table.form <= shard.directory.fileForm
             {
                 whole.append(CapturedFile(table: file.table, tokens: tokens, deletions: file.entry.deletions))
@@ -124,11 +125,12 @@ struct ShardCapture: Sendable {
 }
 
 extension StorageEngine {
-    /// Writes what a table has in memory to files and holds all files that have something of some ranges: whatever was
-    /// written before the call is in them, and perhaps more.
+    /// Flushes a table and retains all SSTables that intersect `ranges`. They contain at least every write made before
+    /// the call.
     ///
-    /// - Parameter wholeByteCount: files below this size are never handed over as they are.
-    /// - Returns: nil when there is no such table. The caller must check `lacking` before it takes the capture for complete.
+    /// - Parameter wholeByteCount: smaller SSTables are never streamed as entire files.
+    /// - Returns: nil if the table does not exist. The caller must check `lacking` before treating the capture as
+    ///   complete.
     package func capture(
         table id: UUID, ranges: TokenRanges, wholeByteCount: Int = 256 << 10
     ) async throws(StorageError) -> StreamCapture? {
@@ -142,7 +144,7 @@ extension StorageEngine {
                 for generation in table.damaged.keys.sorted() {
                     try await shard.maintenance.corruption.examine(generation, of: table)
                 }
-                // It may have been dropped, and even made again, while it was flushed.
+                // The table may have been dropped, or even recreated, during the flush.
                 guard let current = shard.table(id) else { return nil }
                 return ShardCapture(current, ranges, wholeByteCount: wholeByteCount)
             }
@@ -163,7 +165,7 @@ extension StorageEngine {
 }
 
 extension SSTable {
-    /// Bytes of the file as they stand on the disk.
+    /// Reads raw bytes of the file.
     package func readBytes(_ count: Int, at offset: Int) async throws(StorageError) -> [UInt8] {
         do throws(DiskError) {
             return try await file.read(count, at: offset)

@@ -1,10 +1,10 @@
 package import DataModel
 
-/// How far a stream of rows has come: everything before the position has been handed over.
+/// The progress of a row stream. Everything before the position has been delivered.
 package struct StreamPosition: Sendable, Hashable {
     package var token: Token
     package var key: [UInt8]
-    /// The last row of the partition that was handed over; nil when all of the partition was.
+    /// The last delivered row of the partition, or nil if the entire partition was delivered.
     package var clustering: [UInt8]?
 
     package init(token: Token, key: [UInt8], clustering: [UInt8]?) {
@@ -13,9 +13,9 @@ package struct StreamPosition: Sendable, Hashable {
         self.clustering = clustering
     }
 
-    /// What a read has to begin with to go on from here, up to the end of `run`; nil when nothing of the run is left.
+    /// Returns a command that resumes from this position to the end of `run`, or nil if nothing remains.
     ///
-    /// A partition that was cut is read again with its deletions and its static row, and with the rows that are left.
+    /// A partly delivered partition is read again with its tombstones, its static row and its remaining rows.
     func command(in run: ClosedRange<Token>) -> ReadCommand? {
         let end: PartitionPosition = .after(run.upperBound)
         if token < run.lowerBound {
@@ -25,13 +25,13 @@ package struct StreamPosition: Sendable, Hashable {
         guard let clustering else {
             return ReadCommand(partitions: .range(start: .after(token, key), end: end))
         }
-        // No other key is between a key and itself followed by a zero byte.
+        // No other key sorts between a key and that key followed by a zero byte.
         let rest = ClusteringSlice(start: clustering + [0], end: ClusteringBound.afterEverything)
         return ReadCommand(
             partitions: .range(start: .before(token, key), end: end), firstPartitionSlices: [rest])
     }
 
-    /// The tokens of a set that may still have something.
+    /// Returns the part of `ranges` that may still have undelivered data.
     package func remaining(of ranges: TokenRanges) -> TokenRanges {
         ranges.clamped(to: token...Token.maximum)
     }

@@ -2,15 +2,15 @@ package import DataModel
 import Environment
 import Primitives
 
-/// Takes in SSTables of a backup, which were written for a table with the same columns and another ID.
+/// Restores SSTables from a backup of a table with the same columns but another ID.
 extension TableIngest {
     private static let chunkByteCount: Int = 256 << 10
 
-    /// Adds the partitions of some tokens from an SSTable. The SSTable is linked if all of its visible tokens are wanted,
-    /// and rewritten otherwise. Calls may overlap.
+    /// Adds an SSTable's partitions within `wanted`. The SSTable is linked if all its visible tokens are wanted, and
+    /// rewritten otherwise. Calls may run concurrently.
     ///
     /// - Parameters:
-    ///   - path: a private copy in `StorageEngine.scratchFolder`, which this may change and the caller removes.
+    ///   - path: a private copy in `StorageEngine.scratchFolder`, which this method may modify and the caller removes.
     ///   - visible: the tokens that the backed-up node served from it.
     /// - Throws: `.damaged` for `path` if the SSTable is corrupt. The ingest must be aborted after any error.
     package func restore(
@@ -18,7 +18,7 @@ extension TableIngest {
     ) async throws(StorageError) {
         let file: SSTable = try await SSTable.open(path: path, disk: host.disk, clip: visible)
         do throws(StorageError) {
-            // Also before a rewrite, so that all replicas reject the same SSTables.
+            // Verify before a rewrite too, so that all replicas reject the same SSTables.
             try await file.verifyChecksums()
             if let tokens = file.tokens, wanted.contains(tokens) {
                 try await SSTable.relabel(path, as: tableID, on: host.disk)
@@ -62,7 +62,7 @@ extension TableIngest {
 }
 
 extension StorageEngine {
-    /// A folder for files that are to be linked into tables. The next start removes it.
+    /// A directory for files that are to be linked into tables. It is deleted at the next startup.
     package func scratchFolder(_ name: String) -> String {
         options.dataDirectory + ImportedFiles.folderName + "/" + name
     }

@@ -2,21 +2,21 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// Data of one table that comes from elsewhere, in files that nobody sees until all of them are made live.
+/// Stages streamed or imported data for one table in SSTables that stay invisible until all are committed.
 ///
 ///     rows, by shard ─▶ RowIngest ─┐
 ///     imported files ─▶ hard links ┤
-///     whole files ────▶ FileIngest ┴─▶ files that no manifest lists ─▶ commit: one manifest edit for each shard
+///     entire files ───▶ FileIngest ┴─▶ files that no manifest lists ─▶ commit: one manifest edit for each shard
 ///
-/// Whoever began it ends it with `commit` or `abort`. A process that dies in between leaves files that the next start
-/// removes. Data that is here already may come again: reads merge it.
+/// The creator must call `commit` or `abort`. Files left by a crash in between are deleted at the next startup. Data
+/// that the node already has may be ingested again, because reads merge it.
 package final class TableIngest: Sendable {
-    /// What came of it.
+    /// The result of an ingest.
     package enum Outcome: Sendable, Equatable {
         case live
-        /// The table was emptied here after the ingest had begun: what was fetched is, in part at least, from before.
+        /// The table was truncated after the ingest started, so at least some of the data predates the truncation.
         case truncated
-        /// The table is not there any more.
+        /// The table was dropped.
         case gone
     }
 
@@ -34,9 +34,9 @@ package final class TableIngest: Sendable {
         self.host = host
     }
 
-    /// Begins; nil when there is no such table. What is fetched has to be read where it comes from after this.
+    /// Starts an ingest, or returns nil if the table does not exist. The source must read its data after this call.
     ///
-    /// - Parameter fileByteCountLimit: of the files that rows are written to.
+    /// - Parameter fileByteCountLimit: the size limit for SSTables written from rows.
     package static func begin(
         _ tableID: UUID, in engine: StorageEngine, origin: FileOrigin = .stream, fileByteCountLimit: Int = 1 << 30
     ) async throws(StorageError) -> TableIngest? {
@@ -55,10 +55,10 @@ package final class TableIngest: Sendable {
 
     // MARK: Rows
 
-    /// Says that rows of some ranges come for a shard, in order. Once for a shard and session; rows of a former session
-    /// of the same shard must have been ended with `interruptRows`.
+    /// Starts receiving a shard's rows in `ranges`, in order. Call it once per shard and session. It finishes the rows
+    /// of the shard's previous session.
     ///
-    /// - Parameter expectedPartitionCount: sizes filters.
+    /// - Parameter expectedPartitionCount: sizes the Bloom filters.
     package func beginRows(
         on shard: Int, in ranges: TokenRanges, expectedPartitionCount: Int
     ) async throws(StorageError) {
@@ -70,9 +70,9 @@ package final class TableIngest: Sendable {
         }
     }
 
-    /// Writes a chunk that `CapturedRows` has made.
+    /// Writes a chunk produced by `CapturedRows`.
     ///
-    /// - Returns: how far the rows have come, whether this was the last chunk, and how many rows it had.
+    /// - Returns: the position reached, whether this was the last chunk, and its row count.
     package func addRows(
         _ chunk: [UInt8], on shard: Int
     ) async throws(StorageError) -> (position: StreamPosition?, isLast: Bool, rowCount: Int) {
@@ -84,16 +84,16 @@ package final class TableIngest: Sendable {
         }
     }
 
-    /// Ends the rows of a shard, wherever they are.
+    /// Finishes a shard's rows at their current position.
     package func endRows(on shard: Int) async throws(StorageError) {
         try await on(shard) { (part) throws(StorageError) in try await part.endRows() }
     }
 
     // MARK: Files
 
-    /// Begins to take a whole file.
+    /// Starts receiving an entire SSTable.
     ///
-    /// - Throws: `.decoding` when it cannot be a file of an SSTable.
+    /// - Throws: `.decoding` if the offered size is impossible for an SSTable.
     package func beginFile(_ offer: OfferedFile) async throws(StorageError) -> FileIngest {
         guard offer.byteCount > 0, offer.byteCount < 1 << 46 else {
             throw .decoding(.invalid(offset: 0, what: "an impossible size of a file"))
@@ -101,7 +101,7 @@ package final class TableIngest: Sendable {
         return try await FileIngest.begin(self, offer)
     }
 
-    /// Notes the source's deletion summaries, as `StreamCapture.deletions` lists them for the offered files.
+    /// Records the source's deletion summaries, as `StreamCapture.deletions` lists them for the offered files.
     package func inherit(_ deletions: [DeletionSummary], of offers: [OfferedFile]) async throws(StorageError) {
         let keys: [UUID?] = offers.map { $0.fingerprint } + [nil]
         for index in shards.indices {
@@ -118,16 +118,16 @@ package final class TableIngest: Sendable {
         }
     }
 
-    /// Discards all rows received so far, and all whole files except those with these fingerprints.
+    /// Discards all rows received so far, and all entire SSTables except those with these fingerprints.
     package func discardAll(except fingerprints: Set<UUID>) async throws(StorageError) {
         for index in shards.indices {
             try await on(index) { (part) throws(StorageError) in await part.discardAll(except: fingerprints) }
         }
     }
 
-    // MARK: The end
+    // MARK: Commit and abort
 
-    /// What a commit would return now: `.live` unless the table was truncated or dropped after the ingest began.
+    /// Returns what a commit would return now: `.live` unless the table was truncated or dropped during the ingest.
     package func check() async throws(StorageError) -> Outcome {
         for index in shards.indices {
             let outcome: Outcome = try await on(index) { (part) throws(StorageError) in part.outcome }
@@ -136,10 +136,10 @@ package final class TableIngest: Sendable {
         return .live
     }
 
-    /// Makes everything live. On each shard in one step; a crash may leave it live on some shards only, and then all of
-    /// it is fetched again.
+    /// Makes all ingested SSTables live, atomically per shard. A crash may leave them live on only some shards, in
+    /// which case all the data is fetched again.
     package func commit() async throws(StorageError) -> Outcome {
-        // An ingest that began during a truncation may be valid on some shards only.
+        // An ingest that started during a truncation may be valid on only some shards.
         var outcome: Outcome = try await check()
         guard outcome == .live else {
             await abort()
@@ -158,13 +158,13 @@ package final class TableIngest: Sendable {
         return outcome
     }
 
-    /// Gives everything up.
+    /// Discards all ingested data.
     package func abort() async {
         for index in shards.indices {
             do throws(StorageError) {
                 try await on(index) { (part) throws(StorageError) in await part.discardAll(except: []) }
             } catch {
-                // Nothing above fails.
+                // The call above never throws.
             }
         }
     }
@@ -181,18 +181,18 @@ package final class TableIngest: Sendable {
     }
 }
 
-/// One shard's part of an ingest. Confined to the loop of the shard; `Sendable` is unchecked for that reason.
+/// One shard's part of an ingest. `Sendable` is unchecked because it is confined to the shard's event loop.
 final class ShardIngest: @unchecked Sendable {
     let shard: ShardStore
     let table: TableStore
     let fileByteCountLimit: Int
     private let truncationCount: Int
     var rows: RowIngest?
-    /// Finished, and not live.
+    /// The finished SSTables, which are not live yet.
     var files: [LiveSSTable] = []
-    /// The fingerprints of those among them that were streamed whole, by generation.
+    /// The fingerprints of the SSTables that were streamed as entire files, by generation.
     var fingerprints: [UInt64: UUID] = [:]
-    /// The source's deletion summaries by fingerprint; the key nil is for the rows.
+    /// The source's deletion summaries by fingerprint. The nil key is for data streamed as rows.
     var deletions: [UUID?: DeletionSummary] = [:]
 
     init(_ shard: ShardStore, _ table: TableStore, fileByteCountLimit: Int) {
@@ -209,7 +209,7 @@ final class ShardIngest: @unchecked Sendable {
         self.rows = nil
     }
 
-    /// Whether the table is still the one that the ingest began with. A recreated table has another store.
+    /// Whether the table is still the one that the ingest started with. A recreated table has a different store.
     var outcome: TableIngest.Outcome {
         guard shard.table(table.id) === table, !table.isDropped else { return .gone }
         return table.truncationCount == truncationCount ? .live : .truncated
@@ -220,7 +220,7 @@ final class ShardIngest: @unchecked Sendable {
         let finished: [LiveSSTable] = files.map {
             $0.inheriting(deletions[fingerprints[$0.generation]] ?? DeletionSummary.none)
         }
-        // They are not given up when the edit fails: the disk may have taken it all the same.
+        // Do not discard the SSTables if the manifest edit fails, because it may be on disk anyway.
         files = []
         let outcome: TableIngest.Outcome = try await shard.addFiles(finished, of: self, origin: origin)
         if outcome != .live { await shard.directory.discardIngested(finished) }
@@ -236,7 +236,7 @@ final class ShardIngest: @unchecked Sendable {
         await shard.directory.discardIngested(discarded)
     }
 
-    /// Links files into the shard's folder, as far as they have tokens of this shard.
+    /// Links the imported files that overlap this shard's tokens into its directory.
     func link(_ imported: [ImportedFiles.File]) async throws(StorageError) {
         try await shard.directory.ensureManifest()
         for wanted in imported where wanted.tokens.overlaps(shard.tokens) {

@@ -1,14 +1,14 @@
 package import DataModel
 
-/// A set of tokens, as runs that are in order, joined, and apart from each other.
+/// A set of tokens, stored as sorted, coalesced, disjoint ranges.
 package struct TokenRanges: Sendable, Hashable {
-    /// Ascending; between two of them is at least one token of neither.
+    /// Ascending, with a gap of at least one token between adjacent ranges.
     package private(set) var runs: [ClosedRange<Token>]
 
     package static let all = TokenRanges([Token.minimum...Token.maximum])
     package static let none = TokenRanges([])
 
-    /// - Parameter runs: in any order; they may overlap.
+    /// - Parameter runs: in any order, and possibly overlapping.
     package init(_ runs: [ClosedRange<Token>]) {
         var joined: [ClosedRange<Token>] = []
         for run in runs.sorted(by: { $0.lowerBound < $1.lowerBound }) {
@@ -28,7 +28,7 @@ package struct TokenRanges: Sendable, Hashable {
 
     package var isEmpty: Bool { runs.isEmpty }
 
-    /// The share of all tokens, from 0 to 1.
+    /// The fraction of the ring that the set covers, from 0 to 1.
     package var share: Double {
         runs.reduce(0) { $0 + TokenRanges.width($1) } * 0x1p-64
     }
@@ -42,19 +42,19 @@ package struct TokenRanges: Sendable, Hashable {
         return run.lowerBound <= token
     }
 
-    /// Whether all tokens of a run are in the set.
+    /// Whether the set contains all of `tokens`.
     package func contains(_ tokens: ClosedRange<Token>) -> Bool {
         guard let run = run(from: tokens.lowerBound) else { return false }
         return run.lowerBound <= tokens.lowerBound && tokens.upperBound <= run.upperBound
     }
 
-    /// Whether any token of a run is in the set.
+    /// Whether the set contains any of `tokens`.
     package func intersects(_ tokens: ClosedRange<Token>) -> Bool {
         guard let run = run(from: tokens.lowerBound) else { return false }
         return run.lowerBound <= tokens.upperBound
     }
 
-    /// The first run that ends at the token or after it.
+    /// Returns the first range that ends at or after `token`.
     private func run(from token: Token) -> ClosedRange<Token>? {
         let index: Int = firstIndex(endingAtOrAfter: token)
         return index < runs.count ? runs[index] : nil
@@ -70,7 +70,7 @@ package struct TokenRanges: Sendable, Hashable {
         return low
     }
 
-    /// The tokens that are in a run too.
+    /// Returns the intersection with `tokens`.
     package func clamped(to tokens: ClosedRange<Token>) -> TokenRanges {
         var result: [ClosedRange<Token>] = []
         for run in runs[firstIndex(endingAtOrAfter: tokens.lowerBound)...] {
@@ -82,7 +82,7 @@ package struct TokenRanges: Sendable, Hashable {
 
     package func union(_ other: TokenRanges) -> TokenRanges { TokenRanges(runs + other.runs) }
 
-    /// The tokens of a run that are not in the set.
+    /// Returns the parts of `tokens` that are not in the set.
     package func missing(in tokens: ClosedRange<Token>) -> [ClosedRange<Token>] {
         var result: [ClosedRange<Token>] = []
         var next: UInt64 = tokens.lowerBound.ordinal
@@ -97,7 +97,7 @@ package struct TokenRanges: Sendable, Hashable {
         return result
     }
 
-    /// The part of a run's tokens that are in the set, from 0 to 1.
+    /// Returns the fraction of `tokens` that is in the set, from 0 to 1.
     package func share(of tokens: ClosedRange<Token>) -> Double {
         let covered: Double = clamped(to: tokens).runs.reduce(0) { $0 + TokenRanges.width($1) }
         return covered / TokenRanges.width(tokens)

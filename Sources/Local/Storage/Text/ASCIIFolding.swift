@@ -5,7 +5,7 @@ enum ASCIIFolding {
     static func folded(_ points: [Int32]) -> [Int32] {
         if points.allSatisfy({ $0 < 0x80 }) { return points }
         var plain: [Int32] = []
-        // A code point that the table has goes by the table, even if it also has a decomposition.
+        // The table takes precedence over a code point's decomposition.
         for point in replaced(CodePoints.decomposed(replaced(points))) {
             if let last = plain.last, last < 0x80, CodePoints.combiningClass(point) != 0 { continue }
             plain.append(point)

@@ -1,7 +1,7 @@
 package import DataModel
 import Synchronization
 
-/// Runs an `AnalyzerChain` over texts, on any number of threads at once.
+/// Applies an `AnalyzerChain` to texts. It can be used from any number of threads concurrently.
 package final class Analyzer: Sendable {
     /// The stemmers and caches of one caller. `Sendable` is unchecked because the pool hands it to one caller at a time.
     private struct Filters: @unchecked Sendable {
@@ -18,9 +18,9 @@ package final class Analyzer: Sendable {
         self.byteLimit = chain.byteLimit
     }
 
-    /// Calls `take` with each token of a text, in the order of their positions. What follows `byteLimit` has none.
+    /// Calls `take` with each token of a text, in position order. Text beyond `byteLimit` is ignored.
     ///
-    /// Hot: over all text that is written, flushed, compacted or returned by a search (Benchmarks/search.py).
+    /// Hot: runs over all text that is written, flushed, compacted or returned by a search (Benchmarks/search.py).
     package func forEachToken(in whole: UnsafeRawBufferPointer, _ take: (TextToken) -> Void) {
         let text: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: whole.prefix(byteLimit))
         let filters: Filters =
@@ -74,16 +74,16 @@ package final class Analyzer: Sendable {
 package final class IndexAnalyzers: Sendable {
     package static let indexOption: String = "index_analyzer"
     package static let queryOption: String = "query_analyzer"
-    /// Part of the ID of the index's files. Change it with the terms that a text gets, or with the layout of the files.
+    /// Part of the ID of the index files. Change it whenever the terms for a text or the file layout change.
     static let version: UInt64 = TextAnalysis.version ^ 0x7465_7874_0000_0100
 
     package let index: Analyzer
     package let query: Analyzer
     let prefixes: Analyzer
 
-    /// Nil for an index that is not a full-text index.
+    /// Returns nil unless the index is a full-text index.
     ///
-    /// - Throws: what is wrong with an option.
+    /// - Throws: if an option is invalid.
     package static func of(_ definition: IndexDefinition) throws(InvalidValue) -> IndexAnalyzers? {
         guard definition.isFullText else { return nil }
         let option: String = definition.options[queryOption] == nil ? indexOption : queryOption
@@ -98,7 +98,7 @@ package final class IndexAnalyzers: Sendable {
         self.prefixes = Analyzer(query.forPrefixes)
     }
 
-    /// An analyzer with the filters that SAI's other text options add.
+    /// Parses an analyzer option and adds the filters that SAI's other text options imply.
     private static func chain(
         _ option: String, of definition: IndexDefinition, isForQueries: Bool
     ) throws(InvalidValue) -> AnalyzerChain {
@@ -111,7 +111,7 @@ package final class IndexAnalyzers: Sendable {
             chain.filters.insert(.lowercase, at: 0)
         }
         if others.normalizes { chain.filters.insert(.composed, at: 0) }
-        // Before a stemmer, so that a word gives one stem with and without its accents.
+        // Fold before stemming, so that a word has the same stem with and without accents.
         if others.foldsMarks {
             chain.filters.insert(.asciiFolding, at: chain.filters.firstIndex(where: \.isStemmer) ?? chain.filters.count)
         }

@@ -95,7 +95,7 @@ extension AnalyzerChain {
     }
 }
 
-/// A tokenizer or filter as it is written: its name, and the arguments that have not been taken yet.
+/// A parsed tokenizer or filter: its name, and the arguments that have not been consumed yet.
 private struct AnalyzerStep {
     private(set) var name: String = ""
     private var arguments: [String: String] = [:]
@@ -160,7 +160,7 @@ private struct AnalyzerStep {
         return language
     }
 
-    /// A list of words, separated by commas or white space.
+    /// Consumes a list of words separated by commas or whitespace.
     mutating func words(_ key: String) -> Set<[UInt8]>? {
         arguments.removeValue(forKey: key).map { (text: String) in
             Set(text.split { $0 == "," || $0.isWhitespace }.map { [UInt8]($0.utf8) })
@@ -173,7 +173,7 @@ private struct AnalyzerStep {
             throw InvalidValue("the format of stop must be wordset or snowball")
         }
         if format == "snowball", let text = arguments["words"] {
-            // In that format a comment runs from a bar to the end of the line, for which a comma stands.
+            // In the Snowball format, a comment runs from a bar to the end of the line. A comma also ends a line.
             let lines: [Substring] = text.split { $0 == "," || $0.isNewline }
             arguments["words"] = lines.map { $0.prefix { $0 != "|" } }.joined(separator: ",")
         }

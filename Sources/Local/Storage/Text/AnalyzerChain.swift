@@ -9,7 +9,7 @@ package struct AnalyzerChain: Hashable, Sendable {
         case grams(GramSizes)
     }
 
-    /// A filter that makes several tokens of one. A chain has at most one, which bounds the tokens for each character.
+    /// A filter that expands one token into several. A chain has at most one, which bounds the tokens per character.
     enum Expansion: Hashable, Sendable {
         case grams(GramSizes)
         case cjkBigrams(keepsUnigrams: Bool)
@@ -20,9 +20,9 @@ package struct AnalyzerChain: Hashable, Sendable {
 
         /// In code points.
         var sizes: ClosedRange<Int>
-        /// Whether only the grams at the start are wanted.
+        /// Whether to emit only edge n-grams, at the start of the token.
         var isEdge: Bool
-        /// Whether a token that is shorter or longer than all sizes is kept whole too.
+        /// Whether to also emit the original token if its length is outside `sizes`.
         var keepsOriginal: Bool = false
     }
 
@@ -41,7 +41,7 @@ package struct AnalyzerChain: Hashable, Sendable {
         "romanian", "russian", "serbian", "spanish", "swedish", "tamil", "turkish", "yiddish",
     ]
 
-    /// A built-in analyzer; nil for an unknown name.
+    /// Returns a built-in analyzer, or nil for an unknown name.
     static func named(_ name: String, isForQueries: Bool) -> AnalyzerChain? {
         switch name {
         case "standard": return AnalyzerChain(tokenizer: .standard, filters: [.composed, .lowercase])
@@ -52,7 +52,7 @@ package struct AnalyzerChain: Hashable, Sendable {
         case "ngram":
             return AnalyzerChain(tokenizer: .grams(GramSizes(sizes: 1...3, isEdge: false)), filters: [.lowercase])
         case "cjk":
-            // The index has single characters too, so that a query of one character finds them.
+            // The index also contains single characters, so that a one-character query finds them.
             return AnalyzerChain(
                 tokenizer: .standard, filters: [.narrowed, .composed, .lowercase],
                 expansion: .cjkBigrams(keepsUnigrams: !isForQueries))
@@ -67,7 +67,7 @@ package struct AnalyzerChain: Hashable, Sendable {
         return filters + [.stem(language)]
     }
 
-    /// The same without the filters that need a whole word.
+    /// The chain without the filters that need a complete word.
     var forPrefixes: AnalyzerChain {
         var chain: AnalyzerChain = self
         chain.filters.removeAll(where: \.needsWholeWord)
@@ -75,14 +75,14 @@ package struct AnalyzerChain: Hashable, Sendable {
         return chain
     }
 
-    /// Refuses a chain that needs a stemmer which the installed libstemmer lacks.
+    /// Rejects a chain that needs a stemmer that the installed libstemmer lacks.
     func checkStemmers() throws(InvalidValue) {
         for case .stem(let language) in filters + laterFilters where Stemmer(language: language) == nil {
             throw InvalidValue("this node's libstemmer has no stemmer for \(language). Install libstemmer 2.2 or later")
         }
     }
 
-    /// The most tokens that it makes for each character of a text.
+    /// The maximum number of tokens emitted per character of text.
     package var tokensPerCharacter: Int {
         switch (tokenizer, expansion) {
         case (.grams(let grams), _), (_, .grams(let grams)): grams.isEdge ? 2 : grams.sizes.count + 1
@@ -91,8 +91,8 @@ package struct AnalyzerChain: Hashable, Sendable {
         }
     }
 
-    /// The bytes of a text that are analysed. A text is analysed without a pause, and its terms are in memory together, so this
-    /// bounds it to about a million distinct terms.
+    /// The maximum number of bytes analyzed per text. Analysis does not yield and keeps all terms in memory, so this
+    /// limits a text to about a million distinct terms.
     package var byteLimit: Int {
         if tokensPerCharacter > 1 { return (1 << 20) / tokensPerCharacter }
         return tokenizer == .keyword ? .max : 4 << 20

@@ -1,6 +1,6 @@
 /// Turns runs of Chinese, Japanese and Korean characters into overlapping pairs. Other parts of a token pass unchanged.
 ///
-/// A character without a neighbour is a token by itself. Each character has its own position, so phrases work across pairs.
+/// An isolated character becomes its own token. Each character has its own position, so phrases work across pairs.
 struct CJKBigrams {
     private struct Character {
         let point: Int32
@@ -12,7 +12,7 @@ struct CJKBigrams {
 
     private let keepsUnigrams: Bool
     private var last: Character?
-    /// The end of the token that `last` is the end of; a run goes on in a token that starts there.
+    /// The end offset of the token that contains `last`. The run continues if the next token starts there.
     private var runEnd: Int = -1
     /// The positions that were added by splitting tokens.
     private var addedCount: Int = 0

@@ -1,13 +1,13 @@
 import CPrefetch
 
-/// Applies a list of filters to words, and remembers the results for short words, since most words of a text are frequent ones.
+/// Applies a list of filters to words. It caches the results for short words, since most words in a text are frequent.
 ///
-/// Hot: once for each word that is analysed. It has one user at a time.
+/// Hot: once per analyzed word. It must not be used concurrently.
 final class CachedFilters {
     /// Bytes: the `TermHash` of the word (24), its length, the length of the term, and the term.
     private static let entryByteCount: Int = 48
     private static let termOffset: Int = 26
-    /// The cache grows to this, 1.5 MiB, as words miss it.
+    /// The cache grows with misses up to this many entries, which is 1.5 MiB.
     private static let mostEntryCount: Int = 1 << 15
 
     private let filters: [(filter: WordFilter, stemmer: Stemmer?)]
@@ -32,7 +32,7 @@ final class CachedFilters {
         scratch.deallocate()
     }
 
-    /// The term of a word that is not empty, valid until the next call. It is empty if a filter has removed the word.
+    /// Returns the term for a non-empty word, valid until the next call. It is empty if a filter removed the word.
     @inline(__always)
     func term(of word: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         if isEmpty { return word }
@@ -46,7 +46,7 @@ final class CachedFilters {
             start: entry + CachedFilters.termOffset, count: Int(entry.load(fromByteOffset: 25, as: UInt8.self)))
     }
 
-    /// Prepares a later call of `term(of:)`.
+    /// Prefetches the cache entry for a later call of `term(of:)`.
     @inline(__always)
     func prefetch(_ word: UnsafeRawBufferPointer) {
         guard !isEmpty, word.count <= TermHash.exactByteCount else { return }
@@ -55,7 +55,7 @@ final class CachedFilters {
         unsafe martlet_prefetch_line(entry + (CachedFilters.entryByteCount - 1))
     }
 
-    /// The term of a word, without the cache.
+    /// Returns the term for a word, bypassing the cache.
     func filtered(_ word: [UInt8]) -> [UInt8] {
         filters.reduce(word) { $0.isEmpty ? $0 : $1.filter.apply(to: $0, $1.stemmer) }
     }
@@ -73,7 +73,7 @@ final class CachedFilters {
         {
             remember(term, of: word)
         }
-        // The memory of a very long term is given back with the next one.
+        // The buffer for a very long term is freed at the next miss.
         if term.count > scratch.count || scratch.count > 4_096 {
             scratch.deallocate()
             scratch = .allocate(byteCount: max(256, term.count), alignment: 1)

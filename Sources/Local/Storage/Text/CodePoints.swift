@@ -1,14 +1,14 @@
 import CUTF8Proc
 
-/// Case mapping and normalization of code points, by utf8proc. All take time in proportion to the text.
+/// Case mapping and normalization of code points, using utf8proc. All operations take linear time.
 enum CodePoints {
-    /// The most combining marks that are normalized together. Sorting them takes quadratic time, and no language has more
-    /// (Unicode Standard Annex 15, section 13).
+    /// The maximum number of combining marks normalized together. Sorting them takes quadratic time, and no language
+    /// has more (Unicode Standard Annex 15, section 13).
     private static let maximumMarkCount: Int = 30
 
     static var unicodeVersion: String { String(cString: utf8proc_unicode_version()) }
 
-    /// Nil for bytes that are not UTF-8.
+    /// Returns nil for invalid UTF-8.
     static func decode(_ bytes: [UInt8]) -> [Int32]? {
         var points: [Int32] = []
         points.reserveCapacity(bytes.count)
@@ -18,7 +18,7 @@ enum CodePoints {
         return hasError ? nil : points
     }
 
-    /// The code point at an offset, and the offset after it. A byte that begins no UTF-8 sequence counts as U+FFFD.
+    /// Returns the code point at `offset` and the offset after it. An invalid byte decodes as U+FFFD.
     @inline(__always)
     static func next(in text: UnsafeRawBufferPointer, at offset: Int) -> (point: Int32, next: Int) {
         if text[offset] < 0x80 { return (Int32(text[offset]), offset &+ 1) }
@@ -28,7 +28,7 @@ enum CodePoints {
         return count > 0 ? (point, offset + count) : (0xFFFD, offset + 1)
     }
 
-    /// As in Java, a space that forbids a line break is none.
+    /// As in Java, non-breaking spaces are not whitespace.
     static func isWhitespace(_ point: Int32) -> Bool {
         if point < 0x80 { return point == 0x20 || (0x09...0x0D).contains(point) || (0x1C...0x1F).contains(point) }
         let separators: [utf8proc_category_t] = [UTF8PROC_CATEGORY_ZS, UTF8PROC_CATEGORY_ZL, UTF8PROC_CATEGORY_ZP]
@@ -56,7 +56,8 @@ enum CodePoints {
         return bytes
     }
 
-    /// Lower case with one form of sigma, so that a prefix of a word folds as the word does. `ß` stays apart from `ss`.
+    /// Lowercases with a single form of sigma, so that a word's prefix folds like the word. `ß` stays distinct from
+    /// `ss`.
     static func lowercase(_ points: [Int32]) -> [Int32] {
         var lower: [Int32] = []
         lower.reserveCapacity(points.count)

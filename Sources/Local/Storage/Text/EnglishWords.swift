@@ -1,6 +1,6 @@
-/// What an index knows of English, apart from stemming.
+/// English word lists for text analysis.
 enum EnglishWords {
-    /// Words that say nothing of what a text is about: those that Lucene leaves out.
+    /// Lucene's default stop words.
     static let stopWords: Set<[UInt8]> = Set(
         [
             "a", "an", "and", "are", "as", "at", "be", "but", "by", "for", "if", "in", "into", "is", "it", "no", "not",

@@ -1,12 +1,12 @@
 import CStemmer
 
-/// One of Snowball's stemmers. It has state, so each text gets its own.
+/// A Snowball stemmer. It is stateful and must not be used concurrently.
 package final class Stemmer {
     /// The languages that Cassandra stems, by their codes in ISO 639-1.
     package static let languages: [String] = [
         "da", "de", "en", "es", "fi", "fr", "hu", "it", "nl", "no", "pt", "ro", "ru", "sv", "tr",
     ]
-    /// Longer words stay as they are: no language has them, and some stemmers take quadratic time.
+    /// Longer words are not stemmed: no language has them, and some stemmers take quadratic time.
     private static let maximumByteCount: Int = 255
 
     private let stemmer: OpaquePointer

@@ -1,9 +1,9 @@
-/// A term as three numbers. Together with its length they identify a term of up to 24 bytes.
+/// A term condensed into three integers. Together with its length, they uniquely identify a term of up to 24 bytes.
 ///
-/// Hot: once or twice for each word that is analysed.
+/// Hot: once or twice per analyzed word.
 struct TermHash: Equatable {
     static let exactByteCount: Int = 24
-    /// Differs between processes, so that nobody can prepare colliding words. No result depends on it.
+    /// Differs between processes, so that an attacker cannot craft colliding words. No result depends on it.
     static let seed: UInt64 = UInt64(truncatingIfNeeded: 0.hashValue)
 
     private(set) var first: UInt64 = 0

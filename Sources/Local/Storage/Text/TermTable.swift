@@ -1,14 +1,14 @@
 import DataModel
 
-/// Numbers distinct terms from 0, in the order in which they are added.
+/// Interns terms, numbering them from 0 in insertion order.
 ///
-/// Hot: once for each word that is indexed, matched or scored.
+/// Hot: once per word that is indexed, matched or scored.
 struct TermTable: Sendable {
     private let seed: UInt64 = TermHash.seed
     private var bytes: [UInt8] = []
     /// Where each term starts in `bytes`, and where the last one ends.
     private var offsets: [Int] = [0]
-    /// Open addressing: the upper half of a term's hash, then its number plus one. Zero is free.
+    /// An open-addressing table. A slot holds the upper half of a term's hash and its number plus one, or zero if free.
     private var slots: [UInt64] = [UInt64](repeating: 0, count: 32)
 
     var count: Int { offsets.count &- 1 }
@@ -24,7 +24,7 @@ struct TermTable: Sendable {
     @inline(__always)
     func number(of term: UnsafeRawBufferPointer) -> Int? { find(term, tag(of: term)).number }
 
-    /// Returns the number of the term, which is new if it equals the former `count`.
+    /// Returns the term's number. The term is new if that equals the previous `count`.
     @inline(__always)
     mutating func add(_ term: UnsafeRawBufferPointer) -> Int {
         let tag: UInt64 = tag(of: term)
@@ -39,7 +39,7 @@ struct TermTable: Sendable {
         return groups.filter { !$0.isEmpty }
     }
 
-    /// Puts numbers in the order of their terms.
+    /// Sorts term numbers by their terms.
     func sorted(_ numbers: [Int]) -> [Int] {
         let keys: [(prefix: UInt64, number: Int)] = numbers.map { (withTerm($0) { TreeKey.prefix($0) }, $0) }
         return keys.sorted { (left: (prefix: UInt64, number: Int), right: (prefix: UInt64, number: Int)) -> Bool in

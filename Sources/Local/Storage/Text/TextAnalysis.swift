@@ -1,6 +1,6 @@
 package import DataModel
 
-/// What an index makes of text before it looks it up or compares it: one word, or several.
+/// How an index transforms text into one or more words before it looks them up or compares them.
 package struct TextAnalysis: Hashable, Sendable {
     enum Letters: Hashable, Sendable { case asWritten, lowercase, uppercase }
 
@@ -14,7 +14,7 @@ package struct TextAnalysis: Hashable, Sendable {
 
     var letters: Letters = .asWritten
     var words: Words = .whole
-    /// Makes texts equal that only Unicode tells apart (form C).
+    /// Whether to apply Unicode Normalization Form C.
     var normalizes = false
     /// Replaces characters with their ASCII equivalents.
     var foldsMarks = false
@@ -22,10 +22,10 @@ package struct TextAnalysis: Hashable, Sendable {
     var stemmedLanguage: String?
     var skipsStopWords = false
 
-    /// Whether a text may be several words: then nothing can be asked of all of it.
+    /// Whether a text may be split into several words, in which case no condition can apply to the entire text.
     package var splitsText: Bool { words != .whole }
 
-    /// What the options of an index ask for; nil when text stays as it is.
+    /// Reads the analysis from an index's options. Returns nil if text is indexed unchanged.
     package init?(_ index: IndexDefinition) {
         func isOn(_ name: String) -> Bool { index.options[name]?.lowercased() == "true" }
         switch index.family {
@@ -57,7 +57,7 @@ package struct TextAnalysis: Hashable, Sendable {
 
     private init() {}
 
-    /// The distinct words of a text, in its order. Bytes that are not UTF-8 are one word as they are.
+    /// Returns the distinct words of a text, in order. Invalid UTF-8 is returned unchanged as one word.
     package func words(of bytes: [UInt8]) -> [[UInt8]] {
         guard let text = CodePoints.decode(bytes) else { return [bytes] }
         if words == .whole { return [folded(text)] }
@@ -95,13 +95,13 @@ package struct TextAnalysis: Hashable, Sendable {
 
     // MARK: Versions
 
-    /// Increase it with every change that gives some text other words.
+    /// Increment it with every change that alters the words for any text.
     private static let revision: Int = 2
 
-    /// Differs between builds that give some text other words, and is never zero (`IndexTarget.id`).
+    /// Differs between builds that analyze any text differently, and is never zero (`IndexTarget.id`).
     static let version: UInt64 = {
         var bytes = [UInt8]("\(revision) \(CodePoints.unicodeVersion)".utf8)
-        // libstemmer does not tell its version, so it shows in the stems of irregular words.
+        // libstemmer does not report its version, so infer it from the stems of irregular words.
         if let stemmer = Stemmer(language: "en") {
             for word in ["added", "emergency", "geologist", "organic", "paste", "university"] {
                 bytes += stemmer.stem([UInt8](word.utf8))

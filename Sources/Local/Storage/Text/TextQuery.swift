@@ -1,11 +1,11 @@
 package import DataModel
 
-/// The analysed text of a search. It decides whether a text matches; an index only finds the candidates.
+/// The analyzed text of a search. It decides whether a text matches, while an index only finds candidates.
 package final class TextQuery: Sendable {
     package static let maximumTokenCount: Int = 4_096
     package static let maximumPrefixCount: Int = 64
 
-    /// A word of a PREFIX query, with the number of its term as a whole word: a stem can be shorter than the word.
+    /// A word of a PREFIX query, with its term number as a complete word, because a stem can be shorter than the word.
     private struct Prefix: Equatable {
         let bytes: [UInt8]
         let term: Int?
@@ -40,7 +40,7 @@ package final class TextQuery: Sendable {
         (self.mode, self.analyzer, self.table, self.tokens) = (mode, analyzers.index, table, tokens)
     }
 
-    /// Leaves out stop words, which the index lacks, except at the end, where the word may be unfinished.
+    /// Omits stop words, which the index lacks, except for the last word, which may be incomplete.
     private static func prefixes(
         of text: [UInt8], _ terms: [Range<Int>: Int], _ analyzer: Analyzer
     ) throws(InvalidValue) -> [Prefix] {
@@ -63,12 +63,12 @@ package final class TextQuery: Sendable {
     package var terms: [[UInt8]] { (0..<table.count).map { table[$0] } }
     package var prefixes: [[UInt8]] { prefixWords.map(\.bytes) }
 
-    /// How often the query has each of `terms`.
+    /// The number of occurrences of each of `terms` in the query.
     package var repetitions: [Int] {
         tokens.reduce(into: [Int](repeating: 0, count: table.count)) { $0[$1.term] += 1 }
     }
 
-    /// What an index is searched for. A query without terms has one empty clause, and matches nothing.
+    /// The clauses of the index search. A query without terms has one empty clause, and matches nothing.
     package var clauses: [TextClause] {
         let clauses: [TextClause] =
             switch mode {
@@ -91,7 +91,7 @@ package final class TextQuery: Sendable {
         }
     }
 
-    /// How often a text has each of `terms`, and how many tokens it has.
+    /// Returns the frequency of each of `terms` in a text, and the text's token count.
     package func frequencies(in text: [UInt8]) -> (counts: [Int], length: Int) {
         var counts: [Int] = [Int](repeating: 0, count: table.count)
         var length: Int = 0
@@ -103,7 +103,7 @@ package final class TextQuery: Sendable {
         return (counts, length)
     }
 
-    /// Calls `take` with the bytes of each token that the query seeks, and the number of the term or prefix.
+    /// Calls `take` with the byte range of each matching token, and the number of its term or prefix.
     package func forEachOccurrence(in text: [UInt8], _ take: (Range<Int>, Int) -> Void) {
         forEachToken(in: text) { (token: TextToken) in
             if mode == .prefix { return forEachPrefix(of: token) { take(token.start..<token.end, $0) } }

@@ -1,10 +1,10 @@
-/// A term, and where a text has it.
+/// A term and its location in a text.
 package struct TextToken {
-    /// Valid only during the call that is given the token.
+    /// Valid only during the callback that receives the token.
     package var term: UnsafeRawBufferPointer
     /// Counts words from 0, including removed ones. For n-gram tokenizers and CJK bigrams it counts characters.
     package var position: Int
-    /// The bytes of the text from which the term was made.
+    /// The byte range of the text that the term came from.
     package var start: Int
     package var end: Int
 }
@@ -49,7 +49,7 @@ extension AnalyzerChain.Tokenizer {
 }
 
 extension AnalyzerChain.GramSizes {
-    /// Calls `take` with the bytes of each gram, and the index of its first code point.
+    /// Calls `take` with the byte range of each n-gram, and the index of its first code point.
     func forEachGram(of text: UnsafeRawBufferPointer, _ take: (Range<Int>, Int) -> Void) {
         var (start, index): (Int, Int) = (0, 0)
         while start < text.count {

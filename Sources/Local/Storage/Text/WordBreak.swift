@@ -11,13 +11,13 @@ enum WordBreak {
     case extend
     case ideograph, southeastAsian, other
 
-    /// Calls `take` with each word of a text, in order. What has neither a letter nor a digit is no word.
+    /// Calls `take` with each word of a text, in order. A word must contain a letter or a digit.
     static func forEachWord(of text: [Int32], _ take: (ArraySlice<Int32>) -> Void) {
         let kinds: [WordBreak] = text.map { WordBreak($0) }
         forEachWord(before: kinds.count, kindAt: { (kinds[$0], $0 + 1) }, { take(text[$0]) })
     }
 
-    /// The same for UTF-8; `take` is given the offsets of each word.
+    /// The UTF-8 variant. `take` receives the byte range of each word.
     @inline(__always)
     static func forEachWord(inUTF8 text: UnsafeRawBufferPointer, _ take: (Range<Int>) -> Void) {
         kindsInASCII.withUnsafeBufferPointer { (kinds: UnsafeBufferPointer<WordBreak>) in
@@ -44,7 +44,7 @@ enum WordBreak {
             var isWord: Bool = last.makesWord
             while end < count {
                 var (kind, next): (WordBreak, Int) = kindAt(end)
-                // WB4: marks and format characters belong to what they follow.
+                // WB4: marks and format characters attach to the preceding character.
                 if kind == .extend || kind == .letter && last == .letter {
                     end = next
                     continue

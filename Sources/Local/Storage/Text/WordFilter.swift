@@ -3,7 +3,7 @@ enum WordFilter: Hashable, Sendable {
     case lowercase, turkishLowercase, asciiFolding
     /// Normalization Form C.
     case composed
-    /// Fullwidth Latin letters and halfwidth katakana become the usual ones.
+    /// Converts fullwidth Latin letters and halfwidth katakana to their standard forms.
     case narrowed
     case trimmed
     /// Removes `'s` at the end.
@@ -11,7 +11,7 @@ enum WordFilter: Hashable, Sendable {
     /// Removes one of these lowercase words with its apostrophe from the start.
     case elision(Set<[UInt8]>)
     case stop(Set<[UInt8]>, ignoresCase: Bool)
-    /// Keeps tokens of so many code points.
+    /// Keeps only tokens whose length in code points is within the range.
     case length(ClosedRange<Int>)
     case stem(String)
 
@@ -39,15 +39,15 @@ enum WordFilter: Hashable, Sendable {
 
     static func lowercased(_ word: [UInt8]) -> [UInt8] { WordFilter.lowercase.apply(to: word, nil) }
 
-    /// Returns an empty word for one that is removed. Bytes that are not UTF-8 stay as they are.
+    /// Returns the filtered word, which is empty if it is removed. Invalid UTF-8 is returned unchanged.
     ///
-    /// - Parameter stemmer: that of a `stem` filter.
+    /// - Parameter stemmer: the stemmer for a `stem` filter.
     func apply(to word: [UInt8], _ stemmer: Stemmer?) -> [UInt8] {
         if let result = applyToASCII(word, stemmer) { return result }
         return applyToCodePoints(word, stemmer)
     }
 
-    /// A shortcut for `applyToCodePoints`; nil where there is none.
+    /// The ASCII fast path of `applyToCodePoints`. Returns nil if it does not apply.
     func applyToASCII(_ word: [UInt8], _ stemmer: Stemmer?) -> [UInt8]? {
         guard word.allSatisfy({ $0 < 0x80 }) else { return nil }
         switch self {
@@ -67,7 +67,7 @@ enum WordFilter: Hashable, Sendable {
         case .lowercase: points = CodePoints.lowercase(points)
         case .turkishLowercase:
             points = CodePoints.lowercase(points.map { $0 == 0x49 ? 0x131 : $0 == 0x130 ? 0x69 : $0 })
-        // Folding leaves other scripts decomposed, and later steps must see whole letters and syllables.
+        // Folding leaves other scripts decomposed, and later steps need composed letters and syllables.
         case .asciiFolding: points = CodePoints.composed(ASCIIFolding.folded(points))
         case .composed: points = CodePoints.composed(points)
         case .narrowed: points = CodePoints.narrowed(points)
