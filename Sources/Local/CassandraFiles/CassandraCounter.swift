@@ -1,18 +1,18 @@
 import DataModel
 import Primitives
 
-/// The value of a counter cell in Cassandra: a shard for each node, as here, after a list of the global and local shards.
+/// The value of a Cassandra counter cell: a header that lists the global and local shards, then one shard per node.
 ///
-///     count i16 · (index i16)* · (node (16) · clock i64 · count i64)*        an index below 0 is that of a global shard
+///     count i16 · (index i16)* · (node (16) · clock i64 · count i64)*        a negative index marks a global shard
 ///
-/// Cassandra 2.1 and later write global shards, but keep the local and remote (unlisted) ones of earlier versions. Files of
-/// early Cassandra 3 releases also have local shards in compact tables without clustering columns.
-/// A negative count means that the local shards were streamed from another node, and are remote ones now.
+/// Cassandra 2.1 and later write global shards, but keep the local and remote (unlisted) ones of earlier versions.
+/// SSTables of early Cassandra 3 releases also have local shards in compact tables without clustering columns. A
+/// negative count means that the local shards were streamed from another node and are now remote.
 struct CassandraCounter {
     /// The value as a `CounterContext`.
     let context: [UInt8]
-    /// Whether the highest clock of each shard wins, as it does here. Cassandra adds up local shards instead, and prefers
-    /// a remote one with a negative clock.
+    /// Whether the highest clock of each shard wins, as in Martlet. Cassandra instead sums local shards, and prefers a
+    /// remote shard with a negative clock.
     let mergesByClock: Bool
 
     init(_ bytes: RawSpan) throws(InvalidValue) {

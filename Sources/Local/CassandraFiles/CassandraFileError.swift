@@ -1,20 +1,20 @@
 package import Environment
 import Primitives
 
-/// Why a file of Cassandra could not be read.
+/// An error reading a Cassandra SSTable.
 package enum CassandraFileError: Error, Equatable {
     case disk(DiskError)
-    /// The bytes at `offset` are none that Cassandra writes. `part` says which bytes are counted.
+    /// The file is corrupt at `offset`. `part` specifies what the offset refers to.
     case damaged(path: String, offset: Int, part: Part, what: String)
-    /// The file is sound, and of a kind that is not read here. `what` is a sentence with what to do.
+    /// The file is intact but unsupported. `what` is a sentence that tells the user what to do.
     case unreadable(path: String, what: String)
-    /// The file does not fit the table that it is read for.
+    /// The file does not match the target table.
     case mismatch(path: String, what: String)
 
     package enum Part: Sendable, Equatable {
-        /// The file as it is on the disk.
+        /// The raw file.
         case file
-        /// What the file holds once it is decompressed.
+        /// The decompressed contents.
         case contents
     }
 }
@@ -33,7 +33,7 @@ extension CassandraFileError: CustomStringConvertible {
 }
 
 extension CassandraFileError {
-    /// What is wrong with bytes that begin at `start`.
+    /// Converts a decoding error for bytes that begin at offset `start`.
     init(_ error: DecodingError, path: String, from start: Int, _ part: Part) {
         switch error {
         case .truncated(let offset, let missing):
@@ -60,7 +60,7 @@ struct UnsupportedContents: Error {
     }
 }
 
-/// Runs disk work, whose errors become those of this target.
+/// Runs a disk operation and wraps its error in a `CassandraFileError`.
 func onDisk<Result>(_ work: () async throws(DiskError) -> Result) async throws(CassandraFileError) -> Result {
     do throws(DiskError) { return try await work() } catch { throw .disk(error) }
 }

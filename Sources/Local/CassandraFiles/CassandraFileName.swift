@@ -1,6 +1,6 @@
-/// The name of one component of an SSTable: `nb-12-big-Data.db`.
+/// The file name of one SSTable component, such as `nb-12-big-Data.db`.
 ///
-///     version (2 letters) - id (a number, or an id like that of UUIDs) - format (big or bti) - component
+///     version (2 letters) - ID (a number or a UUID-based ID) - format (big or bti) - component
 package struct CassandraFileName: Hashable, Sendable {
     package let version: String
     package let id: String
@@ -9,7 +9,7 @@ package struct CassandraFileName: Hashable, Sendable {
 
     package static let data = "Data.db"
 
-    /// Nil for any other file.
+    /// Returns nil if `name` is not the name of an SSTable component.
     package init?(_ name: String) {
         let parts: [Substring] = name.split(separator: "-", maxSplits: 3, omittingEmptySubsequences: false)
         guard parts.count == 4, parts[0].utf8.count == 2, !parts[1].isEmpty, ["big", "bti"].contains(parts[2]),
@@ -21,7 +21,7 @@ package struct CassandraFileName: Hashable, Sendable {
         self.component = String(parts[3])
     }
 
-    /// Another file of the same SSTable.
+    /// Returns the name of another component of the same SSTable.
     package func other(_ component: String) -> String { "\(version)-\(id)-\(format)-\(component)" }
 
     package var isData: Bool { component == CassandraFileName.data }
@@ -35,7 +35,7 @@ package struct CassandraFileName: Hashable, Sendable {
             && parts[4] == data
     }
 
-    /// What the version says of the encoding; nil for one that is not read here.
+    /// The encoding that the version implies, or nil for an unsupported version.
     var form: CassandraForm? {
         switch (version, format) {
         case ("ma"..."me", "big"): CassandraForm(hasUnsignedSeconds: false, isCassandra3: true)
@@ -46,9 +46,9 @@ package struct CassandraFileName: Hashable, Sendable {
     }
 }
 
-/// How the versions differ in what is read here.
+/// The differences between Cassandra's SSTable versions that matter to the reader.
 struct CassandraForm: Sendable {
-    /// Since `oa` the seconds of deletions have no sign, and partitions without a deletion say so in one byte.
+    /// Since `oa`, deletion times are unsigned, and a partition without a tombstone encodes that in one byte.
     let hasUnsignedSeconds: Bool
     /// `ma` to `me`. They differ from each other only in statistics that are not read here (`BigFormat` in Cassandra).
     var isCassandra3: Bool = false
@@ -57,21 +57,21 @@ struct CassandraForm: Sendable {
     /// Whether chunks that compress poorly may be stored uncompressed.
     var hasLargestCompressedLength: Bool { !isCassandra3 }
 
-    /// When something was deleted or expires, from its 32 bits; `.max` for never.
+    /// Decodes a 32-bit deletion or expiration time. Returns `.max` for never.
     func seconds(_ stored: UInt32) -> Int64 {
         if hasUnsignedSeconds { return stored == .max ? .max : Int64(stored) }
         return stored == UInt32(Int32.max) ? .max : Int64(Int32(bitPattern: stored))
     }
 }
 
-/// Where a table's files lie: `…/KEYSPACE/TABLE-ID`, and for a snapshot `/snapshots/NAME` below it.
+/// The parts of a table directory's path: `…/KEYSPACE/TABLE-ID`, followed by `/snapshots/NAME` for a snapshot.
 package struct CassandraFolderName: Equatable, Sendable {
     package let keyspace: String?
     package let table: String
-    /// The table's id in hexadecimal digits.
+    /// The table ID in hexadecimal.
     package let id: String
 
-    /// Nil when no part of the path has the form `TABLE-ID`.
+    /// Returns nil if no path component matches `TABLE-ID`.
     package init?(_ path: String) {
         let parts: [Substring] = path.split(separator: "/")
         for place in parts.indices.reversed() {

@@ -1,25 +1,25 @@
 package import DataModel
 import Primitives
 
-/// What stands in a data file, one after the other.
+/// One item in the sequence that a data file contains.
 package enum CassandraItem: Sendable {
     case partition(key: [UInt8], deletion: Deletion)
-    /// The static row, which comes first, or one of the others.
+    /// A regular row, or the static row, which comes first.
     case row(CassandraRow)
     case marker(CassandraMarker)
     case partitionEnd
 }
 
-/// A row as Cassandra has it: its columns are numbered as in the file's header.
+/// A row as Cassandra stores it, with columns numbered as in the SSTable's serialization header.
 package struct CassandraRow: Sendable {
     package var isStatic: Bool
-    /// Nil stands for a null, which only tables with compact storage have.
+    /// A nil element is a null, which occurs only in compact storage tables.
     package var clustering: [[UInt8]?] = []
     package var marker: RowMarker?
     package var deletion: Deletion = .none
-    /// By column; in a multi-cell one its deletion comes first.
+    /// Sorted by column. A multi-cell column's tombstone precedes its cells.
     package var cells: [CassandraCell] = []
-    /// Where the paths and the values of cells are.
+    /// The storage for the cells' paths and values.
     package var bytes: [UInt8] = []
 }
 
@@ -31,14 +31,14 @@ package struct CassandraCell: Sendable {
     package var timestamp: Int64
     /// 0 for none.
     package var ttl: UInt32 = 0
-    /// When the cell expires or was deleted; `.max` for one that lives.
+    /// When the cell expires or was deleted, or `.max` if neither.
     package var seconds: Int64 = .max
-    /// Of an element of a multi-cell column.
+    /// Set for an element of a multi-cell column.
     package var path: Range<Int>?
     package var value: Range<Int> = 0..<0
 }
 
-/// One end of a range of rows that was deleted, or where one range ends and the next one begins.
+/// A range tombstone marker: one bound of a range, or the boundary between two adjacent ranges.
 package struct CassandraMarker: Sendable {
     package struct Bound: Sendable {
         package var clustering: [[UInt8]?]
@@ -47,8 +47,8 @@ package struct CassandraMarker: Sendable {
     }
 
     package var bound: Bound
-    /// Of the range that ends here.
+    /// The deletion of the range that ends here.
     package var ending: Deletion?
-    /// Of the range that begins here.
+    /// The deletion of the range that starts here.
     package var beginning: Deletion?
 }

@@ -1,9 +1,9 @@
 package import Environment
 import Primitives
 
-/// One SSTable that Cassandra wrote, known by its data file.
+/// An SSTable written by Cassandra, identified by its data file.
 package struct CassandraSSTable: Sendable {
-    /// Of the data file.
+    /// The path of the data file.
     package let path: String
     package let name: CassandraFileName
     package let statistics: CassandraStatistics
@@ -11,14 +11,14 @@ package struct CassandraSSTable: Sendable {
     private let folder: String
     private let disk: any Disk
 
-    /// `Statistics.db` is read as a whole; it takes some kilobytes.
+    /// `Statistics.db` is read entirely. It is normally a few kilobytes.
     private static let largestStatisticsByteCount = 64 << 20
     private static let upgradeAdvice: String =
         "Run nodetool upgradesstables on Cassandra 3.0 or 3.11, and take another snapshot."
 
-    /// Reads what an SSTable says of itself.
+    /// Reads an SSTable's metadata.
     ///
-    /// - Parameter path: of its data file.
+    /// - Parameter path: the path of its data file.
     package init(_ path: String, disk: any Disk) async throws(CassandraFileError) {
         let folder: String = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
         if CassandraFileName.isLegacyData(String(path.dropFirst(folder.count))) {
@@ -66,7 +66,7 @@ package struct CassandraSSTable: Sendable {
         return bytes
     }
 
-    /// Begins to read the rows.
+    /// Opens a reader over the rows.
     package func reader() async throws(CassandraFileError) -> CassandraReader {
         try await reader(header)
     }
@@ -78,7 +78,7 @@ package struct CassandraSSTable: Sendable {
         return CassandraReader(blocks, ItemDecoder(header: header), partitionCount: statistics.partitionCount)
     }
 
-    /// Compares the data file with the checksum of all of it, in `Digest.crc32`; does nothing where that is missing.
+    /// Verifies the data file against the checksum in `Digest.crc32`. Does nothing if that file is missing.
     package func checkDigest() async throws(CassandraFileError) {
         let digestPath: String = folder + name.other("Digest.crc32")
         let (disk, path) = (disk, path)
@@ -106,20 +106,20 @@ package struct CassandraSSTable: Sendable {
     }
 }
 
-/// Reads the partitions of an SSTable in their order, with no more in memory than a row and a block.
+/// Reads the partitions of an SSTable in order, keeping at most a row and a block in memory.
 package final class CassandraReader {
     private let blocks: DataBlocks
     private let decoder: ItemDecoder
-    /// What was read and not handed out yet begins at `position`.
+    /// The read buffer. The unconsumed bytes start at `position`.
     private var window: [UInt8] = []
     private var position = 0
-    /// Where the window begins in the contents.
+    /// The offset of `window` in the decompressed contents.
     private var windowStart = 0
     private var isInPartition = false
-    /// By the statistics. No checksum shows that a file was cut off between two blocks.
+    /// Counts down from the statistics, because no checksum detects a file truncated at a block boundary.
     private var unreadPartitionCount: Int64
 
-    /// No row is larger; neither are those that are written here.
+    /// The maximum size of a row, which is also the limit of Martlet's SSTables.
     private static let largestItemByteCount = 1 << 28
 
     init(_ blocks: DataBlocks, _ decoder: ItemDecoder, partitionCount: Int64) {
@@ -128,11 +128,11 @@ package final class CassandraReader {
         self.decoder = decoder
     }
 
-    /// How much was read, and how much there is, in decompressed bytes.
+    /// The progress through the file, in decompressed bytes.
     package var offset: Int { windowStart + position }
     package var byteCount: Int { blocks.contentByteCount }
 
-    /// The next item; nil at the end of the file.
+    /// Returns the next item, or nil at the end of the file.
     package func next() async throws(CassandraFileError) -> CassandraItem? {
         while true {
             var missing = 1
@@ -177,7 +177,7 @@ package final class CassandraReader {
         return item
     }
 
-    /// Reads on, at least so many bytes.
+    /// Reads at least `byteCount` more bytes.
     private func load(_ byteCount: Int) async throws(CassandraFileError) {
         window.removeSubrange(0..<position)
         windowStart += position

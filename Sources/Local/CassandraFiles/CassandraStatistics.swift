@@ -1,20 +1,20 @@
 import DataModel
 import Primitives
 
-/// What Cassandra notes of an SSTable: the component STATS of `Statistics.db`, as far as somebody asks for it.
+/// The needed fields of the STATS component of Cassandra's `Statistics.db`.
 package struct CassandraStatistics: Sendable, Equatable {
     package var partitionCount: Int64 = 0
     package var minimumTimestamp: Int64 = 0
     package var maximumTimestamp: Int64 = 0
-    /// Seconds since 1970; `.max` for never.
+    /// Seconds since 1970, or `.max` for never.
     package var minimumDeletionSeconds: Int64 = 0
     package var maximumDeletionSeconds: Int64 = 0
     package var minimumTTL: Int64 = 0
     package var maximumTTL: Int64 = 0
-    /// Compressed through uncompressed size; −1 without compression.
+    /// The compressed size divided by the uncompressed size, or −1 without compression.
     package var compressionRatio: Double = 0
     package var level: Int = 0
-    /// Milliseconds since 1970; 0 when the data was never repaired.
+    /// Milliseconds since 1970, or 0 if the data was never repaired.
     package var repairedAt: Int64 = 0
 
     private static let largestHistogram = 1_000_000
@@ -22,7 +22,7 @@ package struct CassandraStatistics: Sendable, Equatable {
     init(_ reader: inout ByteReader, _ form: CassandraForm) throws(DecodingError) {
         self.partitionCount = try CassandraStatistics.skipHistogram(&reader)
         _ = try CassandraStatistics.skipHistogram(&reader)
-        try reader.skip(12)  // the place in the commit log
+        try reader.skip(12)  // the commit log position
         self.minimumTimestamp = try reader.readInt64()
         self.maximumTimestamp = try reader.readInt64()
         self.minimumDeletionSeconds = form.seconds(try reader.readUInt32())
@@ -30,7 +30,7 @@ package struct CassandraStatistics: Sendable, Equatable {
         self.minimumTTL = Int64(try reader.readInt32())
         self.maximumTTL = Int64(try reader.readInt32())
         self.compressionRatio = Double(bitPattern: try reader.readUInt64())
-        // When tombstones were made: a limit, a count, and as many pairs.
+        // The tombstone drop time histogram: a size limit, a count, and that many pairs.
         _ = try reader.readInt32()
         let pairCount: Int = try CassandraStatistics.count(&reader)
         try reader.skip(pairCount * (form.hasUnsignedSeconds ? 12 : 16))
@@ -38,7 +38,7 @@ package struct CassandraStatistics: Sendable, Equatable {
         self.repairedAt = try reader.readInt64()
     }
 
-    /// - Returns: the sum of what was counted.
+    /// - Returns: the sum of the bucket counts.
     private static func skipHistogram(_ reader: inout ByteReader) throws(DecodingError) -> Int64 {
         var sum: Int64 = 0
         for _ in 0..<(try count(&reader)) {
@@ -58,15 +58,15 @@ package struct CassandraStatistics: Sendable, Equatable {
     }
 }
 
-/// `Statistics.db`: a table of contents, and components that each have a checksum behind them.
+/// Parses `Statistics.db`: a table of contents, then components that are each followed by a checksum.
 ///
 ///     count i32 · crc · (kind i32 · offset i32)* · crc · (component · crc)*       each crc is a CRC-32
 ///
-/// The second checksum goes on from the first one. Before `na` there are no checksums.
+/// The second checksum is seeded with the first. Versions before `na` have no checksums.
 enum StatisticsFile {
     private static let statsKind: Int32 = 2
     private static let headerKind: Int32 = 3
-    /// No more kinds than this have ever been.
+    /// An upper bound on the number of component kinds in any version.
     private static let largestCount = 64
 
     static func parse(
@@ -107,7 +107,7 @@ enum StatisticsFile {
         return (statistics, header)
     }
 
-    /// Compares the checksum that stands here with that of the bytes since `start`.
+    /// Reads a checksum and verifies it against the bytes since `start`.
     private static func check(
         _ reader: inout ByteReader, _ bytes: [UInt8], from start: Int, seed: UInt32
     ) throws(DecodingError) -> UInt32 {
@@ -120,7 +120,7 @@ enum StatisticsFile {
 }
 
 extension DecodingError {
-    /// The same about bytes that stand further behind.
+    /// Returns the error with its offset increased by `distance`.
     func moved(by distance: Int) -> DecodingError {
         switch self {
         case .truncated(let offset, let missing): .truncated(offset: offset + distance, missing: missing)

@@ -3,7 +3,7 @@ import CZlib
 import CZstd
 import Primitives
 
-/// The compressors of Cassandra, by the names in `CompressionInfo.db`; what a table's schema says may differ.
+/// Cassandra's compressors, by their names in `CompressionInfo.db`, which may differ from the table's schema.
 enum ChunkCompression: String, Sendable {
     case lz4 = "LZ4Compressor"
     case zstd = "ZstdCompressor"
@@ -15,12 +15,12 @@ enum ChunkCompression: String, Sendable {
         self.init(rawValue: className.split(separator: ".").last.map(String.init) ?? className)
     }
 
-    /// Fills `target` with what was compressed; false when `source` is not the compressed form of as many bytes.
+    /// Decompresses `source` into `target`. Returns false unless it decompresses to exactly `target.count` bytes.
     func decompress(_ source: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer) -> Bool {
         guard source.count <= Int32.max, target.count <= Int32.max else { return false }
         switch self {
         case .lz4:
-            // The length stands before the block, the only number in these files that is little-endian.
+            // The length precedes the block. It is the only little-endian number in these files.
             guard source.count >= 4,
                 UInt32(littleEndian: source.loadUnaligned(as: UInt32.self)) == UInt32(target.count)
             else { return false }
@@ -51,7 +51,7 @@ enum ChunkCompression: String, Sendable {
     }
 }
 
-/// The front of `CompressionInfo.db`; behind it stands where each chunk begins.
+/// The header of `CompressionInfo.db`, which is followed by the chunk offsets.
 ///
 ///     name (u16 length · bytes) · option count i32 · (key · value)* · chunk length i32 · largest compressed length i32
 ///     · data length i64 · chunk count i32 · (offset i64)*
@@ -59,20 +59,20 @@ enum ChunkCompression: String, Sendable {
 /// The largest compressed length exists since `na`.
 struct ChunkIndex: Sendable {
     let compression: ChunkCompression
-    /// How many bytes each chunk but the last holds.
+    /// The uncompressed size of each chunk except the last.
     let chunkByteCount: Int
-    /// Chunks that did not become smaller than this are stored as they are.
+    /// Chunks that do not compress below this size are stored uncompressed.
     let largestCompressedByteCount: Int
     let contentByteCount: Int
-    /// How many chunks hold something: merged files may have an empty one behind them.
+    /// The number of non-empty chunks. A compacted SSTable may have a trailing empty one.
     let chunkCount: Int
     let offsetCount: Int
     let offsetsStart: Int
 
-    /// Chunks beyond this are refused; Cassandra's default is 16 KiB.
+    /// Larger chunks are rejected. Cassandra's default is 16 KiB.
     private static let largestChunkByteCount = 256 << 20
 
-    /// - Throws: `.truncated` when more of the file is needed.
+    /// - Throws: `.truncated` if more of the file is needed.
     init(_ bytes: RawSpan, _ form: CassandraForm, unknown: inout String?) throws(DecodingError) {
         var reader = ByteReader(bytes)
         let name: String = try ChunkIndex.text(&reader)

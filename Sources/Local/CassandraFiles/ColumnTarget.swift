@@ -1,27 +1,27 @@
 import DataModel
 import Primitives
 
-/// Where the cells of one column of a file go, and what becomes of their paths and values on the way.
+/// Maps one column of a Cassandra SSTable to a table column, and converts its cell paths and values.
 struct ColumnTarget: Sendable {
     enum Kind: Sendable {
-        /// One cell, whose value may have sets or maps in it.
+        /// A single cell, whose value may contain sets or maps.
         case value(ComparableForm)
         case counter
         case list(ComparableForm)
         case set(ComparableForm)
         case map(key: ComparableForm, value: ComparableForm)
         case fields
-        /// Columns that compact tables have only to hold a row: what happens to their cell happens to the row.
+        /// A placeholder column of a compact table. Writing or deleting its cell writes or deletes the row.
         case row
-        /// The table had the column once.
+        /// A dropped column.
         case nothing
     }
 
     let id: UInt16
     let kind: Kind
-    /// Cells up to this timestamp went when the column was dropped.
+    /// Cells up to this timestamp were removed when the column was dropped.
     let droppedAt: Int64
-    /// Why later values cannot be imported, if the column was added again with a type that cannot hold them.
+    /// Why later values cannot be imported, if the column was re-added with an incompatible type.
     var mismatch: UnsupportedContents?
 
     init(id: UInt16 = 0, _ kind: Kind, droppedAt: Int64 = .min) {
@@ -43,19 +43,19 @@ struct ColumnTarget: Sendable {
         self.init(id: column.id, kind, droppedAt: droppedAt)
     }
 
-    /// The path that Martlet gives the element, and its value.
+    /// Converts a collection element's path and value to Martlet's encoding.
     func element(_ path: RawSpan, _ value: RawSpan) throws(InvalidValue) -> (path: [UInt8], value: [UInt8]?) {
         switch kind {
         case .list(let form): (try ColumnTarget.listPath(path), try ColumnTarget.normal(value, form))
         case .set(let form):
-            // The path does not keep the scale of decimals, so the value does.
+            // The path does not preserve the scale of decimals, so the value stores it.
             (try ColumnTarget.comparable(path, form), form.hasDecimals ? [UInt8](copying: path) : nil)
         case .map(let key, let form): (try ColumnTarget.comparable(path, key), try ColumnTarget.normal(value, form))
         default: ([UInt8](copying: path), nil)
         }
     }
 
-    /// The value with its sets and maps in order; nil when it is so already.
+    /// Returns the value with its sets and maps sorted, or nil if they already are.
     static func normal(_ value: RawSpan, _ form: ComparableForm) throws(InvalidValue) -> [UInt8]? {
         form.hasUnorderedParts && !form.isNormal(value) ? try form.normal(value) : nil
     }
@@ -70,8 +70,8 @@ struct ColumnTarget: Sendable {
         return writer.array()
     }
 
-    /// Cassandra orders the elements of a list by time-based UUIDs: by their time, then by their last eight bytes,
-    /// which have signs. Here the places of elements at the end of a list begin with a set bit and the time.
+    /// Cassandra orders list elements by time-based UUIDs: by timestamp, then by the last eight bytes compared as
+    /// signed. In Martlet, the path of an appended element starts with a set bit and the timestamp.
     private static func listPath(_ path: RawSpan) throws(InvalidValue) -> [UInt8] {
         guard let identifier = UUID(path) else { throw InvalidValue("the cell path of a list element is not a UUID") }
         var writer = ByteWriter(capacity: 16)

@@ -1,10 +1,10 @@
 import Environment
 import Primitives
 
-/// The decompressed contents of a `Data.db`, block by block from the front, each checked against its checksum.
+/// Reads a `Data.db` sequentially as decompressed blocks, verifying each block's checksum.
 ///
-/// What it has checksums of is in `CompressionInfo.db` and behind each chunk, or in `CRC.db`; a file that has neither
-/// is read unchecked.
+/// A compressed file has a checksum after each chunk that `CompressionInfo.db` lists. An uncompressed file has its
+/// checksums in `CRC.db`. A file with neither component is read without verification.
 final class DataBlocks {
     private enum Form {
         case compressed(ChunkIndex)
@@ -15,17 +15,17 @@ final class DataBlocks {
     let contentByteCount: Int
     private let file: any DiskFile
     private let form: Form
-    /// Where chunks begin, or the checksums of blocks.
+    /// The chunk offsets of a compressed file, or the block checksums of an uncompressed one.
     private var numbers: NumberPages?
     private var index = 0
 
-    /// How much of an uncompressed file without `CRC.db` is read at once.
+    /// The read size for an uncompressed file without `CRC.db`.
     private static let uncheckedByteCount = 65_536
     private static let largestBlockByteCount = 256 << 20
 
     /// - Parameters:
-    ///   - isCompressed: what the statistics say.
-    ///   - sibling: the path of another component of the SSTable.
+    ///   - isCompressed: whether the statistics mark the SSTable as compressed.
+    ///   - sibling: returns the path of another component of the SSTable.
     init(
         path: String, disk: any Disk, version: CassandraForm, isCompressed: Bool, sibling: (String) -> String
     ) async throws(CassandraFileError) {
@@ -68,7 +68,7 @@ final class DataBlocks {
     private static func info(_ file: any DiskFile, _ path: String, _ version: CassandraForm)
         async throws(CassandraFileError) -> ChunkIndex
     {
-        // Names and options take some hundred bytes; what follows them is read as it is needed.
+        // The header is a few hundred bytes. The chunk offsets after it are read on demand.
         let front: [UInt8] = try await onDisk { () throws(DiskError) in try await file.read(65_536, at: 0) }
         var unknown: String?
         do throws(DecodingError) {
@@ -90,7 +90,7 @@ final class DataBlocks {
         }
     }
 
-    /// The next block; nil after the last.
+    /// Returns the next block, or nil after the last.
     func next() async throws(CassandraFileError) -> [UInt8]? {
         defer { index += 1 }
         switch form {
@@ -118,7 +118,7 @@ final class DataBlocks {
             throw .damaged(
                 path: path, offset: Int(clamping: start), part: .file, what: "a chunk is truncated")
         }
-        // What does not become smaller takes a little more at most.
+        // Incompressible data grows only slightly.
         guard end - start <= UInt64(info.chunkByteCount) * 2 + 1_024 else {
             throw .damaged(
                 path: path, offset: Int(start), part: .file,
@@ -169,7 +169,7 @@ final class DataBlocks {
     }
 }
 
-/// A run of big-endian numbers in a file, of which a page is in memory.
+/// An array of big-endian integers in a file, read one page at a time.
 final class NumberPages {
     private let file: any DiskFile
     private let path: String

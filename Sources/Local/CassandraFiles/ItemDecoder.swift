@@ -1,14 +1,14 @@
 import DataModel
 import Primitives
 
-/// Takes the items of a data file apart (`UnfilteredSerializer` in Cassandra).
+/// Decodes the items of a data file (`UnfilteredSerializer` in Cassandra).
 ///
 ///     partition := key (u16 length · bytes) · deletion · item* · end u8 (01)
-///     item      := flags u8 · [more flags u8] · clustering · byte count vint · body
-///     body      := byte count of the item before vint · what the flags say
+///     item      := flags u8 · [extended flags u8] · clustering · byte count vint · body
+///     body      := byte count of the previous item vint · the fields that the flags select
 ///
-/// Numbers in a body are variable-length ones, counted from the least in the file. All arithmetic wraps, as Cassandra's
-/// does: clients may write at any time.
+/// Numbers in a body are variable-length deltas from the SSTable's minimums. All arithmetic wraps, as in Cassandra,
+/// because clients may use any timestamp.
 struct ItemDecoder: Sendable {
     let header: SerializationHeader
     private var form: CassandraForm { header.form }
@@ -24,9 +24,9 @@ struct ItemDecoder: Sendable {
         static let allColumns: UInt8 = 0x20
         static let columnDeletion: UInt8 = 0x40
         static let more: UInt8 = 0x80
-        // The second byte.
+        // Extended flags.
         static let isStatic: UInt8 = 0x01
-        /// The row of a view was deleted; it is read as any other deletion.
+        /// A shadowable deletion of a materialized view row. It is read like any other deletion.
         static let shadowable: UInt8 = 0x02
     }
 
@@ -45,9 +45,9 @@ struct ItemDecoder: Sendable {
         self.allRegulars = Array(header.regulars.indices)
     }
 
-    /// Reads what begins at `start`, and says how long it is.
+    /// Decodes the item at `start` and returns it with its length.
     ///
-    /// - Throws: `.truncated` when the bytes end inside of it.
+    /// - Throws: `.truncated` if the bytes end within the item.
     func next(
         _ bytes: [UInt8], from start: Int, isInPartition: Bool
     ) throws(DecodingError) -> (item: CassandraItem, byteCount: Int) {
@@ -64,7 +64,7 @@ struct ItemDecoder: Sendable {
             let timestamp: Int64 = try reader.readInt64()
             return .partition(key: key, deletion: deletion(timestamp, form.seconds(seconds)))
         }
-        // One byte for none; else the timestamp, whose first bit is the sign and never set.
+        // A single byte means no deletion. Otherwise the timestamp follows, whose sign bit is never set.
         let first: UInt8 = try reader.readUInt8()
         if first & 0x80 != 0 {
             guard first == 0x80 else { throw .invalid(offset: start, what: "an unknown deletion of a partition") }
@@ -99,7 +99,7 @@ struct ItemDecoder: Sendable {
         row.bytes = [UInt8](copying: body)
         do throws(DecodingError) {
             var bodyReader = ByteReader(body)
-            _ = try bodyReader.readUnsignedVint()  // the length of the item before
+            _ = try bodyReader.readUnsignedVint()  // the length of the previous item
             try fill(&row, flags, &bodyReader)
             guard bodyReader.isAtEnd else {
                 throw .invalid(offset: bodyReader.offset, what: "something after the last column of a row")
@@ -108,7 +108,7 @@ struct ItemDecoder: Sendable {
         return .row(row)
     }
 
-    /// A body that is there as a whole and ends early is wrong; more of the file would not help.
+    /// Converts an error within a complete body. Truncation there is corruption, so reading more would not help.
     private static func inside(_ error: DecodingError, _ start: Int) -> DecodingError {
         if case .truncated(let offset, _) = error {
             return .invalid(offset: start + offset, what: "a length that leads out of its row")
@@ -142,7 +142,8 @@ struct ItemDecoder: Sendable {
 
     // MARK: Keys
 
-    /// For up to 32 columns at a time two bits each say whether the value is empty or null; the others follow.
+    /// Each group of up to 32 columns has a header with two bits per column for empty and null. The other values
+    /// follow.
     private func clustering(_ reader: inout ByteReader, count: Int) throws(DecodingError) -> [[UInt8]?] {
         var values: [[UInt8]?] = []
         var bits: UInt64 = 0
@@ -160,7 +161,7 @@ struct ItemDecoder: Sendable {
 
     private func marker(_ reader: inout ByteReader) throws(DecodingError) -> CassandraMarker {
         let start: Int = reader.offset
-        // Ends before and after a prefix, beginnings at and after it, and where one range follows upon another.
+        // The bound kinds: a range end, a range start or a boundary between ranges, each before or after the prefix.
         let (isAfter, ends, begins): (Bool, Bool, Bool)
         switch try reader.readUInt8() {
         case 0: (isAfter, ends, begins) = (false, true, false)
@@ -229,8 +230,8 @@ struct ItemDecoder: Sendable {
         }
     }
 
-    /// The columns that a row has: a bit for each that is missing, or with 64 and more columns how many are missing,
-    /// and then the places of those of which there are fewer.
+    /// Decodes the set of columns in a row. Below 64 columns, it is a bitmap of the missing ones. Otherwise it is the
+    /// number missing, followed by the indexes of either the present or the missing ones, whichever are fewer.
     private func subset(_ reader: inout ByteReader, of count: Int) throws(DecodingError) -> [Int] {
         let start: Int = reader.offset
         let bits: UInt64 = try reader.readUnsignedVint()
@@ -300,7 +301,7 @@ struct ItemDecoder: Sendable {
         return try reader.readLength()
     }
 
-    /// Where the next bytes are, which say their length unless it is known.
+    /// Skips a byte string and returns its range. The string has a length prefix unless its length is `known`.
     private func run(_ reader: inout ByteReader, _ known: Int?) throws(DecodingError) -> Range<Int> {
         let byteCount: Int = try length(&reader, known)
         let start: Int = reader.offset

@@ -1,27 +1,27 @@
 import DataModel
 import Primitives
 
-/// The rows of a file as mutations, whoever wrote it.
+/// Reads the rows of a Cassandra or Martlet SSTable as mutations.
 package protocol PieceSource: AnyObject {
-    /// The next piece; nil at the end.
+    /// Returns the next piece, or nil at the end.
     func next() async throws -> PartitionPiece?
-    /// How much was read, and how much there is, in bytes.
+    /// The progress through the file, in bytes.
     var offset: Int { get }
     var byteCount: Int { get }
     func close() async
 }
 
-/// Turns an SSTable of Cassandra into mutations.
+/// Converts a Cassandra SSTable into mutations.
 package final class MutationSource: PieceSource {
     private let path: String
     private let reader: CassandraReader
     private let translation: TableTranslation
-    /// The timestamps that the statistics allow, where no checksum protects the header's base timestamp.
+    /// The timestamp range from the statistics. It is set if no checksum protects the header's base timestamp.
     private let timestamps: (minimum: Int64, maximum: Int64)?
-    /// Otherwise range tombstones keep the bounds that the file has, as a dump must show them.
+    /// If false, range tombstones keep the SSTable's original bounds, which a dump must show.
     private let isImport: Bool
     private var writer: PieceWriter
-    /// The range that has begun and not ended.
+    /// The range tombstone that is currently open.
     private var open: (start: CassandraMarker.Bound, deletion: Deletion)?
     /// The values of the last range tombstone bound.
     private var lastBound: [[UInt8]?] = []
@@ -60,7 +60,7 @@ package final class MutationSource: PieceSource {
         }
     }
 
-    /// Refuses a range that would delete other rows here than in Cassandra.
+    /// Rejects a range tombstone that would delete different rows in Martlet than in Cassandra.
     private func checkOrder(_ marker: CassandraMarker) throws(UnsupportedContents) {
         let (start, end): ([[UInt8]?], [[UInt8]?]) = (lastBound, marker.bound.clustering)
         lastBound = end
@@ -104,7 +104,7 @@ package final class MutationSource: PieceSource {
         } catch { throw InvalidValue("a row that cannot be imported: \(error)") }
     }
 
-    /// Ranges are half open here, so one that ends where another one begins shares its bound.
+    /// Martlet's ranges are half-open, so adjacent ranges share a bound.
     private func add(_ marker: CassandraMarker) throws {
         try checkOrder(marker)
         guard marker.ending?.timestamp == open?.deletion.timestamp else {

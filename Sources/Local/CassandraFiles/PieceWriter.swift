@@ -1,10 +1,9 @@
 package import DataModel
 package import Primitives
 
-/// A piece of a partition as a mutation, which its replicas can take.
+/// Part of a partition, encoded as a mutation that can be sent to its replicas.
 package struct PartitionPiece: Sendable {
     package var bytes: [UInt8]
-    /// What is in it.
     package var counts: PieceCounts
 }
 
@@ -12,7 +11,7 @@ package struct PieceCounts: Sendable, Equatable {
     package var partitions = 0
     package var rows = 0
     package var staticRows: Int = 0
-    /// Deletions of partitions, ranges, rows, columns and cells.
+    /// The number of partition, range, row, column and cell tombstones.
     package var tombstones = 0
 
     package init() {}
@@ -25,13 +24,13 @@ package struct PieceCounts: Sendable, Equatable {
     }
 }
 
-/// Cuts the partitions of a file into mutations, none of them much larger than a row and a limit.
+/// Splits the partitions of an SSTable into mutations, each of which exceeds a size limit by at most about one row.
 ///
-///     begin ─▶ staticRow? ─▶ row* and range* ─▶ end        after each of them `full` may have a piece
+///     begin ─▶ staticRow? ─▶ row* and range* ─▶ end        after each call, `full` may return a piece
 package struct PieceWriter: ~Copyable {
     private let table: UUID
     private let byteLimit: Int
-    /// The grace of whatever is dead begins no earlier than at this second.
+    /// Earlier deletion and expiration times are raised to this second, so that the GC grace period starts no earlier.
     private let graceStart: Int64
     private var writer = ByteWriter()
     private var mutation: MutationWriter?
@@ -43,9 +42,9 @@ package struct PieceWriter: ~Copyable {
     private var rangeByteCount = 0
 
     /// - Parameters:
-    ///   - byteLimit: mutations end with the row that reaches it.
-    ///   - importedSeconds: when the pieces are written to a cluster. The grace of tombstones, and of what has expired,
-    ///     begins then: those past it would go at the next compaction, before another file brings what they hide.
+    ///   - byteLimit: a mutation ends with the row that reaches this size.
+    ///   - importedSeconds: the time of the import. The GC grace period of tombstones and expired data restarts then.
+    ///     Otherwise the next compaction could purge them before another SSTable brings the data that they shadow.
     package init(table: UUID, byteLimit: Int = 128 << 10, importedSeconds: Int64? = nil) {
         self.table = table
         self.byteLimit = byteLimit
@@ -72,7 +71,7 @@ package struct PieceWriter: ~Copyable {
         rangeByteCount = 0
     }
 
-    /// Adds the static row, which comes before all others.
+    /// Adds the static row, which must precede all other rows.
     package mutating func staticRow(_ body: RawSpan) throws(DecodingError) {
         guard !hasRows else { throw .invalid(offset: 0, what: "a static row after another row") }
         counts.staticRows += 1
@@ -99,7 +98,7 @@ package struct PieceWriter: ~Copyable {
         hasContents = true
     }
 
-    /// - Returns: whether anything of the row has been dead for longer than the grace is to last.
+    /// - Returns: whether any part of the row was deleted or expired before `graceStart`.
     private mutating func count(_ body: RawSpan) throws(DecodingError) -> Bool {
         hasContents = true
         var row = try RowReader(body)
@@ -129,7 +128,7 @@ package struct PieceWriter: ~Copyable {
         row.finish(&writer)
     }
 
-    /// What there is, once it has reached the limit; the partition then goes on in another piece.
+    /// Returns a piece if the size limit is reached. The partition then continues in a new piece.
     package mutating func full() -> PartitionPiece? {
         guard writer.count + rangeByteCount >= byteLimit else { return nil }
         let piece: PartitionPiece? = end()
@@ -137,7 +136,7 @@ package struct PieceWriter: ~Copyable {
         return piece
     }
 
-    /// The last piece of the partition; nil when there is nothing in it.
+    /// Returns the last piece of the partition, or nil if it is empty.
     package mutating func end() -> PartitionPiece? {
         if !hasRows { mutation?.beginRows(&writer) }
         mutation?.beginRanges(&writer)

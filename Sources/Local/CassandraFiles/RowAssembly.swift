@@ -1,8 +1,7 @@
 import DataModel
 import Primitives
 
-/// The cells of one row, collected until they can be written in the order that rows have here: by the column's id, the
-/// column's deletion first, then by path.
+/// Collects a row's cells and writes them in Martlet's order: by column ID, column tombstone first, then by path.
 struct RowAssembly {
     private struct Piece {
         var column: UInt16
@@ -18,7 +17,7 @@ struct RowAssembly {
     private var marker: RowMarker?
     private var deletion: Deletion
     private var pieces: [Piece] = []
-    /// Whether the row may hold what its own deletions cover.
+    /// Whether the row may contain data that its own tombstones shadow.
     private var hasDeletions: Bool
 
     init(marker: RowMarker?, deletion: Deletion) {
@@ -68,7 +67,7 @@ struct RowAssembly {
         pieces.append(piece)
     }
 
-    /// The cell of a column that is only there to hold the row.
+    /// Adds the cell of a compact table's placeholder column, which stands for the row itself.
     private mutating func addRowCell(_ cell: CassandraCell) {
         if cell.kind == .live {
             marker = RowMarker(timestamp: cell.timestamp, ttl: cell.ttl, expiresSeconds: cell.seconds)
@@ -78,10 +77,10 @@ struct RowAssembly {
         }
     }
 
-    /// Keeps decimals in a row's key as they were written: the key itself does not keep their scale.
+    /// Preserves the original decimals of a row's clustering key, because the encoded key loses their scale.
     mutating func keepDecimals(of clustering: [[UInt8]?], _ forms: [ComparableForm]) {
         guard forms.contains(where: \.hasDecimals) else { return }
-        // It lives as long as anything of the row does.
+        // The hidden cell must live as long as any part of the row.
         var latest: Int64? = marker?.timestamp
         for piece in pieces where piece.kind == .live { latest = max(piece.timestamp, latest ?? .min) }
         guard let latest else { return }
@@ -94,7 +93,7 @@ struct RowAssembly {
         }
     }
 
-    /// Returns false, and appends nothing, when there is nothing in the row.
+    /// Returns false and appends nothing if the row is empty.
     mutating func write(to writer: inout ByteWriter) throws(InvalidValue) -> Bool {
         if marker == nil, deletion.isNone, pieces.isEmpty { return false }
         for index in pieces.indices.dropFirst() where RowAssembly.precedes(pieces[index], pieces[index - 1]) {

@@ -1,21 +1,20 @@
 package import DataModel
 import Primitives
 
-/// The types of what an SSTable holds, and the least numbers in it, from which the data file counts: the component
-/// HEADER of `Statistics.db`.
+/// The HEADER component of `Statistics.db`: an SSTable's column types, and the base values of its delta encoding.
 package struct SerializationHeader: Sendable {
-    /// A column with cells.
+    /// A static or regular column.
     package struct Column: Sendable, Equatable {
         package let name: String
         package var type: CQLType
-        /// How long every value is; nil when each says its length.
+        /// The fixed length of the values, or nil if each has a length prefix.
         let valueByteCount: Int?
-        /// Where the header lists it.
+        /// The column's index in the header.
         let position: Int
-        /// Whether the file is known to have no cell of it.
+        /// Whether the SSTable is known to have no cells of this column.
         var isUnused: Bool = false
         var isUnfrozenUserType: Bool { type.isMultiCell && !type.isCollection }
-        /// What columns of compact tables have that are only there to hold a row.
+        /// Whether this is the placeholder column of a compact table, which exists only to hold a row.
         package var isEmptyType: Bool { type == .emptyType }
     }
 
@@ -33,11 +32,11 @@ package struct SerializationHeader: Sendable {
     let minimumTTL: Int64
     package let partitionKey: [CQLType]
     package let clustering: [ClusteringColumn]
-    /// As rows number them: first those of one cell, then multi-cell ones, each in the order of the header.
+    /// In the order in which rows number them: single-cell columns, then multi-cell ones, each in header order.
     package private(set) var statics: [Column]
     package private(set) var regulars: [Column]
 
-    /// 2015-09-22, from which the header itself counts (`EncodingStats` in Cassandra).
+    /// 2015-09-22, the epoch of the header's own values (`EncodingStats` in Cassandra).
     private static let epochSeconds: Int64 = 1_442_880_000
 
     init(_ reader: inout ByteReader, _ form: CassandraForm) throws(DecodingError) {
@@ -50,7 +49,7 @@ package struct SerializationHeader: Sendable {
         let keyStart: Int = reader.offset
         let keyName: String = try SerializationHeader.text(&reader)
         do throws(InvalidValue) {
-            // Keys are always frozen, but Cassandra 3.0 does not say so of user-defined types.
+            // Keys are always frozen, but Cassandra 3.0 does not mark user-defined types as such.
             self.partitionKey = try MarshalClassName.parseComponents(keyName).map(\.withFrozenParts.frozen)
         } catch { throw .invalid(offset: keyStart, what: "an invalid key type") }
         var clustering: [ClusteringColumn] = []
@@ -68,9 +67,9 @@ package struct SerializationHeader: Sendable {
         if form.isCassandra3 { sortColumns() }
     }
 
-    /// Moves multi-cell columns to the end: ScyllaDB may list them among the others.
+    /// Moves multi-cell columns to the end, because ScyllaDB may list them among the others.
     ///
-    /// Names do not give the order. Cassandra puts those with a non-ASCII first character first, and ScyllaDB last.
+    /// Names do not determine the order. Cassandra sorts a non-ASCII first character first, and ScyllaDB sorts it last.
     private mutating func sortColumns() {
         func precedes(_ left: Column, _ right: Column) -> Bool {
             if left.type.isMultiCell != right.type.isMultiCell { return right.type.isMultiCell }
@@ -85,7 +84,7 @@ package struct SerializationHeader: Sendable {
     /// The types of all columns, including those of the primary key.
     package var types: [CQLType] { partitionKey + clustering.map(\.type) + (statics + regulars).map(\.type) }
 
-    /// A copy in which each column of an unfrozen user-defined type is changed.
+    /// Returns a copy with `change` applied to each column of an unfrozen user-defined type.
     func changingUnfrozenUserTypes(_ change: (inout Column) -> Void) -> SerializationHeader {
         var header: SerializationHeader = self
         for index in statics.indices where statics[index].isUnfrozenUserType { change(&header.statics[index]) }
@@ -129,7 +128,8 @@ package struct SerializationHeader: Sendable {
 }
 
 extension CQLType {
-    /// Nested types are always frozen, also the fields of a user-defined type, but Cassandra 3.0 does not say so.
+    /// Nested types, including the fields of a user-defined type, are always frozen, but Cassandra 3.0 does not mark
+    /// them.
     fileprivate var withFrozenParts: CQLType {
         let inner: [CQLType] = parts.map(\.withFrozenParts.frozen)
         switch self {
@@ -143,7 +143,7 @@ extension CQLType {
         }
     }
 
-    /// How many bytes values take in a data file, for the types that leave the length out; nil for others.
+    /// The length of a value in a data file for fixed-length types, which have no length prefix. Nil for other types.
     fileprivate var cassandraValueByteCount: Int? {
         guard case .custom(let className) = self else { return vectorElementByteCount }
         switch className.dropFirst(MarshalClassName.package.count) {

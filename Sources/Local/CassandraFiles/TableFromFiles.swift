@@ -1,17 +1,17 @@
 package import DataModel
 package import Primitives
 
-/// The definition of a table of which there are only the files: they name all columns but those of the key.
+/// Infers a table definition from SSTables alone. Their headers name all columns except those of the primary key.
 package enum TableFromFiles {
-    /// - Parameter headers: of all files, which each name the columns that they have.
-    /// - Returns: nil when there are none, or when they are not of one table.
+    /// - Parameter headers: the headers of all SSTables. Each lists only the columns that its SSTable has.
+    /// - Returns: nil if there are no headers, or if they belong to different tables.
     package static func definition(
         keyspace: String, name: String, id: UUID, headers: [SerializationHeader]
     ) -> TableDefinition? {
         guard let first = headers.first,
             headers.allSatisfy({ $0.partitionKey == first.partitionKey && $0.clustering == first.clustering })
         else { return nil }
-        // As Cassandra names the keys of tables that were made without names.
+        // Use Cassandra's default names for unnamed key columns.
         func keys(_ types: [(type: CQLType, isDescending: Bool)], _ kind: ColumnKind, _ name: String)
             -> [ColumnDefinition]
         {
@@ -27,7 +27,7 @@ package enum TableFromFiles {
         for (kind, found) in [(ColumnKind.static, \SerializationHeader.statics), (.regular, \.regulars)] {
             var types: [String: CQLType] = [:]
             for column in headers.flatMap({ $0[keyPath: found] }) where !column.isEmptyType && !column.isUnused {
-                // Later files may know more fields of a type.
+                // Later SSTables may have more fields in a type.
                 guard let known = types[column.name], !column.type.canTake(known) else {
                     types[column.name] = column.type
                     continue
@@ -40,7 +40,7 @@ package enum TableFromFiles {
             }
         }
         var table = TableDefinition(keyspace: keyspace, name: name, id: id, columns: columns, nextColumnID: nextID)
-        // Files do not say how they were merged.
+        // SSTables do not record their compaction strategy.
         table.options.compaction = [:]
         return table
     }

@@ -1,16 +1,16 @@
 package import DataModel
 package import Primitives
 
-/// Turns what a file of Cassandra says into rows of a table here: in the one encoding of rows, with their own times.
+/// Translates the rows of a Cassandra SSTable into Martlet's row encoding for a table, preserving their timestamps.
 ///
-/// A pure value, made once for a file and a table.
+/// It is a pure value, created once per SSTable and table.
 package struct TableTranslation: Sendable {
     package let table: TableDefinition
     private let keyForms: [ComparableForm]
     private let clusteringForms: [(form: ComparableForm, isDescending: Bool)]
     private let statics: [ColumnTarget]
     private let regulars: [ColumnTarget]
-    /// Compact tables without clustering columns keep their one row as static columns.
+    /// Compact tables without clustering columns store their single row as static columns.
     private let isStaticRowTheRow: Bool
     /// Whether the table is declared without clustering columns and the file has a hidden one.
     private let hasHiddenClustering: Bool
@@ -23,8 +23,8 @@ package struct TableTranslation: Sendable {
         "rows with a clustering key, such as Thrift's dynamic columns, and the table has no clustering column",
         advice: "Import it into a table with the columns that Cassandra shows after DROP COMPACT STORAGE.")
 
-    /// - Parameter droppedAt: when columns were dropped, in microseconds, beside what the table knows itself.
-    /// - Throws: a sentence that says what does not fit.
+    /// - Parameter droppedAt: column drop times in microseconds, in addition to those that the table records.
+    /// - Throws: a sentence that describes the mismatch.
     package init(
         _ table: TableDefinition, from header: SerializationHeader, droppedAt: [String: Int64] = [:]
     ) throws(InvalidValue) {
@@ -36,7 +36,7 @@ package struct TableTranslation: Sendable {
         guard !header.regulars.contains(where: { $0.name.isEmpty && $0.type.isCollection }) else {
             throw InvalidValue("it has Thrift super columns. Export this table with COPY TO instead.")
         }
-        // A file with nothing but partition deletions lists no columns.
+        // An SSTable that contains only partition tombstones lists no columns.
         let hasOnlyDeletions: Bool = header.regulars.isEmpty && header.clustering.map(\.type) == [.text]
         let hasHiddenClustering: Bool =
             (table.clustering.isEmpty || table.isStaticCompact) && !header.clustering.isEmpty
@@ -130,7 +130,7 @@ package struct TableTranslation: Sendable {
 
     // MARK: Keys
 
-    /// The partition key with its sets and maps in order, as keys are looked for here.
+    /// Returns the partition key with its sets and maps sorted, as Martlet's lookups expect.
     package func partitionKey(_ key: [UInt8]) throws(InvalidValue) -> [UInt8] {
         guard keyForms.contains(where: \.hasUnorderedParts) else { return key }
         if keyForms.count == 1 { return try ColumnTarget.normal(key.span.bytes, keyForms[0]) ?? key }
@@ -178,11 +178,11 @@ package struct TableTranslation: Sendable {
         return bound.isAfter ? ClusteringBound.after(prefix) : prefix
     }
 
-    /// The half-open ranges that hold the rows which Cassandra has between two bounds.
+    /// Returns the half-open ranges that contain the rows that Cassandra sorts between two bounds.
     ///
-    /// In a descending column, Cassandra sorts null first (`ClusteringComparator.compareComponent`) and an ordinary table last.
-    /// Rows with a null may be in any other file of the table, so every range is translated. The same applies to `DateType`, which
-    /// Cassandra compares without a sign.
+    /// In a descending column, Cassandra sorts null first (`ClusteringComparator.compareComponent`) and an ordinary
+    /// table last. Rows with a null may be in any other SSTable of the table, so every range is translated. The same
+    /// applies to `DateType`, which Cassandra compares as unsigned.
     func ranges(
         from start: CassandraMarker.Bound, to end: CassandraMarker.Bound
     ) throws -> [(start: [UInt8], end: [UInt8])] {
@@ -218,7 +218,7 @@ package struct TableTranslation: Sendable {
         return edges
     }
 
-    /// Where a bound has values of `DateType` that are neither null nor empty.
+    /// Returns the positions in a bound of the `DateType` values that are neither null nor empty.
     private func timePositions(of bound: CassandraMarker.Bound) -> [Int] {
         unsignedTimePositions.filter { $0 < bound.clustering.count && bound.clustering[$0]?.count == 8 }
     }
@@ -235,14 +235,15 @@ package struct TableTranslation: Sendable {
         return bytes
     }
 
-    /// Whether the static row of the file is the table's only row in each partition.
+    /// Whether a row becomes a regular row. A compact table without clustering columns stores its row as the static
+    /// row.
     func isRow(_ row: CassandraRow) -> Bool { !row.isStatic || isStaticRowTheRow }
 
     // MARK: Rows
 
-    /// Appends a row without its key.
+    /// Appends a row's body.
     ///
-    /// - Returns: false, and appends nothing, when nothing is left of it.
+    /// - Returns: false, without appending, if nothing remains of the row.
     package func write(_ row: CassandraRow, to writer: inout ByteWriter) throws -> Bool {
         if hasHiddenClustering, !row.isStatic { throw TableTranslation.dynamicColumns }
         let targets: [ColumnTarget] = row.isStatic ? statics : regulars
@@ -259,7 +260,8 @@ package struct TableTranslation: Sendable {
 }
 
 extension CQLType {
-    /// Whether early releases of Cassandra 3 let `ALTER … TYPE` give a column this type: the bytes stay valid, not their order.
+    /// Whether early Cassandra 3 releases allowed `ALTER … TYPE` to this type. The bytes stay valid, but their order
+    /// changes.
     fileprivate func canBeAltered(from other: CQLType) -> Bool {
         switch (self, other) {
         case (.varint, .int), (.varint, .bigint), (.varint, .timestamp), (.uuid, .timeuuid), (.date, .int): true
@@ -268,14 +270,14 @@ extension CQLType {
         }
     }
 
-    /// Whether values of another type are values of this one, with the same bytes in the same order.
+    /// Whether the values of `other` are valid for this type, with the same bytes and the same order.
     package func canTake(_ other: CQLType) -> Bool {
         switch (self, other) {
         case (.text, .ascii), (.blob, .text), (.blob, .ascii), (.timestamp, .bigint), (.bigint, .timestamp): true
         case (.custom, .custom), (.blob, .custom): self == other || self == .blob
         case (.vector(_, let own), .vector(_, let theirs)) where own != theirs: false
         case (.userDefined, .userDefined), (.tuple, .tuple), (.tuple, .userDefined):
-            // Types only ever get more fields.
+            // Types can only gain fields.
             isMultiCell == other.isMultiCell && parts.count >= other.parts.count
                 && zip(parts, other.parts).allSatisfy { $0.frozen.canTake($1.frozen) }
         default:

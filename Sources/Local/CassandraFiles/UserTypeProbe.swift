@@ -1,10 +1,11 @@
 import DataModel
 
-/// Finds out whether the user-defined types in an SSTable of Cassandra 3 are frozen.
+/// Determines whether the user-defined types in a Cassandra 3 SSTable are frozen.
 ///
-/// Before Cassandra 3.6 all were frozen, and headers call them `UserType(…)`. Since then the same name, in the same formats,
-/// means a cell for each field (CASSANDRA-15035). A schema cannot always tell: it may be missing, or the column dropped.
-/// So the file is decoded both ways until one fails, which is normally at the first row with such a column.
+/// Before Cassandra 3.6 all were frozen, and headers call them `UserType(…)`. Since then the same name, in the same
+/// formats, means one cell per field (CASSANDRA-15035). The schema cannot always decide it: it may be missing, or the
+/// column dropped. So the SSTable is decoded both ways until one fails, which is normally at the first row with such a
+/// column.
 enum UserTypeProbe {
     /// The header that describes the file's rows.
     static func header(of table: CassandraSSTable) async throws(CassandraFileError) -> SerializationHeader {
@@ -51,7 +52,7 @@ enum UserTypeProbe {
         }
     }
 
-    /// Returns a decoding error, and throws the others: they say nothing about the types.
+    /// Returns decoding errors and throws all others, which reveal nothing about the types.
     private static func next(
         _ reader: CassandraReader
     ) async throws(CassandraFileError) -> Result<CassandraItem?, CassandraFileError> {
