@@ -1,7 +1,7 @@
 package import Environment
 import Primitives
 
-/// Why files cannot be found, shown or taken in: whole sentences.
+/// An error finding, dumping or importing SSTables. Its description consists of complete sentences.
 package struct FileProblem: Error, Equatable, CustomStringConvertible {
     package let description: String
 
@@ -14,15 +14,15 @@ package struct FileProblem: Error, Equatable, CustomStringConvertible {
     }
 }
 
-/// Runs disk work, whose errors become those of this target.
+/// Runs a disk operation and wraps its error in a `FileProblem`.
 func onDisk<Result>(_ work: () async throws(DiskError) -> Result) async throws(FileProblem) -> Result {
     do throws(DiskError) { return try await work() } catch { throw FileProblem(error) }
 }
 
 extension Disk {
-    /// A whole file of text.
+    /// Reads an entire text file.
     ///
-    /// - Throws: when it has more than `byteLimit` bytes.
+    /// - Throws: if the file is larger than `byteLimit` bytes.
     package func text(of path: String, byteLimit: Int = 16 << 20) async throws(FileProblem) -> String {
         let file: any DiskFile = try await onDisk { () throws(DiskError) in try await open(path, .read) }
         var bytes: [UInt8]?

@@ -4,7 +4,7 @@ package import Environment
 import Primitives
 import Storage
 
-/// What people ask of files without a node: what is in them, whether they are whole, what they say of themselves.
+/// The offline `martlet sstable` commands, which dump SSTables, verify them or print their statistics.
 package struct FileProgram: Sendable {
     package enum Action: String, Sendable, CaseIterable {
         case dump, verify, stats
@@ -25,10 +25,10 @@ package struct FileProgram: Sendable {
         self.writeError = writeError
     }
 
-    /// Does something with each file below the paths.
+    /// Runs an action on each SSTable under `paths`.
     ///
-    /// - Parameter schemaPath: statements that make the tables, instead of those beside the files.
-    /// - Returns: the exit status: 0 when all went well, 1 when something is wrong with a file, 2 when there are none.
+    /// - Parameter schemaPath: a CQL file that defines the tables, used instead of the schema next to the SSTables.
+    /// - Returns: the exit status: 0 on success, 1 if an SSTable has a problem, 2 if there are no SSTables.
     package func run(_ action: Action, _ paths: [String], schemaPath: String? = nil) async -> Int32 {
         var status: Int32 = 0
         do {
@@ -62,12 +62,13 @@ package struct FileProgram: Sendable {
         return status
     }
 
-    /// By folder. A `schema.cql` of Cassandra 3 may need a type that only some of the folder's SSTables describe.
+    /// Returns the column types by directory. A Cassandra 3 `schema.cql` may need a type that only some SSTables
+    /// describe.
     private func columnTypes(in folders: [FileFolder]) async -> [String: [CQLType]] {
         var types: [String: [CQLType]] = [:]
         for folder in folders where folder.schemaPath != nil {
             for path in folder.cassandra {
-                // An unreadable file is reported in its turn.
+                // An unreadable SSTable is reported when it is processed.
                 guard let file = try? await CassandraSSTable(path, disk: disk) else { continue }
                 for type in file.header.types where !types[folder.path, default: []].contains(type) {
                     types[folder.path, default: []].append(type)
@@ -122,7 +123,7 @@ package struct FileProgram: Sendable {
 
     // MARK: Statistics
 
-    /// With the names that Cassandra's `sstablemetadata` gives them.
+    /// Formats the statistics with the labels of Cassandra's `sstablemetadata`.
     private static func statistics(of file: TableFile, _ table: TableDefinition) -> String {
         var lines: [(String, String)] = [("SSTable", file.path), ("Table", "\(table.keyspace).\(table.name)")]
         func seconds(_ value: Int64) -> String { value == .max || value == .min ? "never" : String(value) }
@@ -156,7 +157,7 @@ package struct FileProgram: Sendable {
 }
 
 extension FileFolder {
-    /// Each file alone.
+    /// One `FileFolder` per SSTable.
     fileprivate var single: [FileFolder] {
         cassandra.map { FileFolder(path: path, cassandra: [$0], schemaPath: schemaPath) }
             + own.map { FileFolder(path: path, own: [$0], schemaPath: schemaPath) }

@@ -4,30 +4,30 @@ package import Environment
 import Primitives
 import Storage
 
-/// Files of tables that lie in one folder: of one table of Cassandra, or of any number of ours.
+/// The SSTables in one directory: those of one Cassandra table, or of any number of Martlet tables.
 package struct FileFolder: Sendable {
-    /// One SSTable of ours.
+    /// A Martlet SSTable.
     package struct OwnFile: Sendable {
         package let path: String
-        /// Those that count of it: more may have been merged, and deleted since.
+        /// The visible tokens. Data outside them may have been compacted and deleted since.
         package let tokens: ClosedRange<Token>
     }
 
     package let path: String
-    /// Data files of Cassandra.
+    /// The paths of Cassandra data files.
     package var cassandra: [String] = []
     package var own: [OwnFile] = []
-    /// Statements that make the tables: in the folder, or in the nearest one above it that was searched.
+    /// The CQL file that defines the tables, in this directory or its nearest searched ancestor.
     package var schemaPath: String?
 
     var isEmpty: Bool { cassandra.isEmpty && own.isEmpty }
 
-    /// Adds the SSTables among the folder's entries, and returns the other entries.
+    /// Adds the SSTables among the directory's entries, and returns the other entries.
     fileprivate mutating func addSSTables(among names: [String], except leftovers: Set<String>) -> [String] {
         var others: [String] = []
         for name in names where !name.hasPrefix(".") {
             let file = CassandraFileName(name)
-            // A legacy file is refused later. Skipping it would import a part of the table.
+            // A legacy SSTable is rejected later. Skipping it would import only part of the table.
             if file?.isData ?? CassandraFileName.isLegacyData(name) {
                 let prefix = String(name.dropLast(CassandraFileName.data.count))
                 if !leftovers.contains(prefix) { cassandra.append("\(path)/\(name)") }
@@ -41,18 +41,19 @@ package struct FileFolder: Sendable {
     }
 }
 
-/// Finds files of tables below what somebody names: a file, a snapshot, the folder of a table, a keyspace or a node.
+/// Finds the SSTables under a user-supplied path: a file, a snapshot, or the directory of a table, keyspace or node.
 package struct FolderSearch {
     package static let schemaName = "schema.cql"
     private static let folderLimit = 100_000
     private static let depthLimit = 16
-    /// What is older than the live files beside it. It is searched when it is named. Keyspaces may have these names too.
+    /// Directories older than the live SSTables next to them, searched only if named. Keyspaces may also have these
+    /// names.
     private static let asideNames: Set<String> = ["snapshots", "backups"]
     private static let systemNames: Set<String> = [
         "system", "system_auth", "system_cluster_metadata", "system_distributed", "system_schema", "system_traces",
     ]
 
-    /// Whether Cassandra has made the keyspace by itself.
+    /// Whether the keyspace is one of Cassandra's system keyspaces.
     static func isSystem(_ keyspace: String) -> Bool { systemNames.contains(keyspace) }
 
     private let disk: any Disk
@@ -62,7 +63,7 @@ package struct FolderSearch {
     private let withEmptyTables: Bool
     private var folderCount = 0
     private var snapshots: [String] = []
-    /// Folders of snapshots or backups that were not searched, although no live files lie beside them.
+    /// Snapshot or backup directories that were not searched, although there are no live SSTables next to them.
     private var skipped: [String] = []
     /// Whether a data directory or a restored table was found. Snapshot links there only repeat the node's snapshots.
     private var ignoresLinks: Bool = false
@@ -72,9 +73,9 @@ package struct FolderSearch {
         self.disk = disk
     }
 
-    /// - Parameter withEmptyTables: whether the snapshot of a table without rows counts, as a folder without files.
+    /// - Parameter withEmptyTables: whether to return the snapshot of an empty table, as a directory without SSTables.
     ///   Snapshots are then checked against their manifests.
-    /// - Throws: when there are none below one of the paths, with what is there instead.
+    /// - Throws: if a path contains no SSTables. The error describes what it contains instead.
     package static func folders(_ paths: [String], on disk: any Disk, withEmptyTables: Bool = false)
         async throws(FileProblem) -> [FileFolder]
     {
@@ -101,7 +102,7 @@ package struct FolderSearch {
                     "\(first) would be skipped. Name each directory to import, or move that one away.")
             }
             if ignoresLinks, folders.isEmpty { try await forgetLinkedSnapshots() }
-            // Copies of a snapshot may have its folders around them.
+            // A copied snapshot may still be nested in its original directories.
             let isOneSnapshot: Bool = Set(snapshots.map { $0.split(separator: "/").last }).count == 1
             if folders.isEmpty, isOneSnapshot {
                 for snapshot in snapshots { try await visit(snapshot, schemaPath: nil, depth: 1) }
@@ -182,7 +183,7 @@ package struct FolderSearch {
             }
             var isAside: Bool = FolderSearch.asideNames.contains(name)
             if isAside, folder.isEmpty, try await isKeyspace(inner) { isAside = false }
-            // Incremental backups that were copied to lie beside a snapshot belong to it.
+            // Incremental backups that were copied next to a snapshot belong to it.
             if name == "backups", folder.isEmpty, CassandraFolderName(path) == nil,
                 !names.contains("layout"), !names.contains("snapshots")
             {
@@ -202,7 +203,7 @@ package struct FolderSearch {
         }
     }
 
-    /// Whether a folder holds table folders of Cassandra, `TABLE-ID`, and does not lie in one.
+    /// Whether a directory contains Cassandra table directories (`TABLE-ID`) and is not itself inside one.
     private func isKeyspace(_ path: String) async throws(FileProblem) -> Bool {
         let parent: Substring = path.split(separator: "/").dropLast().last ?? ""
         guard CassandraFolderName(String(parent)) == nil else { return false }
@@ -213,7 +214,7 @@ package struct FolderSearch {
             guard try await onDisk({ () throws(DiskError) in try await disk.kind(of: table) }) == .directory else {
                 continue
             }
-            // The name alone does not tell: a snapshot of ours may have one of that form.
+            // The name alone is not enough, because a Martlet snapshot may have a name of that pattern.
             let contents: [String] = try await onDisk { () throws(DiskError) in try await disk.list(table) }
             if contents.contains(where: { CassandraFileName($0) != nil || FolderSearch.asideNames.contains($0) }) {
                 return true
@@ -222,7 +223,7 @@ package struct FolderSearch {
         return false
     }
 
-    /// The manifest of a table's snapshot; nil for any other folder.
+    /// Returns the manifest name if the directory is a table's snapshot, or nil.
     private func manifestName(among names: [String], in path: String) throws(FileProblem) -> String? {
         let linked: [String] = names.filter(LinkedSnapshot.isManifest)
         guard linked.count <= 1 else {
@@ -230,11 +231,11 @@ package struct FolderSearch {
                 "\(path) has the files of several backups, which together can bring deleted rows back. Fetch one backup "
                     + "into an empty directory with medusa download, and import that.")
         }
-        // Beside a token map, manifest.json is Medusa's own and describes a whole node.
+        // Next to a token map, manifest.json is Medusa's own and describes an entire node.
         return linked.first ?? (names.contains("tokenmap.json") ? nil : names.first { $0 == "manifest.json" })
     }
 
-    /// Refuses a partial copy of a snapshot: a missing SSTable may have held the tombstones of rows in the others.
+    /// Rejects a partial copy of a snapshot, because a missing SSTable may have held tombstones for rows in the others.
     private func requireListedFiles(of name: String, in path: String, _ names: [String]) async throws(FileProblem) {
         let manifest: String = try await disk.text(of: "\(path)/\(name)")
         if manifest.contains(LinkedSnapshot.incompleteMark) {
@@ -244,7 +245,7 @@ package struct FolderSearch {
         }
         let present: Set<String> = Set(names)
         for text in manifest.split(separator: "\"") where [".sst", "-Data.db", ".cql"].contains(where: text.hasSuffix) {
-            // Cassandra also lists the files of indexes, which are in folders of their own and are not needed.
+            // Cassandra also lists index SSTables, which are in subdirectories and are not needed.
             if text.contains("/") || present.contains(String(text)) { continue }
             throw FileProblem(
                 "The snapshot in \(path) is incomplete: its \(name) lists \(text), which is missing. Copy it again, "
@@ -252,7 +253,7 @@ package struct FolderSearch {
         }
     }
 
-    /// The files of a shard that are live, by its manifest.
+    /// Returns a shard's live SSTables according to its manifest.
     private func live(in path: String) async throws(FileProblem) -> [FileFolder.OwnFile] {
         let file = ManifestFile(path: "\(path)/manifest", magic: ShardManifest.magic, disk: disk)
         do {
@@ -266,12 +267,12 @@ package struct FolderSearch {
     }
 }
 
-/// What Cassandra notes while it merges, in files such as `nb_txn_compaction_ID.log`: which files it makes and which it
-/// then removes. Where it was stopped in between, or the folder was copied then, both may be there.
+/// Reads Cassandra's transaction logs, such as `nb_txn_compaction_ID.log`, which list the SSTables that a compaction
+/// adds and removes. Both sets may exist if Cassandra was stopped, or the directory was copied, during the compaction.
 ///
 ///     ADD:[PATH/nb-5-big-,0,8][checksum]      REMOVE:[…][…]      COMMIT:[,0,0][…]
 private enum Transactions {
-    /// The beginnings of names of files that do not count.
+    /// Returns the name prefixes of the SSTables to ignore.
     static func leftovers(
         _ names: [String], in path: String, on disk: any Disk
     ) async throws(FileProblem) -> Set<String> {

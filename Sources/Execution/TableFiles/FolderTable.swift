@@ -6,7 +6,7 @@ import Primitives
 import Query
 package import Storage
 
-/// One file of a table, open.
+/// An open Cassandra or Martlet SSTable.
 package enum TableFile: Sendable {
     case cassandra(CassandraSSTable)
     case own(SSTable)
@@ -18,11 +18,11 @@ package enum TableFile: Sendable {
         }
     }
 
-    /// Begins to read its rows as those of a table.
+    /// Opens a reader that converts the SSTable's rows for `table`.
     ///
     /// - Parameters:
-    ///   - droppedAt: when Cassandra's table lost columns, in microseconds.
-    ///   - importedSeconds: when they are written to a cluster; nil when they are not.
+    ///   - droppedAt: the drop times of the Cassandra table's columns, in microseconds.
+    ///   - importedSeconds: the time of the import, or nil if the rows are not being imported.
     package func source(
         _ table: TableDefinition, droppedAt: [String: Int64] = [:], importedSeconds: Int64? = nil
     ) async throws -> any PieceSource {
@@ -37,7 +37,7 @@ package enum TableFile: Sendable {
         }
     }
 
-    /// Nothing in the file was written later, in microseconds.
+    /// The maximum timestamp in the SSTable, in microseconds.
     var latestTimestamp: Int64 {
         switch self {
         case .cassandra(let file): file.statistics.maximumTimestamp
@@ -50,32 +50,32 @@ package enum TableFile: Sendable {
     }
 }
 
-/// The files of one table in a folder, open, and what the folder says of the table.
+/// The open SSTables of one table in a directory, with the table's schema as far as it is known there.
 package struct FolderTable: Sendable {
     package let path: String
     package let files: [TableFile]
-    /// From the statements beside the files, the metadata of the node whose files they are, or the files themselves.
+    /// From the schema file next to the SSTables, the metadata of the node that owns them, or the SSTables themselves.
     package let definition: TableDefinition
-    /// Whether its names are known, and not only those of the columns with cells.
+    /// Whether all names are known, not only those of the static and regular columns.
     package let isNamed: Bool
-    /// Whether the files are those of a materialized view, whose rows are all in its base table.
+    /// Whether the SSTables belong to a materialized view, whose rows are all in its base table.
     var isView = false
-    /// Whether the statements also create a materialized view, which the files may belong to.
+    /// Whether the schema file also creates a materialized view, which the SSTables may belong to.
     var mayBeView: Bool = false
-    /// Whether statements define the Cassandra table and all its user-defined types.
+    /// Whether the schema file defines the Cassandra table and all its user-defined types.
     var hasDeclaredTypes: Bool = false
-    /// The options and indexes in the statements that Martlet refuses.
+    /// The options and indexes in the schema file that Martlet rejects.
     var omissions: [String] = []
-    /// Whether the statements say `WITH COMPACT STORAGE`. `definition` has it only for Martlet's own SSTables.
+    /// Whether the schema file specifies `WITH COMPACT STORAGE`. `definition` has it only for Martlet's own SSTables.
     var declaresCompactStorage: Bool = false
 
-    /// When Cassandra's table lost columns, in microseconds.
+    /// The drop times of the Cassandra table's columns, in microseconds.
     var droppedAt: [String: Int64] {
         Dictionary(definition.droppedColumns.map { ($0.name, $0.droppedAt) }) { max($0, $1) }
     }
 
-    /// Refuses a table that cannot take a column which Cassandra dropped and added again. Its new cells would be discarded
-    /// with the dropped ones.
+    /// Rejects a table that cannot hold a column that Cassandra dropped and re-added. The column's new cells would be
+    /// discarded with the dropped ones.
     func requireReaddedColumns(in table: TableDefinition) throws(FileProblem) {
         for column in definition.statics + definition.regulars {
             guard let dropped = droppedAt[column.name],
@@ -91,14 +91,14 @@ package struct FolderTable: Sendable {
         }
     }
 
-    /// Opens the files of a folder.
+    /// Opens the SSTables of a directory.
     ///
     /// - Parameters:
-    ///   - schema: statements to be taken instead of those beside the files.
-    ///   - fallback: the definition for files with its id, if nothing around them has one.
-    ///   - types: column types from elsewhere, for user-defined types that the statements beside the files omit.
-    ///   - namesKeyspace: whether the path names an existing keyspace. If so, a comment cannot redirect the files.
-    /// - Returns: a table, or for a folder of a shard's files all that are in it.
+    ///   - schema: overrides the schema file next to the SSTables.
+    ///   - fallback: the definition for SSTables with its table ID, if no other is found.
+    ///   - types: additional column types, for user-defined types that the schema file omits.
+    ///   - namesKeyspace: whether the path names an existing keyspace. If so, a comment cannot redirect the SSTables.
+    /// - Returns: one table, or all tables in a shard's directory.
     package static func tables(
         in folder: FileFolder, schema: SchemaText? = nil, fallback: TableDefinition? = nil, types: [CQLType] = [],
         namesKeyspace: Bool = false, on disk: any Disk
@@ -116,7 +116,7 @@ package struct FolderTable: Sendable {
         var tables: [FolderTable] = []
         if !folder.cassandra.isEmpty { tables.append(try cassandra(folder, place, text, files)) }
         if !folder.own.isEmpty { tables += try await own(folder, text, fallback, disk) }
-        // A table without rows, if the statements make one: those of a materialized view do not.
+        // Return an empty table if the schema file creates one. That of a materialized view does not.
         if folder.isEmpty, let definition = text?.table(of: place), !FolderSearch.isSystem(definition.keyspace) {
             tables.append(FolderTable(path: folder.path, files: [], definition: definition, isNamed: true))
         }
@@ -175,7 +175,7 @@ package struct FolderTable: Sendable {
         }
     }
 
-    /// The tables of the node whose data folder a path is in.
+    /// Returns the tables of the node whose data directory contains `path`.
     private static func nodeSchema(around path: String, _ disk: any Disk) async throws -> [TableDefinition] {
         var folder: Substring = path[...]
         for _ in 0..<4 {
@@ -191,7 +191,7 @@ package struct FolderTable: Sendable {
 }
 
 extension String {
-    /// The digits of a UUID as it is written.
+    /// These hexadecimal digits with the dashes of a UUID.
     fileprivate var dashed: String {
         var text = ""
         for (place, digit) in enumerated() {

@@ -9,14 +9,14 @@ import Primitives
 ///     schema-DIGEST.cql        the same file: Medusa omits `schema.cql` and `manifest.json`
 ///     manifest-DIGEST.json     the names of the other files
 ///
-/// A differential backup takes files of the same name and size to be equal. Generations are not unique: they start again
-/// when a node is replaced or its number of shards changes. So each name has a digest of the file.
+/// A differential backup assumes that files with the same name and size are equal. Generations are not unique: they
+/// restart when a node is replaced or its shard count changes. So each name includes a digest of the file.
 struct LinkedSnapshot {
     /// The files of the original snapshot, and their names here.
     private(set) var files: [(path: String, name: String)] = []
     private let isIncomplete: Bool
 
-    /// In the manifest of a table that had corrupt or missing SSTables.
+    /// Marks the manifest of a table that had corrupt or missing SSTables.
     static let incompleteMark: String = "\"incomplete\": true"
     /// The end of an SSTable has its statistics, which include its creation time, and their checksum.
     private static let tailByteCount: Int = 4_096

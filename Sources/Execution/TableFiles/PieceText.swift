@@ -1,13 +1,13 @@
 package import DataModel
 package import Primitives
 
-/// Pieces of partitions as JSON, a line each, with the names that Cassandra's `sstabledump -l -t` gives things.
+/// Formats partition pieces as JSON, one per line, with the field names of Cassandra's `sstabledump -l -t`.
 package struct PieceText {
     private let table: TableDefinition
     private let columns: [UInt16: ColumnDefinition]
     private let nowSeconds: Int64
 
-    /// - Parameter nowSeconds: what has expired by then is marked.
+    /// - Parameter nowSeconds: data that has expired by then is marked as expired.
     package init(_ table: TableDefinition, nowSeconds: Int64) {
         self.table = table
         self.columns = Dictionary((table.statics + table.regulars).map { ($0.id, $0) }) { first, _ in first }
@@ -41,13 +41,13 @@ package struct PieceText {
 
     // MARK: Keys
 
-    /// - Parameter written: values as they were written, where keys do not keep them whole.
+    /// - Parameter written: the original values of key columns whose encoding is lossy.
     private func clustering(
         _ reader: inout ByteReader, _ written: [[UInt8]: [UInt8]] = [:]
     ) throws(DecodingError) -> [String] {
         var texts: [String] = []
         for (position, column) in table.clustering.enumerated() {
-            // What may be left of a bound is not of a column: 00 and FF begin none.
+            // A bound may end with 00 or FF. No column value starts with either.
             let first: UInt8 = reader.rest.withUnsafeBytes { $0.first ?? 0 }
             if first == 0 || first == 0xFF { break }
             var value = ByteWriter()
@@ -62,7 +62,7 @@ package struct PieceText {
     private func bound(_ bound: [UInt8], isStart: Bool) throws(DecodingError) -> String {
         var reader = ByteReader(bound.span.bytes)
         let values: [String] = try clustering(&reader)
-        // Behind the prefix: what begins there leaves it out, and what ends there has it.
+        // A bound after the prefix is exclusive as a start and inclusive as an end.
         let isBehind: Bool = !reader.isAtEnd
         let type: String = isStart == isBehind && !values.isEmpty ? "exclusive" : "inclusive"
         return "\"type\":\"\(type)\",\"clustering\":[\(values.joined(separator: ","))]"
@@ -144,7 +144,7 @@ package struct PieceText {
         return type.json(of: bytes.span.bytes)
     }
 
-    /// The path of an element of a multi-cell column, and the type of its value.
+    /// Returns the path of a multi-cell column's element, and the type of its value.
     private func element(
         _ path: [UInt8], _ written: [UInt8]?, _ type: CQLType
     ) throws(DecodingError) -> (path: String, type: CQLType) {

@@ -4,13 +4,13 @@ package import DataModel
 import Primitives
 import Query
 
-/// The tables that statements make, such as those in a snapshot's `schema.cql` or those that DESCRIBE shows.
+/// The tables defined by CQL statements, such as a snapshot's `schema.cql` or the output of DESCRIBE.
 ///
-/// Nothing is changed anywhere: the statements are applied to an empty schema.
+/// It has no side effects, because the statements are applied to an empty schema.
 package struct SchemaText {
-    /// With their columns as declared, and without compact storage; see `stored`.
+    /// The tables with their columns as declared, and without compact storage. See `stored`.
     package private(set) var tables: [TableDefinition] = []
-    /// The compact tables whose statements Cassandra has put in a comment, in the same form.
+    /// Like `tables`, for compact tables whose statements Cassandra has put in a comment.
     private var commentedTables: [TableDefinition] = []
     /// The tables that are declared `WITH COMPACT STORAGE`, as `keyspace.table`.
     private var compactNames: Set<String> = []
@@ -20,24 +20,24 @@ package struct SchemaText {
     let isViewLayout: Bool
     /// Whether the text uses a user-defined type that it does not create.
     private(set) var omitsTypes: Bool = false
-    /// The options and indexes that Martlet refuses and that were left out, by `keyspace.table`.
+    /// The options and indexes that were omitted because Martlet rejects them, by `keyspace.table`.
     private var omitted: [String: [String]] = [:]
     private var schema = Schema()
     private let path: String
-    /// The user-defined types that are known apart from the text, by name, each with the most fields that were seen.
+    /// The user-defined types known from other sources, by name. Each is the version with the most fields.
     private var knownTypes: [String: UserDefinedType] = [:]
     /// Cassandra 3 may create a type after another one that has a collection of it.
     private var declaredTypes: [QualifiedName: CreateTypeStatement] = [:]
-    /// How many types are being created, each for a field of the one before.
+    /// The nesting depth of the types being created.
     private var typeDepth: Int = 0
 
-    /// Where tables are made that the text gives no keyspace.
+    /// The keyspace for tables whose keyspace is unknown.
     private static let unnamed = "unnamed"
 
     /// - Parameters:
-    ///   - path: where the text is from, for errors.
-    ///   - keyspace: of names without one.
-    ///   - columnTypes: they supply user-defined types. Snapshots of Cassandra 3 omit those inside collections and tuples.
+    ///   - path: the source of the text, for error messages.
+    ///   - keyspace: the keyspace for unqualified names.
+    ///   - columnTypes: supplies user-defined types. Cassandra 3 snapshots omit those inside collections and tuples.
     package init(_ text: String, path: String, keyspace: String? = nil, columnTypes: [CQLType] = []) throws(FileProblem)
     {
         self.path = path
@@ -107,7 +107,7 @@ package struct SchemaText {
                 return
             }
         case .alterType: break
-        // An index of a class that there is not is left out, and nothing in the files needs it.
+        // Omit an index of an unsupported class. Reading the SSTables does not need it.
         case .createIndex(let create):
             if (try? change(statement, keyspace)) != nil { return }
             omitted["\(create.table.keyspace ?? keyspace).\(create.table.name)", default: []].append(
@@ -116,7 +116,7 @@ package struct SchemaText {
         case .createView:
             hasView = true
             return
-        // Views and functions make no difference for what is in the files of a table.
+        // Views and functions do not affect the contents of a table's SSTables.
         default: return
         }
         try change(statement, keyspace)
@@ -195,7 +195,7 @@ package struct SchemaText {
     }
 
     private mutating func change(_ statement: Statement, _ keyspace: String) throws(FileProblem) {
-        // An id that was not given is never used: the table gets one where it is made.
+        // This placeholder ID is never used, because the table gets a real one when it is created.
         let id = UUID(high: 0, low: UInt64(schema.epoch) + 1)
         var context: SchemaContext = SchemaContext(
             keyspace: keyspace, nowMicroseconds: 0, newTableID: id, dataCenters: [:])
@@ -206,7 +206,7 @@ package struct SchemaText {
         } catch { throw FileProblem("\(path) cannot be used: \(error.message).") }
     }
 
-    /// What the text gives a table and its definition lacks, such as "the option read_repair_chance".
+    /// Returns the parts of a table's statements that its definition lacks, such as "the option read_repair_chance".
     func omissions(of table: TableDefinition) -> [String] { omitted["\(table.keyspace).\(table.name)"] ?? [] }
 
     func declaresCompactStorage(for table: TableDefinition) -> Bool {
@@ -221,9 +221,9 @@ package struct SchemaText {
         }
     }
 
-    /// The table that files in a folder are of.
+    /// Returns the table that a directory's SSTables belong to.
     ///
-    /// - Parameter headers: of the Cassandra SSTables in the folder. A table from a comment must fit them all.
+    /// - Parameter headers: those of the directory's Cassandra SSTables. A table from a comment must match them all.
     package func table(of folder: CassandraFolderName?, headers: [SerializationHeader] = []) -> TableDefinition? {
         let fitting: [TableDefinition] = commentedTables.filter { table in
             let isNamed: Bool = folder.map { $0.hasID(of: table) || $0.table == table.name } ?? self.tables.isEmpty

@@ -3,14 +3,14 @@ package import DataModel
 package import Environment
 import Query
 
-/// Compares the columns of a snapshot with those of the table that it is imported into. SSTables name columns by id, so cells of
-/// a column that the table lacks would be invisible, and would later show in the next column that is added.
+/// Checks the columns of a snapshot against those of the target table. SSTables identify columns by ID, so cells of a
+/// column that the table lacks would be invisible, and would later appear in the next column that is added.
 package enum SnapshotColumns {
-    /// Does nothing for a folder without statements for that table.
+    /// Does nothing if the directory has no schema file that defines the table.
     package static func require(of folder: FileFolder, in table: TableDefinition, on disk: any Disk) async throws {
         guard !folder.own.isEmpty, let path = folder.schemaPath else { return }
         let text: String = try await disk.text(of: path)
-        // The statements of release 1.0 give neither the ids nor the user-defined types.
+        // Schema files written by release 1.0 contain neither the column IDs nor the user-defined types.
         let hasIDs: Bool = text.contains(ColumnNumbers.extensionName)
         let schema: SchemaText = try SchemaText(text, path: path, columnTypes: hasIDs ? [] : table.columns.map(\.type))
         guard let declared = schema.tables.first(where: { $0.id == table.id }) else { return }
@@ -32,7 +32,7 @@ package enum SnapshotColumns {
                 + "Drop the table, and create it from the snapshot's schema.cql.")
     }
 
-    /// SSTables do not record types, and a column or a user-defined type may have been created again under the same name.
+    /// SSTables do not record types, and a column or a user-defined type may have been recreated under the same name.
     private static func requireTypes(of snapshot: TableDefinition, in table: TableDefinition, path: String) throws {
         guard snapshot.partitionKey.count == table.partitionKey.count,
             snapshot.clustering.count == table.clustering.count
@@ -44,7 +44,7 @@ package enum SnapshotColumns {
         for column in snapshot.visibleColumns {
             guard let own = counterpart(of: column, in: table) else { continue }
             let dropped: Int64? = droppedAt(own, in: table)
-            // A column that was added again under another id does not see these cells.
+            // A column that was re-added with another ID does not see these cells.
             if dropped != nil, own.id != column.id { continue }
             // ALTER TABLE may add it again with other field names.
             let isReplaced: Bool = dropped ?? .min > droppedAt(column, in: snapshot) ?? .min
@@ -102,12 +102,12 @@ package enum SnapshotColumns {
         return column.kind != .clustering && old != .counter && new.canReadValues(of: old) && new.canReadPaths(of: old)
     }
 
-    /// Clients encode the same number in fewer bytes as a `varint`, which gives a partition key another token.
+    /// Clients encode the same number in fewer bytes as a `varint`, which changes the partition key's token.
     private static func widensToVarint(_ new: CQLType, _ old: CQLType) -> Bool {
         new == .varint && old != .varint || zip(new.parts, old.parts).contains(where: widensToVarint)
     }
 
-    /// Fields are stored by position. They may have been renamed, but must not have changed places.
+    /// Fields are stored by position. They may have been renamed, but not reordered.
     private static func hasReorderedFields(_ type: CQLType, _ other: CQLType) -> Bool {
         if zip(type.parts, other.parts).contains(where: hasReorderedFields) { return true }
         guard case .userDefined(let own, _) = type, case .userDefined(let theirs, _) = other else { return false }

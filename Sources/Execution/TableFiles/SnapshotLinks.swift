@@ -14,10 +14,10 @@ package struct SnapshotLinks: Sendable {
     private let dataDirectory: String
     private let disk: any Disk
 
-    /// Appended to a keyspace's name when that is taken. No keyspace has a dash in its name.
+    /// Appended to a keyspace's name if that name is in use. Keyspace names cannot contain a dash.
     static let suffix: String = "-keyspace"
-    /// What the node may create in the data directory. Also, an import takes `manifest` for a shard's manifest, and Medusa
-    /// restores `dse` outside the data directory.
+    /// Names that the node may create in the data directory. Also, an import treats `manifest` as a shard's manifest,
+    /// and Medusa restores `dse` outside the data directory.
     private static let reservedNames: Set<String> = [
         "audit", "backups", "commitlog", "dse", "hints", "import", "layout", "manifest", "metadata", "origin",
         "reserve",
@@ -85,7 +85,7 @@ package struct SnapshotLinks: Sendable {
                     try await disk.kind(of: "\(dataDirectory)/\(record.snapshotPath)") == nil
                 else { continue }
                 let directory: String = "\(dataDirectory)/\(record.linksPath)"
-                // The manifest goes last, so that what a crash leaves does not look complete.
+                // Remove the manifest last, so that the files left by a crash do not look complete.
                 let files: [String] = try await disk.entries(of: directory)
                 for file in files.filter({ !LinkedSnapshot.isManifest($0) }) + files.filter(LinkedSnapshot.isManifest) {
                     try await disk.remove("\(directory)/\(file)")
@@ -128,7 +128,7 @@ package struct SnapshotLinks: Sendable {
         return directory
     }
 
-    /// Removes a directory and its parents as far as they are empty, durably.
+    /// Durably removes a directory and its parents, as long as they are empty.
     private func removeEmptyDirectories(from directory: String) async throws {
         for path in ancestry(of: directory) {
             guard try await disk.kind(of: path) != nil else { continue }

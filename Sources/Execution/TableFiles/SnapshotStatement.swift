@@ -3,7 +3,7 @@ import Query
 
 /// Corrects the invalid CQL that Cassandra writes to a snapshot's `schema.cql`, mostly in release 3 (`ColumnFamilyStoreCQLHelper`).
 enum SnapshotStatement {
-    /// Recognises the file by an option that Cassandra 4 removed, indented as only snapshots indent it.
+    /// Recognizes the file by an option that Cassandra 4 removed, indented as only snapshots indent it.
     static func isFromCassandra3(_ text: String) -> Bool { text.contains("\tAND dclocal_read_repair_chance = ") }
 
     static func corrected(_ statement: String) -> String {

@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// The rows of one of our SSTables as mutations.
+/// Reads the rows of a Martlet SSTable as mutations.
 final class StoredPieces: PieceSource {
     private let table: SSTable
     private let cursor: SSTableCursor
@@ -17,11 +17,11 @@ final class StoredPieces: PieceSource {
         self.writer = PieceWriter(table: table.statistics.tableID, importedSeconds: importedSeconds)
     }
 
-    /// By the share of the rows that were read.
+    /// Estimated from the fraction of rows read.
     var offset: Int { byteCount / max(1, table.statistics.rowCount) * min(rowCount, table.statistics.rowCount) }
     var byteCount: Int { table.byteCount }
 
-    /// The file is closed by whoever has opened it.
+    /// The code that opened the SSTable closes it.
     func close() async {}
 
     func next() async throws -> PartitionPiece? {

@@ -5,49 +5,49 @@ package import Primitives
 import Query
 import Storage
 
-/// The cluster that takes rows in.
+/// The cluster that an import writes to.
 package protocol ImportTarget: Sendable {
-    /// The table of that name as it is now; nil when there is none.
+    /// Returns the table's current definition, or nil if it does not exist.
     func table(_ keyspace: String, _ name: String) throws -> TableDefinition?
-    /// Whether there is such a keyspace, in which tables can be made.
+    /// Whether the keyspace exists and tables can be created in it.
     func hasKeyspace(_ name: String) throws -> Bool
     /// Whether tables can be created `WITH COMPACT STORAGE`.
     var allowsCompactTables: Bool { get }
-    /// Makes a table like this one, with its types. One whose id begins with zeros gets another id.
+    /// Creates a table and its types. A table whose ID starts with zeros gets a new ID.
     func make(_ table: TableDefinition) async throws
-    /// Called before rows of a table are written, once for each folder. From the first call until `end`, replicas keep the
+    /// Called once per directory, before a table's rows are written. From the first call until `end`, replicas keep the
     /// table's tombstones.
     ///
-    /// - Throws: when the table was truncated or dropped after the first call; `write` throws then too.
+    /// - Throws: if the table was truncated or dropped after the first call. `write` then throws too.
     func begin(_ table: UUID) async throws
     /// Called once when the import has ended, whatever its outcome.
     func end() async
-    /// Brings mutations to the replicas of their partitions; returns when they have them.
+    /// Sends mutations to their replicas, and returns once they are acknowledged.
     func write(_ pieces: [PartitionPiece], of table: UUID) async throws
 }
 
-/// Takes the tables in folders into a cluster, row by row with their own times: whoever owns a row gets it, and taking
-/// it in again changes nothing.
+/// Imports directories of SSTables into a cluster row by row, with their original timestamps. Each row is sent to its
+/// replicas, and repeating an import changes nothing.
 ///
-///     folder ─▶ its table, made if need be ─▶ every file read once, to see that it can be ─▶ read again and written
+///     directory ─▶ its table, created if missing ─▶ every SSTable read once to validate it ─▶ read again and written
 ///
-/// A table whose files cannot all be read is left out as a whole, and the others are taken in.
+/// A table with an unreadable SSTable is skipped entirely, and the other tables are still imported.
 package struct TableImport: Sendable {
-    /// What has become of the tables in a folder.
+    /// The result of importing a directory's tables.
     package struct Outcome: Sendable {
         package var folder: String
         package var table: String?
         package var fileCount = 0
         package var counts = PieceCounts()
-        /// Why it was not taken in, or not as a whole.
+        /// Why the import failed, entirely or in part.
         package var failure: String?
         /// Names the options and indexes without which the table was created.
         package var warning: String?
-        /// Whether it is a materialized view or a change log, as the warning then says.
+        /// Whether the table was skipped as a materialized view or a change log. The warning says which.
         package var isSkipped: Bool = false
     }
 
-    /// How far an import is.
+    /// Callbacks for progress reporting and cancellation.
     package struct Progress: Sendable {
         package var note: @Sendable (String) -> Void = { _ in }
         package var count: @Sendable (_ done: Int, _ all: Int) -> Void = { _, _ in }
@@ -60,11 +60,11 @@ package struct TableImport: Sendable {
     private let disk: any Disk
     private let nowSeconds: Int64
     private let progress: Progress
-    /// The table that all files are for, whatever their folders say.
+    /// The target table for all SSTables, overriding what their directories specify.
     private let wanted: TableDefinition?
     private let verifies: Bool
 
-    /// What is written at once; its parts go to their replicas side by side.
+    /// The size of a write batch, whose mutations are sent to their replicas concurrently.
     private static let batchByteCount = 1 << 20
     private static let batchCount = 256
 
@@ -144,7 +144,7 @@ package struct TableImport: Sendable {
             on: disk)
     }
 
-    /// - Parameter begun: the ids of the tables that earlier folders were imported into, by name.
+    /// - Parameter begun: the IDs of the tables that earlier directories were imported into, by name.
     private func take(
         _ found: FolderTable, in folder: FileFolder, _ outcome: inout Outcome, _ begun: inout [String: UUID]
     ) async throws {
@@ -155,7 +155,7 @@ package struct TableImport: Sendable {
                 "\(name) is a system keyspace or table and cannot be imported. Recreate roles and permissions with CQL."
             )
         }
-        // A table that was dropped after an earlier folder must not be created again by this one.
+        // A table that was dropped after an earlier directory was imported must not be recreated by this one.
         if let earlier = begun[name] { try await target.begin(earlier) }
         var table: TableDefinition = try wanted ?? own(found) ?? found.definition
         let isThere: Bool = try wanted != nil || own(found) != nil
@@ -176,26 +176,27 @@ package struct TableImport: Sendable {
             // The new table uses the user-defined types that the keyspace already had.
             try await SnapshotColumns.require(of: folder, in: table, on: disk)
             try SnapshotColumns.requireFieldOrder(of: found, in: table)
-            // A concurrent import that also creates the table drops its re-added columns for a moment.
+            // A concurrent import that also creates the table briefly drops its re-added columns.
             if !folder.cassandra.isEmpty { try found.requireReaddedColumns(in: table) }
             try await target.begin(table.id)
         }
         begun[name] = table.id
-        // Newest first, so that nobody sees a row before what has deleted it.
+        // Import the newest first, so that no reader sees a row before the tombstone that deletes it.
         for file in found.files.sorted(by: { $0.latestTimestamp > $1.latestTimestamp }) {
             try await write(file, table, found, &outcome)
             outcome.fileCount += 1
         }
     }
 
-    /// Creates the table of a folder.
+    /// Creates the table for a directory.
     ///
-    /// - Returns: a warning that names what was left out.
+    /// - Returns: a warning that lists what was omitted.
     private func create(_ found: FolderTable, named name: String, from folder: FileFolder) async throws -> String? {
         var table: TableDefinition = found.definition
         var omissions: [String] = found.omissions
         var warnings: [String] = []
-        // Cassandra's rows also fit an ordinary table. Its release 3 allowed more in compact tables than release 5 does.
+        // Cassandra's rows also fit an ordinary table. Cassandra 3 allowed more in compact tables than Cassandra 5
+        // does.
         if found.declaresCompactStorage, !table.isCompact {
             if !target.allowsCompactTables {
                 warnings.append("\(name) was created without COMPACT STORAGE, which needs a finished upgrade.")
@@ -214,9 +215,9 @@ package struct TableImport: Sendable {
         return warnings.isEmpty ? nil : warnings.joined(separator: " ")
     }
 
-    /// Refuses a table from a `schema.cql` above the table's directory if the directory is named after another table.
-    /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it.
-    /// The file may rename a table, as long as it does not merge several.
+    /// Rejects a table from a `schema.cql` above the table's directory if the directory is named after another table.
+    /// Cassandra's SSTables do not name their table, so those of a view or of another keyspace may fit it. The file may
+    /// rename a table, as long as it does not merge several.
     private func requireMatch(of found: FolderTable, with folder: FileFolder, among folders: [FileFolder]) throws {
         let table: TableDefinition = found.definition
         guard !folder.cassandra.isEmpty, let place = CassandraFolderName(folder.path), let path = folder.schemaPath,
@@ -227,7 +228,7 @@ package struct TableImport: Sendable {
         guard try place.table != table.name || keyspace != table.keyspace && target.hasKeyspace(keyspace) else {
             return
         }
-        // The names differ only if the file has a single table, which then takes every directory.
+        // The names differ only if the file has a single table, which then applies to every directory.
         let isRenamed: Bool = place.table != table.name
         let merges: Bool = folders.contains {
             guard $0.schemaPath == path, let other = CassandraFolderName($0.path) else { return false }
@@ -239,7 +240,7 @@ package struct TableImport: Sendable {
                 + "view. Otherwise add the table to that file, or name it: nodetool import KEYSPACE TABLE DIRECTORY.")
     }
 
-    /// The table of the cluster that a folder's files are of.
+    /// Returns the cluster's table that a directory's SSTables belong to.
     private func own(_ found: FolderTable) throws -> TableDefinition? {
         try target.table(found.definition.keyspace, found.definition.name)
     }
@@ -264,7 +265,7 @@ package struct TableImport: Sendable {
 
     // MARK: Files
 
-    /// Reads all of a file, handing out each piece.
+    /// Reads an entire SSTable and passes each piece to `take`.
     private func read(
         _ file: TableFile, _ table: TableDefinition, _ found: FolderTable, _ take: (PartitionPiece) async throws -> Void
     ) async throws {
