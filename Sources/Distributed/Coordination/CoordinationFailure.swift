@@ -1,7 +1,7 @@
 package import Cluster
 package import DataModel
 
-/// What kind of write a failure is about; drivers decide by it whether to try again.
+/// The write type reported with a failure. Drivers use it to decide whether to retry.
 public enum WriteKind: Sendable, Hashable {
     case simple
     case batch
@@ -11,39 +11,39 @@ public enum WriteKind: Sendable, Hashable {
     case compareAndSet
 }
 
-/// Why a replica could not do its part.
+/// Why a replica failed a request.
 package enum ReplicaFailure: UInt16, Sendable, Hashable {
     case unknown = 0
     case tooManyTombstones = 1
     case timedOut = 2
     case incompatibleSchema = 3
     case nodeDown = 5
-    /// It places the partition elsewhere than the coordinator. Coordinators begin again; clients never hear of it.
+    /// The replica's placement of the partition differs from the coordinator's, which retries. Never sent to clients.
     case otherPlacement = 0x4001
 }
 
 extension [NodeID: ReplicaFailure] {
-    /// Whether no replica has said that it could not do its part: some just could not be heard.
+    /// Whether every failed replica was merely down or slow, and none reported an error.
     ///
-    /// A request that fails by this is told as timed out, without waiting for the time: what became of it there nobody
-    /// knows, and drivers try again after time-outs where they do not after failures.
+    /// Such a request is reported as a timeout without waiting for the deadline. Its outcome on those replicas is
+    /// unknown, and drivers retry after timeouts but not after failures.
     var isSilence: Bool { values.allSatisfy { $0 == .nodeDown || $0 == .timedOut } }
 }
 
-/// Why a request could not be carried out at its level.
+/// Why a request could not meet its consistency level.
 package enum CoordinationFailure: Error, Sendable, Equatable {
     /// Nothing was done: too few replicas are alive.
     case unavailable(Consistency, required: Int, alive: Int)
-    /// Too few replicas have answered in time, or can still answer. The write may have happened, and may still happen.
+    /// Too few replicas responded in time or can still respond. The write may have been applied, or may be later.
     case writeTimedOut(WriteKind, Consistency, received: Int, required: Int)
     case writeFailed(WriteKind, Consistency, received: Int, required: Int, failures: [NodeID: ReplicaFailure])
     case readTimedOut(Consistency, received: Int, required: Int, hasData: Bool)
     case readFailed(
         Consistency, received: Int, required: Int, hasData: Bool, failures: [NodeID: ReplicaFailure])
-    /// A conditional write may or may not have happened.
+    /// A lightweight transaction may or may not have been applied.
     case outcomeUnknown(Consistency, received: Int, required: Int)
-    /// Others have kept changing the partition.
+    /// Competing proposers kept changing the partition.
     case contended(Consistency, received: Int, required: Int, contentionCount: Int)
-    /// More is waiting than may wait.
+    /// Too many requests are queued.
     case overloaded
 }

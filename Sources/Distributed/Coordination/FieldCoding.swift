@@ -1,6 +1,6 @@
 package import Primitives
 
-/// The fields of the messages and records of views and change feeds.
+/// Field encodings shared by the messages and records of materialized views and change feeds.
 extension ByteWriter {
     package mutating func writeIdentifier(_ id: UUID) { write(id.bytes) }
 

@@ -4,9 +4,9 @@ package import Environment
 import Primitives
 import Storage
 
-/// Writes logged batches: all of one happens, or none of it, however its coordinator ends.
+/// Writes logged batches. Either all mutations of a batch are applied or none is, even if the coordinator fails.
 ///
-///     batch ─▶ two other nodes of the data centre keep it ─▶ every mutation at the batch's level ─▶ they forget it
+///     batch ─▶ batchlog on two other local nodes ─▶ each mutation at the batch's level ─▶ remove from the batchlog
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class BatchCoordinator: @unchecked Sendable {
@@ -26,10 +26,10 @@ package final class BatchCoordinator: @unchecked Sendable {
         self.host = host
     }
 
-    /// Writes a logged batch. One of a single partition happens as a whole anyway and is written like any mutation.
+    /// Writes a logged batch. A single-partition batch is already atomic, so it skips the batchlog.
     ///
-    /// - Throws: `CoordinationFailure`: of kind `.batchLog` when nobody could keep the batch, which then may or may not
-    ///   happen; of kind `.batch` when it will happen, but has not reached its level yet.
+    /// - Throws: `CoordinationFailure`. Kind `.batchLog` means that the batchlog write failed and the outcome is
+    ///   unknown. Kind `.batch` means that the batch will be applied but has not yet met its consistency level.
     package func write(
         _ batch: [PartitionWrite], _ level: Consistency, ticket: WriteTicket = WriteTicket(.client),
         timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
@@ -48,8 +48,9 @@ package final class BatchCoordinator: @unchecked Sendable {
         forget(id, keepers, trace)
     }
 
-    /// Has the batch kept, and again whenever a keeper knows of a newer truncation: the client is still waiting, so the
-    /// batch may come after it. A keeper whose connection breaks, as in a rolling restart, is left out of the next attempt.
+    /// Writes the batch to the batchlog. Retries if an endpoint reports a newer truncation: the client is still
+    /// waiting, so the batch may be ordered after it. A retry skips endpoints that disconnected, as in a rolling
+    /// restart.
     private func keep(
         _ batch: [PartitionWrite], _ level: Consistency, _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
@@ -67,7 +68,7 @@ package final class BatchCoordinator: @unchecked Sendable {
                     return (stored.id, keepers)
                 }
             } catch {
-                // UNAVAILABLE would deny that an earlier attempt may still be applied.
+                // UNAVAILABLE would be wrong here: an earlier attempt may still be applied.
                 guard attempt > 0, case .unavailable = error else { throw error }
                 break
             }
@@ -75,7 +76,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         throw .writeTimedOut(.batchLog, .one, received: 0, required: 1)
     }
 
-    /// UNAVAILABLE and OVERLOADED say that nothing was done, which is not so once the batch is kept.
+    /// Turns UNAVAILABLE and OVERLOADED into timeouts. They imply that nothing was written, but the batch is stored.
     private static func afterStoring(_ failure: CoordinationFailure) -> CoordinationFailure {
         switch failure {
         case .unavailable(let level, let required, let alive):
@@ -104,7 +105,7 @@ package final class BatchCoordinator: @unchecked Sendable {
             timestamp: microseconds &* 10 &+ UInt64(bitPattern: UUID.unixEpoch), low: host.entropy.next())
     }
 
-    // MARK: The nodes that keep it
+    // MARK: Batchlog endpoints
 
     private func candidates(_ level: Consistency) throws(CoordinationFailure) -> [NodeID] {
         let members: [Member] = view.topology.members(in: view.topology.localDatacenter)
@@ -112,7 +113,7 @@ package final class BatchCoordinator: @unchecked Sendable {
             members.contains(where: { $0.id != view.local && $0.state == .normal })
         else { return [view.local] }
         let others = members.filter { $0.id != view.local && $0.state == .normal && view.liveness.takesWrites($0.id) }
-        // One that does not answer this node would only hold the batch up.
+        // An unresponsive node would only delay the batch.
         let answering: [Member] = others.filter { !view.isBetterAskedLast($0.id) }
         var random = EntropyGenerator(host.entropy)
         let ordered: [NodeID] = BatchPlaces.ordered(
@@ -124,7 +125,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         return ordered
     }
 
-    /// - Returns: nil when a keeper knows of a newer truncation, or has been added to `lost`.
+    /// - Returns: The endpoints, or nil if one of them reported a newer truncation or was added to `lost`.
     private func store(
         _ batch: StoredBatch, _ level: Consistency, _ lost: inout Set<NodeID>, _ timeoutMilliseconds: UInt32,
         _ trace: RequestTrace?
@@ -136,7 +137,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         }
         guard !keepers.isEmpty else { throw .unavailable(.one, required: 1, alive: 0) }
         gather.expectedCount = keepers.count
-        // This node's own disk has no other deadline.
+        // A write to the local disk has no other deadline.
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(timeoutMilliseconds))) {
             gather.timeIsUp()
         }
@@ -185,7 +186,7 @@ package final class BatchCoordinator: @unchecked Sendable {
         return true
     }
 
-    /// Nobody waits for it: who does not hear of it writes the batch once more.
+    /// Removes the batch from the batchlog without waiting. An endpoint that misses the request replays the batch.
     private func forget(_ batch: UUID, _ keepers: [NodeID], _ trace: RequestTrace?) {
         let log: BatchLog = self.log
         for node in keepers {
@@ -208,9 +209,9 @@ private enum KeeperGatherEnd: Sendable {
     case lost(NodeID)
 }
 
-/// Waits for those that keep a batch. Confined to its loop; `Sendable` is unchecked for that reason.
+/// Collects the batchlog endpoints' responses. Confined to its loop; `Sendable` is unchecked for that reason.
 private final class KeeperGather: Awaited<KeeperGatherEnd>, ReplyReceiver, @unchecked Sendable {
-    /// Answers come only after all were asked.
+    /// Set after all requests are sent, before any response can arrive.
     var expectedCount = 0
     private(set) var keptCount = 0
     private(set) var failures: [NodeID: ReplicaFailure] = [:]
@@ -237,7 +238,7 @@ private final class KeeperGather: Awaited<KeeperGatherEnd>, ReplyReceiver, @unch
         switch failure {
         case .refused(_, ReplicaFailure.timedOut.rawValue, _): timeIsUp()
         case .refused(_, let code, _): fail(node, ReplicaFailure(rawValue: code) ?? .unknown)
-        // It may have been kept before the connection broke.
+        // The batch may have been stored before the connection broke.
         case .unreachable: finish(.lost(node))
         default: timeIsUp()
         }

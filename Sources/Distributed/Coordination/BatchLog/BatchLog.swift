@@ -5,34 +5,34 @@ package import Primitives
 import Storage
 import Synchronization
 
-/// The batches that this node keeps for coordinators, and what it does with those that nobody has removed.
+/// This node's batchlog. Stores batches for coordinators and replays those that are not removed in time.
 ///
-///     store ─▶ system.batches, durable ─▶ answer ─▶ … ─▶ remove
-///                                                   └─▶ nobody has: replay ─▶ replicas or hints ─▶ remove
+///     store ─▶ system.batches, durable ─▶ respond ─▶ … ─▶ remove
+///                                                     └─▶ not removed: replay ─▶ replicas or hints ─▶ remove
 ///
-/// A batch that is still here after twice the time that a write may take has lost its coordinator, or not all of it has
-/// reached its level. It is written once more, which changes nothing where it was written before.
+/// A batch is stale after twice the write timeout: its coordinator has failed, or a mutation has missed its consistency
+/// level. Replay is idempotent on replicas that already have the mutations.
 package final class BatchLog: Sendable {
     package struct Options: Sendable {
-        /// How often stale batches are looked for.
+        /// The interval between checks for stale batches.
         package var period: Duration = .seconds(10)
-        /// (`write_request_timeout`) Batches of twice this age are stale.
+        /// `write_request_timeout`. A batch is stale at twice this age.
         package var writeTimeout: Duration = .seconds(2)
-        /// (`batchlog_replay_throttle`) In bytes each second, split by the number of nodes; 0 for no limit.
+        /// `batchlog_replay_throttle` in bytes per second, divided by the number of nodes; 0 for no limit.
         package var throttleBytesPerSecond: Int = 1_024 << 10
 
         package init() {}
     }
 
-    /// What happened since the start.
+    /// Totals since startup.
     package struct Counters: Hashable, Sendable {
         package var stored = 0
         package var replayed = 0
-        /// Attempts that did not bring every mutation to a replica or a hint.
+        /// Replays in which some mutation was neither applied nor hinted.
         package var failedReplays = 0
-        /// Mutations that were left out: of tables that are gone or were truncated since, or older than `gc_grace_seconds`.
+        /// Mutations skipped because their table was dropped or truncated, or they are older than `gc_grace_seconds`.
         package var obsoleteMutations = 0
-        /// Batches that cannot be read, and stay where they are.
+        /// Batches that cannot be decoded. They remain in the table.
         package var unreadable = 0
 
         package init() {}
@@ -60,8 +60,8 @@ package final class BatchLog: Sendable {
     private let work = Mutex<(any BackgroundWork)?>(nil)
 
     /// - Parameters:
-    ///   - tables: finds tables; must know all that the schema has when `start` is called.
-    ///   - truncatedAt: when a table was last truncated here, by this node's clock.
+    ///   - tables: looks up tables. It must cover the whole schema by the time `start` is called.
+    ///   - truncatedAt: when a table was last truncated on this node, by this node's clock.
     package init(
         table: BatchTable, node: NodeReplica, writes: PartitionWrites, clock: HybridClock, host: Host,
         options: Options = Options(), tables: @escaping TableLookup,
@@ -78,9 +78,9 @@ package final class BatchLog: Sendable {
         shared.withLock { $0.throttleBytesPerSecond = options.throttleBytesPerSecond }
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Begins to replay what is stale, this process's and former ones'. Once, when the schema is known.
+    /// Starts replaying stale batches, including those from before a restart. Call once, after the schema is loaded.
     package func start() {
         let started: any BackgroundWork = host.background.run("batch log", on: host.loops[0]) { [self] in
             var unread: [Int] = await findStored(on: Array(node.shards.indices))
@@ -101,12 +101,12 @@ package final class BatchLog: Sendable {
         await running?.wait()
     }
 
-    /// (`nodetool setbatchlogreplaythrottle`) In bytes each second; 0 for no limit.
+    /// Implements `nodetool setbatchlogreplaythrottle`; 0 means no limit.
     package func setThrottle(bytesPerSecond: Int) {
         shared.withLock { $0.throttleBytesPerSecond = max(0, bytesPerSecond) }
     }
 
-    /// How many other nodes may be replaying: the throttle is split between all.
+    /// Sets how many other nodes may be replaying. The throttle is divided among all nodes.
     package func setOtherNodeCount(_ count: Int) {
         shared.withLock { $0.otherNodeCount = max(0, count) }
     }
@@ -115,28 +115,27 @@ package final class BatchLog: Sendable {
 
     var truncations: TruncationTimes? { node.truncations }
 
-    /// How many batches are kept now.
     package var batchCount: Int { shared.withLock { $0.storedAt.count } }
 
-    /// Whether `batchCount` may lack batches of former processes.
+    /// Whether `batchCount` may omit batches stored before the last restart.
     package var hasUnreadShards: Bool { shared.withLock { $0.hasUnreadShards } }
 
-    // MARK: Keeping
+    // MARK: Storing
 
-    /// Keeps a batch; it is durable when this returns.
+    /// Stores a batch. It is durable when this returns.
     func store(_ batch: StoredBatch) async throws {
-        // A replay would take a table that this node has not heard of for a dropped one, and write only part of the batch.
+        // Replay would treat a table that is still unknown here as dropped, and apply only part of the batch.
         if let epoch = batch.schemaEpoch, epoch > node.shards[0].admission.schemaEpoch {
             try await node.run(on: 0) { try await $0.waitForSchema(epoch) }
         }
         let now: Int64 = clock.nextDate()
-        // A table that is created again after `now` is recognized at the replay, by its time.
+        // If a table is recreated after `now`, replay detects that by its creation time.
         for mutation in batch.mutations {
             guard let epoch = batch.schemaEpoch, let id = UUID(mutation.span.bytes), let known = tables(id) else {
                 continue
             }
             guard known.incarnation <= epoch else { throw ReplicaError.staleSchema }
-            // A batch that a TRUNCATE has overtaken would count as newer than it.
+            // If a TRUNCATE has overtaken the batch, storing it now would make it appear newer than the TRUNCATE.
             if let heard = batch.truncation, let stamp = node.truncations?.announced(id), stamp > heard {
                 throw ReplicaError.truncated(stamp)
             }
@@ -148,7 +147,7 @@ package final class BatchLog: Sendable {
         }
     }
 
-    /// Forgets a batch that is written. When that fails the batch is replayed, which changes nothing.
+    /// Removes a completed batch. If the removal fails, the batch is replayed, which is harmless.
     func remove(_ batch: UUID) async {
         let storedAt: Int64 = shared.withLock { $0.storedAt.removeValue(forKey: batch) } ?? .min
         let removal: [UInt8] = table.removing(
@@ -162,9 +161,9 @@ package final class BatchLog: Sendable {
 
     // MARK: Replaying
 
-    /// Finds what former processes have kept.
+    /// Finds the batches stored before the last restart.
     ///
-    /// - Returns: the shards that cannot be read yet, as while a corrupt SSTable is rewritten. Storage logs the cause.
+    /// - Returns: The shards that cannot be read yet, as while a corrupt SSTable is rewritten. Storage logs the cause.
     private func findStored(on shards: [Int]) async -> [Int] {
         var unread: [Int] = []
         for shard in shards {
@@ -188,7 +187,7 @@ package final class BatchLog: Sendable {
             do throws(DecodingError) {
                 storedAt = try RowReader(unsafe RawSpan(_unsafeBytes: row)).baseTimestamp
             } catch {
-                // The replay counts what is unreadable.
+                // Replay counts unreadable batches.
             }
             clock.observe(storedAt)
             found.append((batch, storedAt))
@@ -211,7 +210,7 @@ package final class BatchLog: Sendable {
         }
     }
 
-    /// Writes the batches that are stale (`nodetool replaybatchlog`). Does nothing while that is under way.
+    /// Replays the stale batches (`nodetool replaybatchlog`). Does nothing if a replay is already running.
     package func replay() async {
         let isFirst: Bool = shared.withLock { shared in
             defer { shared.isReplaying = true }
@@ -236,7 +235,7 @@ package final class BatchLog: Sendable {
         }
     }
 
-    /// Writes one batch; false when it must stay.
+    /// Replays one batch. Returns false if it must remain in the batchlog.
     private func replay(_ batch: UUID) async throws(CancellationError) -> Bool {
         let key: [UInt8] = BatchTable.key(batch)
         let token: Token = BatchTable.token(batch)
@@ -249,13 +248,13 @@ package final class BatchLog: Sendable {
                         do throws(DecodingError) {
                             if let batch = try table.read(row) { found.append(batch) }
                         } catch {
-                            // Counted below, as a row that has nothing to replay.
+                            // Counted as unreadable below.
                         }
                     }
                     return found
                 }
             guard let first = found.first else {
-                // Of a later version perhaps, which a node of that version finds at its start.
+                // The batch may be in a newer format. A release that can read it will find it at startup.
                 shared.withLock { shared in
                     if shared.storedAt.removeValue(forKey: batch) != nil { shared.counters.unreadable += 1 }
                 }
@@ -264,8 +263,8 @@ package final class BatchLog: Sendable {
             kept = first
         } catch { return false }
         try await pace(kept.mutations.reduce(0) { $0 + $1.count })
-        // The ticket is taken before the mutations are chosen: replicas refuse them after any later truncation. Hints
-        // get the age of the batch.
+        // Create the ticket before filtering the mutations, so that replicas reject them after any later truncation.
+        // Hints inherit the age of the batch.
         let admission: WriteAdmission = node.shards[0].admission
         let ticket = WriteTicket(
             .batchLog, schemaEpoch: admission.schemaEpoch,
@@ -273,7 +272,7 @@ package final class BatchLog: Sendable {
         guard let prepared = await preparedForFeeds(wanted(kept.mutations, storedAt: kept.storedAt)) else {
             return false
         }
-        // Reading images can take long.
+        // Filter again, because reading images can take a long time.
         let failures: [CoordinationFailure?] = await self.writes.write(
             wanted(prepared.map(\.mutation), storedAt: kept.storedAt), .any, .batch, ticket: ticket,
             timeoutMilliseconds: UInt32(clamping: options.writeTimeout.microseconds / 1_000))
@@ -282,7 +281,7 @@ package final class BatchLog: Sendable {
         return isDone
     }
 
-    /// Nil if the batch has to wait for the next replay (`ChangeReplays`).
+    /// Prepares the writes for change feeds (`ChangeReplays`). Returns nil if the batch must wait for the next replay.
     private func preparedForFeeds(_ writes: [PartitionWrite]) async -> [PartitionWrite]? {
         try? await node.run(on: 0) { (shard: ReplicaShard) async throws -> [PartitionWrite] in
             var prepared: [PartitionWrite] = writes
@@ -297,8 +296,8 @@ package final class BatchLog: Sendable {
         }
     }
 
-    /// The stamp up to which truncations came before a batch. The newest one that this node has heard of may be later, and
-    /// may have ended on the replicas before it begins here.
+    /// Returns the stamp up to which truncations preceded a batch. The newest stamp known to this node may be later
+    /// than the batch, and that truncation may have finished on the replicas before it starts here.
     private func truncation(before storedAt: Int64, of mutations: [[UInt8]]) -> Int64 {
         var known: Int64 = min(truncations?.newest ?? 0, storedAt)
         for mutation in mutations {
@@ -309,8 +308,8 @@ package final class BatchLog: Sendable {
         return known
     }
 
-    /// The mutations that are still to be written: those of tables that exist, that were not truncated after the batch
-    /// was stored, and whose deletions nobody has forgotten yet.
+    /// Returns the mutations that still need replay: their table exists, it was not truncated after the batch was
+    /// stored, and tombstones that shadow them cannot have been purged yet.
     private func wanted(_ mutations: [[UInt8]], storedAt: Int64) -> [PartitionWrite] {
         let age: Int64 = max(0, clock.date &- storedAt) / 1_000_000
         let wanted: [PartitionWrite] = mutations.compactMap { mutation in
@@ -323,7 +322,7 @@ package final class BatchLog: Sendable {
         return wanted
     }
 
-    /// Waits as long as it takes to stay within the throttle.
+    /// Sleeps long enough to stay within the replay throttle.
     private func pace(_ byteCount: Int) async throws(CancellationError) {
         let (throttle, share): (Int, Int) = shared.withLock { ($0.throttleBytesPerSecond, $0.otherNodeCount + 1) }
         guard throttle > 0, byteCount > 0 else { return }
@@ -333,7 +332,7 @@ package final class BatchLog: Sendable {
 }
 
 extension Duration {
-    /// Whole microseconds; within the range of the configuration there is no overflow.
+    /// Whole microseconds. Durations that the configuration allows cannot overflow.
     var microseconds: Int64 {
         let parts: (seconds: Int64, attoseconds: Int64) = components
         return parts.seconds &* 1_000_000 &+ parts.attoseconds / 1_000_000_000_000

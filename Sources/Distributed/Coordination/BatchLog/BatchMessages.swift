@@ -1,14 +1,14 @@
 import DataModel
 import Primitives
 
-/// A batch on its way to the nodes that keep it.
+/// Encodes and decodes the messages from a coordinator to its batchlog endpoints.
 ///
 ///     store  := format u8 (1) · batch (16) · count u32 · (length u32 · mutation)* · [schema epoch u64 · truncation i64]
-///               answered by nothing, or by the stamp (i64) of a newer truncation, and then not kept
-///     remove := format u8 (1) · batch (16)                                              not answered
+///               response: empty, or the stamp (i64) of a newer truncation, in which case the batch is not stored
+///     remove := format u8 (1) · batch (16)                                              no response
 enum BatchMessage {
     private static let format: UInt8 = 1
-    /// The most mutations of a batch: as many as a statement can have.
+    /// The maximum number of mutations in a batch, which is the limit of a BATCH statement.
     static let maximumCount = 65_535
 
     static func write(_ batch: StoredBatch, to writer: inout ByteWriter) {

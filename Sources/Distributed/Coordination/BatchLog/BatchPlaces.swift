@@ -1,14 +1,14 @@
 package import Cluster
 
-/// Which nodes keep a batch while it is written.
+/// Chooses the nodes whose batchlog stores a batch while it is being written.
 package enum BatchPlaces {
-    /// How many nodes keep it, where there are as many.
+    /// The number of batchlog endpoints, if enough nodes are available.
     package static let count = 2
 
-    /// The nodes in the order in which they are asked: those on other racks than this node's, each rack once before any
-    /// comes again, then those on its own rack. Racks, and the nodes of a rack, stand in the order of chance.
+    /// Returns the nodes in order of preference: those on other racks first, round-robin across racks, then those on
+    /// the local rack. The racks, and the nodes within a rack, are shuffled.
     ///
-    /// - Parameter nodes: the live nodes of this data centre, without this one.
+    /// - Parameter nodes: the live nodes of the local datacenter, excluding this node.
     package static func ordered(
         _ nodes: [(id: NodeID, rack: String)], localRack: String, _ random: inout some RandomNumberGenerator
     ) -> [NodeID] {

@@ -1,18 +1,18 @@
 import DataModel
 package import Primitives
 
-/// A batch as a node keeps it for others.
+/// A batch as stored in the batchlog.
 struct StoredBatch: Sendable, Equatable {
-    /// A version 1 UUID: who wrote the batch, and when.
+    /// A version 1 UUID that identifies the coordinator and the time of the batch.
     let id: UUID
     let mutations: [[UInt8]]
     /// The epoch of the schema that the mutations were encoded for; nil before `Formats.checkedWrites`. Not stored.
     var schemaEpoch: UInt64?
-    /// The newest truncation stamp that its coordinator knew. Not stored.
+    /// The newest truncation stamp known to the coordinator. Not stored.
     var truncation: Int64?
 }
 
-/// How batches are kept: in `system.batches`, a table like any other, whose ids the node's catalog knows.
+/// Encodes and decodes the rows of `system.batches`, an ordinary table whose IDs come from the node's catalog.
 ///
 ///     id timeuuid primary key · mutations list<blob> · version int
 package struct BatchTable: Sendable {
@@ -23,9 +23,7 @@ package struct BatchTable: Sendable {
     /// The version of the mutations' encoding.
     private static let formatVersion: Int32 = 1
 
-    /// - Parameters:
-    ///   - id: the id of the table.
-    ///   - mutations: the ids of its columns.
+    /// `id` is the table ID; `mutations` and `version` are column IDs.
     package init(id: UUID, mutations: UInt16, version: UInt16) {
         self.id = id
         self.mutations = mutations
@@ -41,7 +39,7 @@ package struct BatchTable: Sendable {
         return writer.array()
     }
 
-    /// The batch that a partition key of the table is of.
+    /// Decodes the batch ID from a partition key.
     static func batch(_ key: UnsafeRawBufferPointer) -> UUID? {
         key.count == 16 ? unsafe UUID(RawSpan(_unsafeBytes: key)) : nil
     }
@@ -56,7 +54,7 @@ package struct BatchTable: Sendable {
         return MutationWriter(table: id, token: Token(ofKey: key.span.bytes), key: key.span.bytes, to: &writer)
     }
 
-    /// The mutation that stores a batch. The elements of the list sort by their paths as CQL's do.
+    /// Returns the mutation that stores a batch. List elements sort by their cell paths, as in CQL.
     func storing(_ batch: StoredBatch, at timestamp: Int64) -> [UInt8] {
         var writer = ByteWriter(capacity: batch.mutations.reduce(128) { $0 + $1.count + 40 })
         var mutation: MutationWriter = begin(batch.id, &writer)
@@ -88,7 +86,6 @@ package struct BatchTable: Sendable {
         row.live(column: version, timestamp: timestamp, value: value.span, to: &writer)
     }
 
-    /// The mutation that removes one.
     func removing(_ batch: UUID, at timestamp: Int64, nowSeconds: Int64) -> [UInt8] {
         var writer = ByteWriter(capacity: 128)
         var mutation: MutationWriter = begin(batch, &writer)
@@ -99,7 +96,7 @@ package struct BatchTable: Sendable {
         return writer.array()
     }
 
-    /// The mutations of a stored row, and when it was stored; nil when it is of a version that this node does not read.
+    /// Decodes the mutations and storage time of a row. Returns nil if its format version is unsupported.
     func read(_ row: UnsafeRawBufferPointer) throws(DecodingError) -> (mutations: [[UInt8]], storedAt: Int64)? {
         let body = unsafe RawSpan(_unsafeBytes: row)
         var reader = try RowReader(body)

@@ -3,7 +3,7 @@ import DataModel
 package import Environment
 import Primitives
 
-/// Keeps and forgets batches for coordinators, on one loop.
+/// Handles batchlog store and remove requests on one loop.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class BatchVerbs: RequestHandler, @unchecked Sendable {
@@ -19,7 +19,7 @@ package final class BatchVerbs: RequestHandler, @unchecked Sendable {
         self.host = host
     }
 
-    /// Has the loops of a node answer. Called once, before messages come.
+    /// Registers a handler on each loop. Call once, before any message arrives.
     package static func register(on messages: [ShardMessages], _ log: BatchLog, _ host: Host) {
         for (index, shard) in messages.enumerated() {
             let verbs = BatchVerbs(shard, host.loops[index], log, host)

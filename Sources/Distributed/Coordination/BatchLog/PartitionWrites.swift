@@ -4,7 +4,7 @@ package import Environment
 import Primitives
 import Storage
 
-/// One mutation of several that belong together, and how its table is replicated.
+/// One mutation of a multi-partition write, with the replication of its table.
 package struct PartitionWrite: Sendable {
     package let mutation: [UInt8]
     package let replication: TableReplication
@@ -14,26 +14,26 @@ package struct PartitionWrite: Sendable {
         self.replication = replication
     }
 
-    /// Of a mutation that was made here; a damaged one belongs nowhere and fails where it is applied.
+    /// The mutation was built locally. If it is malformed, it gets the minimum token and fails when applied.
     var token: Token { Token(ofMutation: mutation.span.bytes) ?? .minimum }
 }
 
-/// Writes to several partitions at once, each coordinated on the shard of its token.
+/// Writes to several partitions concurrently, coordinating each on the shard that owns its token.
 package final class PartitionWrites: Sendable {
     private let node: NodeReplica
     private let writers: [WriteCoordinator]
     private let host: Host
 
-    /// - Parameter writers: by the index of the shard.
+    /// - Parameter writers: indexed by shard.
     package init(node: NodeReplica, writers: [WriteCoordinator], host: Host) {
         self.node = node
         self.writers = writers
         self.host = host
     }
 
-    /// Writes all and waits for all.
+    /// Performs all writes and waits for them.
     ///
-    /// - Returns: why each has failed, in the order in which they were given; nil for those that have not.
+    /// - Returns: The failure of each write in input order, or nil where it succeeded.
     package func write(
         _ writes: [PartitionWrite], _ level: Consistency, _ kind: WriteKind,
         ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, trace: RequestTrace? = nil
@@ -54,7 +54,7 @@ package final class PartitionWrites: Sendable {
         }
         var failures: [CoordinationFailure?] = Array(repeating: unknown, count: writes.count)
         for (shard, work) in zip(shards, works) {
-            // Work that was not run to its end has failed as a whole.
+            // If the work did not run to completion, all of its writes count as failed.
             for (place, error) in zip(places[shard], (try? await work.value()) ?? []) {
                 failures[place] = error.map { $0 as? CoordinationFailure ?? unknown }
             }
@@ -62,13 +62,13 @@ package final class PartitionWrites: Sendable {
         return failures
     }
 
-    /// Nil unless one shard has all of them.
+    /// Returns nil unless all writes belong to the same shard.
     private func writerOfAll(_ writes: [PartitionWrite]) -> WriteCoordinator? {
         guard let shard = writes.first.map({ node.slices.shard(of: $0.token) }) else { return nil }
         return writes.allSatisfy { node.slices.shard(of: $0.token) == shard } ? writers[shard] : nil
     }
 
-    /// On the shard that has all of them.
+    /// Must run on the shard that owns all of the writes.
     private static func write(
         _ writes: [PartitionWrite], by writer: WriteCoordinator, _ level: Consistency, _ kind: WriteKind,
         _ ticket: WriteTicket, _ timeoutMilliseconds: UInt32, _ trace: RequestTrace?
@@ -96,7 +96,7 @@ private final class AwaitedWrites: Awaited<[(any Error)?]>, WriteObserver, @unch
     private var failures: [(any Error)?]
     private var openCount: Int
 
-    /// - Parameter count: at least one.
+    /// - Parameter count: must be at least 1.
     init(count: Int) {
         self.failures = Array(repeating: nil, count: count)
         self.openCount = count

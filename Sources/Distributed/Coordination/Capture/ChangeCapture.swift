@@ -15,7 +15,7 @@ package final class ChangeCapture: @unchecked Sendable {
     /// Stores a record on a quorum of a change log's replicas, and returns the level that it has met: QUORUM,
     /// LOCAL_QUORUM if too few replicas in other datacenters are reachable, or nil.
     package typealias Publisher = @Sendable (ChangeRecord, _ log: UUID) async -> Consistency?
-    /// Is told when the image of a late change cannot be renewed.
+    /// Called when the image of a late change cannot be renewed.
     package typealias StaleImageReporter = @Sendable (TableDefinition, _ reason: String) -> Void
 
     private struct Feed {
@@ -30,7 +30,7 @@ package final class ChangeCapture: @unchecked Sendable {
     private let publish: Publisher
     /// By the ID of the base table.
     private var feeds: [UUID: Feed] = [:]
-    /// By the ID of the base table: changes up to `time` follow no later truncation than `stamp`.
+    /// Keyed by base table ID. Changes up to `time` are ordered before any truncation later than `stamp`.
     private var truncationBounds: [UUID: (time: Int64, stamp: Int64)] = [:]
     private var encoder: ChangeRowEncoder = ChangeRowEncoder()
     /// Paxos decisions that are in the feed: contention commits them again. Two generations bound the memory.
@@ -64,17 +64,17 @@ package final class ChangeCapture: @unchecked Sendable {
         truncationBounds = truncationBounds.filter { feeds[$0.key] != nil }
     }
 
-    /// Places the next truncation after a time. A slow write would otherwise pull it ahead of acknowledged ones.
+    /// Orders the next truncation after `time`. A slow write would otherwise pull it ahead of acknowledged writes.
     package func placeTruncation(of base: UUID, after time: Int64) {
         truncationBounds[base] = (time, replica.admission.truncationStamp(of: base))
     }
 
     package var hasFeeds: Bool { !feeds.isEmpty }
 
-    /// The change log into which writes to a table go.
+    /// Returns the ID of the change log that records writes to a table.
     package func log(of base: UUID) -> UUID? { feeds[base]?.log }
 
-    /// The newest time of which this node may have deleted changes.
+    /// Returns the latest time up to which this node may have deleted changes.
     package func horizon(of log: UUID) -> Int64 { stamper.clock.horizons[log] ?? 0 }
 
     /// Applies an admitted mutation together with its change log row.
@@ -101,14 +101,14 @@ package final class ChangeCapture: @unchecked Sendable {
                 if writes.reduce(row.count + 32, { $0 + $1.mutation.count + 8 }) <= stamper.mutationLimit {
                     writes.append((row, log))
                 } else {
-                    // View updates have filled the record. A crash in between repeats an unacknowledged change at worst.
+                    // View updates filled the log record. At worst, a crash here repeats an unacknowledged change.
                     position = try store.apply(row.span.bytes, to: log)
                 }
                 position = max(position, try store.apply(together: writes))
                 if ticket.origin == .paxos { remember(stamp.id) }
                 return position
             }
-            // If it was acknowledged, a quorum has it in time, and a new stamp would repeat it.
+            // If the change was acknowledged, a quorum stored it in time, and a new stamp would duplicate it.
             if ticket.isCatchUp { return try store.apply(together: writes) }
         } catch { throw .storage(error) }
         throw .lateChange
@@ -185,7 +185,7 @@ package final class ChangeCapture: @unchecked Sendable {
         return try stamper.restamp(prepared)
     }
 
-    /// Adds the old rows to a counter update whose leader did not know of the feed. It has only that leader's counts.
+    /// Adds the before image, with only the leader's counts, to a counter update whose leader missed the feed.
     private func withCounterImage(_ change: [UInt8], of table: TableStore) async throws(StorageError) -> [UInt8] {
         guard table.definition.isCounter, try ChangeStamper.layout(of: change.span.bytes).stamp == nil else {
             return change
@@ -224,7 +224,7 @@ package final class ChangeCapture: @unchecked Sendable {
 
     /// Whether a late change may be acknowledged once it is published at a level.
     private func suffices(_ level: Consistency?, for ticket: WriteTicket) -> Bool {
-        // No quorum counts a hint, and refusing it would hold up the hints of other tables.
+        // A hint never counts toward a quorum, and rejecting it would delay the hints of other tables.
         if level == .quorum || ticket.origin == .hint { return true }
         // An abandoned decision would block its partition at LOCAL_SERIAL for as long as another datacenter is down.
         guard level == .localQuorum, ticket.origin == .paxos, let madeAt = ticket.madeAt else { return false }

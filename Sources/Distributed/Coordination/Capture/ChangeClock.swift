@@ -1,10 +1,10 @@
 package import Primitives
 import Synchronization
 
-/// The time of a node's change feeds, in microseconds since 1970. It follows `DataClock.agreed` and never goes back.
+/// The clock of a node's change feeds, in microseconds since 1970. It follows `DataClock.agreed` and is monotonic.
 ///
-/// As a coordinator, the node *holds* the time of each change until all replicas have answered, and readers stay behind it.
-/// As a replica, it accepts no change at a time that a reader has *closed*. See docs/decisions/changes.md.
+/// As a coordinator, the node *holds* the time of each change until all replicas have responded, and readers cannot
+/// pass it. As a replica, it accepts no change at a time that a reader has *closed*. See docs/decisions/changes.md.
 package final class ChangeClock: Sendable {
     private struct State {
         var last: Int64 = 0
@@ -17,9 +17,9 @@ package final class ChangeClock: Sendable {
 
     package init() {}
 
-    /// Returns a time after all that were given or seen.
+    /// Returns a time later than any issued or observed so far.
     ///
-    /// - Parameter isHeld: whether to hold it until `release`.
+    /// - Parameter isHeld: whether to hold the time until `release`.
     package func next(atLeast wall: Int64, isHeld: Bool) -> Int64 {
         state.withLock { state in
             state.last = max(wall, state.last + 1)
@@ -36,7 +36,7 @@ package final class ChangeClock: Sendable {
         }
     }
 
-    /// Moves the clock to at least `time`. No change up to `settled` is on its way from this node, or will be.
+    /// Advances the clock to at least `time`. This node has no change up to `settled` in flight, and will send none.
     package func advance(to time: Int64) -> (now: Int64, settled: Int64) {
         state.withLock { state in
             state.last = max(state.last, time)
@@ -44,7 +44,7 @@ package final class ChangeClock: Sendable {
         }
     }
 
-    /// Whether a change may be stored at a time. It has to be stored in the same turn of the loop.
+    /// Returns whether a change may be stored at `time`. The caller must store it in the same loop iteration.
     package func admits(_ time: Int64) -> Bool {
         state.withLock { state in
             state.last = max(state.last, time)
@@ -58,7 +58,7 @@ package final class ChangeClock: Sendable {
 
     package var closed: Int64 { state.withLock { $0.closed } }
 
-    /// For each change log, the newest time of which this node may have deleted changes.
+    /// For each change log, the latest time up to which this node may have deleted changes.
     package var horizons: [UUID: Int64] {
         get { state.withLock { $0.horizons } }
         set { state.withLock { $0.horizons = newValue } }

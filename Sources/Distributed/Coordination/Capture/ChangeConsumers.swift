@@ -21,7 +21,7 @@ package enum ChangeConsumers {
             keyspace: keyspace, name: name, id: id, columns: columns, options: options, nextColumnID: 2)
     }()
 
-    /// The same schema, with the table if it has a change feed.
+    /// Returns `schema` with this table added if the schema has a change feed.
     package static func installed(in schema: Schema) -> Schema {
         guard schema.table(definition.keyspace, definition.name) == nil, !schema.changeFeeds.isEmpty else {
             return schema

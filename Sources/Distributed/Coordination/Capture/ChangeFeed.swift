@@ -5,13 +5,13 @@ package import Primitives
 /// The settings of the table option `cdc`.
 package struct ChangeOptions: Hashable, Sendable {
     package var retentionSeconds: UInt32 = 86_400
-    /// Whether a change comes with its row before and after it.
+    /// Whether each change includes the before and after images of its row.
     package var hasImages: Bool = false
 
     package init() {}
 }
 
-/// What makes a hidden table the change log of another one. It is stored among its extensions (docs/formats/changes.md).
+/// Marks a hidden table as the change log of a base table. Stored in its table extensions (docs/formats/changes.md).
 package struct ChangeFeed: Hashable, Sendable {
     package struct SchemaEvent: Hashable, Sendable {
         package let time: Int64
@@ -34,7 +34,7 @@ package struct ChangeFeed: Hashable, Sendable {
         (self.baseID, self.createdAt) = (baseID, createdAt)
     }
 
-    /// The warning for a table that gets `cdc` before all nodes know change feeds.
+    /// The warning for enabling `cdc` on a table before all nodes support change feeds.
     package static func upgradeWarning(for table: TableDefinition) -> String {
         "The change feed needs formats \(Formats.changeFeeds). Once 'nodetool upgrade' shows them, "
             + "run ALTER TABLE \(table.keyspace).\(table.name) WITH cdc = true"

@@ -5,7 +5,7 @@ package import Primitives
 ///
 ///     record := truncation stamp i64 · schema event count u32 · change
 package struct ChangeRecord: Sendable {
-    /// What had happened to the table when a replica applied the change. Readers place events by it.
+    /// The table's truncation and schema history when a replica applied the change. Readers order events by it.
     package struct History: Hashable, Sendable {
         package var truncation: Int64
         package var eventCount: UInt32

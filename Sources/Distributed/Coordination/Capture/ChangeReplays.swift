@@ -2,7 +2,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// Prepares changes that enter a feed long after their write, and so behind newer ones.
+/// Prepares changes that enter a feed long after they were written, and therefore after newer changes.
 ///
 /// Confined to its loop.
 struct ChangeReplays {
@@ -11,7 +11,7 @@ struct ChangeReplays {
     private let stamper: ChangeStamper
     private let reportStaleImage: ChangeCapture.StaleImageReporter
 
-    /// Leaves a hint time to be applied before its sender gives up.
+    /// Short enough that a hint can still be applied before its sender times out.
     private static let readMilliseconds: UInt32 = 1_000
 
     init(
@@ -24,7 +24,8 @@ struct ChangeReplays {
 
     /// Renews the image of a hint or a replayed batch.
     ///
-    /// - Throws: `.overloaded` during a truncation, which it could follow in the feed although its rows are removed.
+    /// - Throws: `.overloaded` during a truncation. The change could follow it in the feed although its rows are
+    ///   removed.
     func prepare(_ change: [UInt8], of table: TableStore) async throws(StorageError) -> [UInt8] {
         guard let shard else { throw .closed }
         let truncation: Int64 = shard.replica.admission.truncationStamp(of: table.id)
@@ -34,7 +35,7 @@ struct ChangeReplays {
         return prepared
     }
 
-    /// Adds the present rows to a change that has an image.
+    /// Adds the current rows to a change that has an image.
     func renewingImage(of change: [UInt8], _ table: TableDefinition)
         async throws(StorageError) -> [UInt8]
     {

@@ -1,7 +1,7 @@
 import DataModel
 package import Primitives
 
-/// Identifies a change and places it in its feed. It follows the mutation, so hints, batches and Paxos carry it along.
+/// Identifies a change and orders it in its feed. It is appended to the mutation, so hints, batches and Paxos carry it.
 ///
 ///     change := mutation · [ID (16) · time i64 · is published u8 · [image · [later image]]]
 package struct ChangeStamp: Hashable, Sendable {
@@ -26,7 +26,7 @@ package struct ChangeStamp: Hashable, Sendable {
     }
 }
 
-/// Where the parts of a change are in its bytes.
+/// The byte ranges of the parts of an encoded change.
 package struct ChangeLayout: Sendable {
     package let mutation: Range<Int>
     package let key: Range<Int>
@@ -50,7 +50,7 @@ package struct ChangeLayout: Sendable {
         image = end + ChangeStamp.byteCount..<change.byteCount
     }
 
-    /// A mutation with the rows as they were when the change got a later time; empty if it has none.
+    /// Returns the range of a mutation with the rows as of the time the change was restamped; empty if there is none.
     package func laterImage(in change: [UInt8]) throws(DecodingError) -> Range<Int> {
         if image.isEmpty { return image }
         let bytes: RawSpan = change.span.bytes.extracting(image)

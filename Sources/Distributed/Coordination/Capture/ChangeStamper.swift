@@ -9,7 +9,7 @@ package struct ChangeStamper {
     let clock: ChangeClock
     let wall: DataClock
     let entropy: any Entropy
-    /// The largest mutation that the commit log takes.
+    /// The size of the largest mutation that the commit log accepts.
     let mutationLimit: Int
 
     /// What a change log row and its commit log record add to a change, besides its key.
@@ -27,13 +27,13 @@ package struct ChangeStamper {
         return layout.bytes(of: change.span.bytes, stamped: ChangeStamp(id: id(in: layout)))
     }
 
-    /// Stamps a change with the present time. It keeps its ID if it has one.
+    /// Stamps a change with the current time. An existing ID is kept.
     package func begin(_ change: RawSpan) throws(StorageError) -> PendingChange {
         let layout: ChangeLayout = try checked(change)
         return try begin(change, layout, id: id(in: layout))
     }
 
-    /// Holds the time that a change has; nil if it has no stamp.
+    /// Holds the time of an already stamped change. Returns nil if the change has no stamp.
     func resume(_ change: [UInt8]) -> PendingChange? {
         guard let layout = try? ChangeLayout(change.span.bytes), let stamp = layout.stamp else { return nil }
         clock.hold(stamp.time)
@@ -51,7 +51,7 @@ package struct ChangeStamper {
 
     static func derivedID(of change: [UInt8]) -> UUID { UUID(MD5.digest(change).span.bytes) ?? ChangeStamp.noID }
 
-    /// The stamp for a change that this node stores at once, as its only replica.
+    /// Returns the stamp for a change that this node, as its only replica, stores immediately.
     func localStamp(_ layout: ChangeLayout) throws(StorageError) -> ChangeStamp {
         try checkSize(layout)
         return ChangeStamp(id: id(in: layout), time: clock.next(atLeast: wall.agreed, isHeld: false))

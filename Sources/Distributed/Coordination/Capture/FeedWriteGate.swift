@@ -9,7 +9,7 @@ package import Primitives
 /// Confined to its loop.
 package final class FeedWriteGate {
     private let time: any TimeSource
-    /// By the number that a truncation has drawn.
+    /// Keyed by the lease ID that each truncation chooses.
     private var leases: [UInt64: (table: UUID, endNanoseconds: UInt64)] = [:]
     private var activeCounts: [UUID: Int] = [:]
 
@@ -21,7 +21,7 @@ package final class FeedWriteGate {
         self.time = time
     }
 
-    /// Begins or renews a lease.
+    /// Acquires or renews a lease.
     package func close(_ table: UUID, lease: UInt64) {
         let now: UInt64 = time.monotonicNanoseconds
         leases = leases.filter { $0.value.endNanoseconds > now }
@@ -38,7 +38,7 @@ package final class FeedWriteGate {
     /// Whether every statement that has entered has left.
     package func isIdle(_ table: UUID) -> Bool { activeCounts[table] == nil }
 
-    /// Waits until a statement may write to some tables. Returns false at the deadline; otherwise it has to `leave`.
+    /// Waits until a statement may write to `tables`. Returns false at the deadline; otherwise the caller must `leave`.
     package func enter(_ tables: Set<UUID>, byNanoseconds deadline: UInt64) async throws -> Bool {
         while tables.contains(where: isClosed) {
             guard time.monotonicNanoseconds < deadline else { return false }

@@ -4,8 +4,8 @@ import Environment
 import Primitives
 import Storage
 
-/// Reads the present rows of a mutation at QUORUM, for the images of a change that may be older than they are.
-/// Used on the shard's loop.
+/// Reads the current rows of a mutation at QUORUM, for the images of a change that may be older than those rows. Used
+/// on the shard's loop.
 package struct ImageReader {
     private let shard: ShardCoordination
     private let table: TableDefinition
@@ -44,7 +44,7 @@ package struct ImageReader {
         return found
     }
 
-    /// Appends the present rows to the image of a stamped change. The quorum may lack writes that the image has.
+    /// Appends the current rows to the image of a stamped change. The quorum may lack writes that the image has.
     func renewingImage(of change: [UInt8], _ layout: ChangeLayout) async throws -> [UInt8] {
         let former: StoredPartition = try StoredPartition(change.span.bytes.extracting(layout.image))
         let image: StoredPartition = try await self.image(before: change).merged(with: former)
@@ -56,10 +56,10 @@ package struct ImageReader {
 }
 
 extension TableDefinition {
-    /// Reads the rows that a mutation writes or deletes singly.
+    /// Returns a command that reads the rows that a mutation writes or deletes individually.
     func imageCommand(for mutation: [UInt8]) throws(DecodingError) -> ReadCommand {
         let key: [UInt8] = [UInt8](mutation[try ChangeLayout(mutation.span.bytes).key])
-        // Without clustering columns, a partition deletion is that of a row.
+        // Without clustering columns, a partition deletion deletes a single row.
         var rows: [[UInt8]] = [[]]
         if !clustering.isEmpty { rows = try StoredPartition(mutation.span.bytes).sortedRows.map(\.key) }
         return ReadCommand(

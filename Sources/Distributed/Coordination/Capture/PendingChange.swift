@@ -7,7 +7,7 @@ import Primitives
 /// Confined to its loop.
 package final class PendingChange {
     package let bytes: [UInt8]
-    /// Replicas whose hints wait until it is known whether quorums have the change.
+    /// Replicas whose hints are deferred until it is known whether quorums have the change.
     var missingReplicas: [NodeID] = []
     private let layout: ChangeLayout
     private let stamp: ChangeStamp
@@ -18,7 +18,7 @@ package final class PendingChange {
         (self.bytes, self.layout, self.stamp, self.clock) = (bytes, layout, stamp, clock)
     }
 
-    /// Lets readers pass it. Further calls have no effect.
+    /// Releases the hold, so that readers can pass the change. Further calls have no effect.
     package func end() { clock.take()?.release(stamp.time) }
 
     /// The change as a hint. It is published if readers at QUORUM and in the replica's datacenter do not depend on it.

@@ -3,7 +3,7 @@ import Primitives
 import Storage
 
 extension TableStore {
-    /// What this replica has of the rows that a mutation writes.
+    /// Reads this replica's version of the rows that a mutation writes.
     func image(before mutation: [UInt8]) async throws(StorageError) -> StoredPartition {
         let command: ReadCommand
         do { command = try definition.imageCommand(for: mutation) } catch { throw .decoding(error) }

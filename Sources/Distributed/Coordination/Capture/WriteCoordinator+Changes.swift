@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 
 extension WriteCoordinator {
-    /// Stores the hints that have waited for the end of a change, and lets readers pass it.
+    /// Finishes a change: releases its time for readers and stores its deferred hints.
     @inline(never)
     func endChange(of operation: WriteOperation) {
         guard let change = operation.change.take() else { return }

@@ -1,21 +1,21 @@
 package import Cluster
 package import DataModel
 
-/// How many replicas a keyspace is to have, and how many answers a consistency level needs of them.
+/// The replication factors of a keyspace, and the number of responses that each consistency level requires.
 ///
-/// The numbers are those of the replication options, whatever nodes there are: three replicas of which one node exists
-/// still make a quorum of two.
+/// The numbers come from the replication options, not from the ring: at replication factor 3 the quorum is 2, even if
+/// only one node exists.
 package struct ReplicaCounts: Sendable, Hashable {
     package struct Datacenter: Sendable, Hashable {
         package let name: String
         package let factor: Int
     }
 
-    /// Whether replicas are counted by data centre. Where they are not, all of them are local.
+    /// Whether replicas are counted per datacenter. If not, all replicas count as local.
     package let knowsDatacenters: Bool
-    /// With replicas, ascending by name.
+    /// The datacenters that have replicas, sorted by name.
     package let datacenters: [Datacenter]
-    /// Over all data centres; nil when every node is one.
+    /// The total over all datacenters; nil if every node is a replica.
     private let factor: Int?
     package let localFactor: Int
 
@@ -35,9 +35,9 @@ package struct ReplicaCounts: Sendable, Hashable {
         }
     }
 
-    /// How many answers a level waits for.
+    /// Returns the number of responses that a consistency level requires.
     ///
-    /// - Parameter nodeCount: how many replicas there are, for a strategy that makes one of every node.
+    /// - Parameter nodeCount: the replica count to use if the strategy makes every node a replica.
     package func required(_ consistency: Consistency, nodeCount: Int = 1) -> Int {
         let total: Int = factor ?? nodeCount
         let local: Int = knowsDatacenters ? localFactor : total

@@ -10,7 +10,7 @@ import Primitives
 struct CommonCounterLeaders {
     private let view: ClusterView
     private let time: any TimeSource
-    /// Until when each node is asked last, in monotonic nanoseconds.
+    /// The time until which each node is tried last, in monotonic nanoseconds.
     private var avoided: [NodeID: UInt64] = [:]
 
     private static let avoidanceNanoseconds: UInt64 = 30_000_000_000
@@ -33,7 +33,7 @@ struct CommonCounterLeaders {
             .sorted { rank($0) < rank($1) }
     }
 
-    /// A node that is overloaded or has a stalled disk still answers, so the failure detector does not replace it.
+    /// A node that is overloaded or has a stalled disk still responds, so the failure detector does not mark it down.
     mutating func noteFailure(of node: NodeID) {
         let now: UInt64 = time.monotonicNanoseconds
         avoided = avoided.filter { $0.value > now }

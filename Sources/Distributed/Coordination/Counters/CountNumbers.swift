@@ -1,11 +1,11 @@
-/// Numbers the counts of a node, each greater than all before it, whatever its clock does and whatever a loss of power has
-/// taken from its log. Replicas keep of two counts of a node the one with the greater number.
+/// Generates the logical clock of this node's counter shards. Values strictly increase, even if the wall clock jumps or
+/// a power failure loses commit log records. Of two counts from one node, replicas keep the one with the greater clock.
 ///
-///     number := generation of the process (32 bits) · place in it (31 bits)
+///     clock := process generation (32 bits) · sequence number (31 bits)
 ///
-/// The generation grows with each start and is durable before the first count. More counts than fit their bits reach into
-/// the numbers of the next second's generation, which no process has that began before them. Earlier releases took the
-/// microseconds since 1970, which are less.
+/// The generation increases at each start and is durable before the first count. A sequence that overflows runs into
+/// the next second's generation, which no earlier process can have had. Older stored counts use microseconds since
+/// 1970, which are smaller.
 struct CountNumbers: Sendable {
     private var last: Int64
 

@@ -4,17 +4,17 @@ package import Environment
 import Primitives
 import Storage
 
-/// Counts: brings counter writes to a leader among their replicas, and is that leader for others.
+/// Coordinates counter writes: forwards them to a leader among the replicas, and acts as leader for other nodes.
 ///
 ///     deltas ─▶ leader: lock the partition ─▶ read its own count ─▶ add ─▶ apply here ─▶ contexts to the replicas
-///                                                                            └─▶ both the level and this node's log
+///                                                                                └─▶ await level and commit log
 ///
-/// A leader adds to the count that its own storage has under its counter id, and the result replaces that count on all
-/// replicas (`CountNumbers`). That is right after a restart too: nobody else writes under this id, and whatever was
-/// acknowledged is in the log before the acknowledgement. A node that may have lost data counts under a new id
-/// (`TableStore.counterID`), and does not lead while its range is incomplete.
+/// A leader adds to the count stored locally under its counter ID, and the result replaces that count on all replicas
+/// (`CountNumbers`). This is also correct after a restart: no other node writes under this ID, and a write is in the
+/// commit log before it is acknowledged. A node that may have lost data uses a new ID (`TableStore.counterID`), and
+/// does not lead while its range is incomplete.
 ///
-/// Nothing in here is tried twice once it may have counted: a lost answer is a time-out of unknown outcome.
+/// A write that may have been applied is never retried: a lost response is a timeout with an unknown outcome.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class CounterCoordinator: @unchecked Sendable {
@@ -27,7 +27,7 @@ package final class CounterCoordinator: @unchecked Sendable {
     private var numbers: CountNumbers
     private var commonLeaders: CommonCounterLeaders
 
-    /// - Parameter generation: greater than at any start of this node before.
+    /// - Parameter generation: must be greater than at any earlier start of this node.
     package init(view: ClusterView, replica: ReplicaShard, writes: WriteCoordinator, host: Host, generation: Int32) {
         self.numbers = CountNumbers(generation: generation)
         self.commonLeaders = CommonCounterLeaders(view: view, time: host.time)
@@ -37,11 +37,11 @@ package final class CounterCoordinator: @unchecked Sendable {
         self.host = host
     }
 
-    /// Counts in one partition, on the shard of its token.
+    /// Updates the counters of one partition. Must run on the shard that owns its token.
     ///
     /// - Parameters:
     ///   - deltas: a mutation whose counter cells are deltas (`CounterDeltas`).
-    ///   - incarnation: of the table that it was encoded for.
+    ///   - incarnation: the table incarnation that the mutation was encoded for.
     /// - Throws: `CoordinationFailure`.
     package func write(
         _ deltas: [UInt8], _ plan: ReplicaPlan, _ level: Consistency, timeoutMilliseconds: UInt32,
@@ -87,7 +87,7 @@ package final class CounterCoordinator: @unchecked Sendable {
                     if hasFeed { commonLeaders.noteFailure(of: node) }
                     throw error
                 }
-                // That replica has counted nothing, so the next one may.
+                // That replica applied nothing, so it is safe to try the next one.
                 refusal = error
             }
             guard host.time.monotonicNanoseconds < deadline else { break }
@@ -102,7 +102,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         throw refusal
     }
 
-    /// - Throws: `.unavailable` if too few replicas take writes.
+    /// - Throws: `.unavailable` if too few replicas accept writes.
     private func attainableRule(_ plan: ReplicaPlan, _ level: Consistency) throws(CoordinationFailure) -> AnswerRule {
         let rule: AnswerRule = plan.writeRule(level)
         if let shortage = rule.shortage(alive: view.writable(of: plan)) {
@@ -111,14 +111,14 @@ package final class CounterCoordinator: @unchecked Sendable {
         return rule
     }
 
-    /// Whether this replica has lost data of the partition's range.
+    /// Whether this replica has lost data in the partition's token range.
     private func isIncomplete(_ table: TableStore?, for deltas: [UInt8]) -> Bool {
         guard let table, let token = Token(ofMutation: deltas.span.bytes) else { return false }
         return table.isIncomplete(token)
     }
 
-    /// Who may lead, in the order in which they are asked: those of this data centre, then the others; among equals by
-    /// chance, so that they share the work.
+    /// Returns the candidate leaders in the order in which to try them: the local datacenter first, then the others.
+    /// Each group is shuffled to spread the load.
     private func leaders(_ plan: ReplicaPlan, _ alive: UInt64) -> [Int] {
         var near: [Int] = []
         var far: [Int] = []
@@ -152,11 +152,11 @@ package final class CounterCoordinator: @unchecked Sendable {
         }
     }
 
-    // MARK: The leader
+    // MARK: Leader
 
-    /// Counts as a replica that leads.
+    /// Applies a counter write as its leader and replicates the result.
     ///
-    /// - Throws: `CoordinationFailure`; `.unavailable` and `.overloaded` only when nothing was counted.
+    /// - Throws: `CoordinationFailure`; `.unavailable` and `.overloaded` only if nothing was applied.
     package func lead(
         _ bytes: [UInt8], _ plan: ReplicaPlan, _ level: Consistency, timeoutMilliseconds: UInt32,
         incarnation: UInt64? = nil, trace: RequestTrace? = nil
@@ -168,7 +168,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         do throws(DecodingError) {
             deltas = try CounterDeltas(bytes)
         } catch { throw outcome.failure(.unknown) }
-        // The range has moved since the coordinator chose this node. It asks another replica.
+        // The range has moved since the coordinator chose this node. The coordinator will try another replica.
         guard plan.isLocalReader else { throw .unavailable(level, required: rule.needed, alive: 0) }
         guard let table = replica.store.table(deltas.table) else { throw outcome.failure(.incompatibleSchema) }
         if let incarnation, incarnation != table.incarnation { throw outcome.failure(.incompatibleSchema) }
@@ -191,7 +191,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         return deadline > now ? max(1, (deadline - now) / 1_000_000) : 1
     }
 
-    /// Reads, adds and applies, while nobody else counts in the partition.
+    /// Reads the local counts, adds the deltas and applies the result, all under the partition lock.
     private func count(
         _ deltas: CounterDeltas, _ table: TableStore, _ deadline: UInt64, _ outcome: CounterOutcome
     ) async throws(CoordinationFailure) -> (
@@ -246,7 +246,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         return try replica.changes?.stamper.begin(change.span.bytes)
     }
 
-    /// What this node has counted.
+    /// Reads this node's own counter shards for the rows that the deltas update.
     private func stored(_ deltas: CounterDeltas, _ table: TableStore) async throws(StorageError) -> CounterShards {
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let cursor: ReadCursor = table.cursor(
@@ -262,7 +262,7 @@ package final class CounterCoordinator: @unchecked Sendable {
         }
     }
 
-    /// The same; nil unless memory suffices.
+    /// Like `stored`, but returns nil if the read cannot be served from memory.
     private func storedInMemory(_ deltas: CounterDeltas, _ table: TableStore) throws(StorageError) -> CounterShards? {
         var found = CounterShards(node: table.counterID(of: view.local.uuid))
         let key: [UInt8] = deltas.key
@@ -295,8 +295,8 @@ package final class CounterCoordinator: @unchecked Sendable {
     }
 }
 
-/// Waits until a counter write is at its level and in its leader's log: a count that only others have would be lost with
-/// the leader's next one, which starts from what the leader has.
+/// Waits until a counter write has met its consistency level and is in the leader's commit log. The leader's next write
+/// starts from its own count, so it would overwrite a count that only its peers have.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 private final class CounterOutcome: Awaited<CoordinationFailure?>, WriteObserver, DurabilityWaiter, @unchecked Sendable
@@ -313,12 +313,12 @@ private final class CounterOutcome: Awaited<CoordinationFailure?>, WriteObserver
         self.local = local
     }
 
-    /// Time was up before anything was counted, or before this node's log had it.
+    /// The failure for a timeout before the write was applied, or before it was durable in the local commit log.
     var late: CoordinationFailure {
         .writeTimedOut(.counter, level, received: isReplicated ? max(0, rule.needed - 1) : 0, required: rule.needed)
     }
 
-    /// This node could not do its part.
+    /// Returns the failure for an error on this node.
     func failure(_ reason: ReplicaFailure) -> CoordinationFailure {
         .writeFailed(
             .counter, level, received: isReplicated ? max(0, rule.needed - 1) : 0, required: rule.needed,

@@ -1,22 +1,22 @@
 import DataModel
 import Primitives
 
-/// A counter write before its leader has counted it: a mutation in the one encoding, whose counter cells say by how much
-/// to count. It is made once, by the coordinator, which need not know what the counters are.
+/// A counter write that its leader has not applied yet: an ordinary encoded mutation whose counter cells hold deltas.
+/// The coordinator builds it once and does not need to know the current values.
 ///
-///     value of a counter cell := delta i64        (8 bytes, which no context has: those are whole shards of 32)
+///     value of a counter cell := delta i64        (8 bytes; a context is always a multiple of 32 bytes)
 ///
-/// Everything else in it (tombstones, deletions) stays what it is.
+/// Everything else in the mutation (tombstones, deletions) passes through unchanged.
 struct CounterDeltas {
     let table: UUID
     let token: Token
     let key: [UInt8]
-    /// The clustering keys of the rows that are counted in; ascending, each once.
+    /// The clustering keys of the rows with deltas, sorted and unique.
     let rows: [[UInt8]]
     let countsInStaticRow: Bool
     private let mutation: [UInt8]
 
-    /// Reads all of a mutation once, so that a damaged one is refused before anything is counted.
+    /// Validates the whole mutation, so that a malformed one is rejected before any counter changes.
     init(_ bytes: [UInt8]) throws(DecodingError) {
         try MutationReader.validate(bytes.span.bytes)
         var reader = try MutationReader(bytes.span.bytes)
@@ -45,17 +45,17 @@ struct CounterDeltas {
         return counts
     }
 
-    /// The old rows that the coordinator has read for a change feed; empty if it has not.
+    /// Returns the before image that the coordinator read for a change feed; empty if it read none.
     func image() throws(DecodingError) -> StoredPartition {
         let bytes: [UInt8] = mutation
         let image: Range<Int> = try ChangeLayout(bytes.span.bytes).image
         return image.isEmpty ? StoredPartition() : try StoredPartition(bytes.span.bytes.extracting(image))
     }
 
-    /// The mutation that comes of it: each delta has become the context of the leader's own count.
+    /// Returns the mutation to replicate, with each delta replaced by a context that holds the leader's own count.
     ///
-    /// The counts of other nodes are left out. Replicas merge contexts, so they lose nothing by it, the message stays
-    /// small, and what a deletion has taken from another node's count is not brought back.
+    /// The counts of other nodes are omitted. Replicas merge contexts, so nothing is lost, the message stays small, and
+    /// a deleted count of another node is not resurrected.
     func counted(by shards: inout CounterShards, number: Int64) throws(DecodingError) -> [UInt8] {
         var reader = try MutationReader(mutation.span.bytes)
         var writer = ByteWriter(capacity: mutation.count + 64)
@@ -103,7 +103,7 @@ struct CounterDeltas {
     }
 }
 
-/// What one node has counted in the rows of a partition.
+/// One node's counter shards in the rows of a partition.
 struct CounterShards {
     struct Place: Hashable {
         /// Nil for the static row.
@@ -128,7 +128,7 @@ struct CounterShards {
         if first == nil || first?.place == place { first = (place, shard) } else { others[place] = shard }
     }
 
-    /// Takes note of a row as it is stored.
+    /// Records this node's shards from a stored row.
     mutating func add(_ row: UnsafeRawBufferPointer, clustering: [UInt8]?) throws(DecodingError) {
         if row.isEmpty { return }
         let body = unsafe RawSpan(_unsafeBytes: row)
@@ -141,11 +141,11 @@ struct CounterShards {
         }
     }
 
-    /// Counts once more; returns the context to write.
+    /// Adds a delta and returns the context to write.
     ///
-    /// The number is greater than all before, even than what is not known here any more: a count that was deleted, or one
-    /// that a loss of power took from this node after others had it. They then take the new count for the newer one, as it
-    /// is.
+    /// `number` exceeds all earlier clocks, even those no longer known here: of a count that was deleted, or that this
+    /// node lost in a power failure after its peers received it. The peers thus correctly treat the new count as the
+    /// newer one.
     mutating func count(_ place: Place, by delta: Int64, number: Int64) -> [UInt8] {
         var shard: CounterContext.Shard = self.shard(at: place) ?? CounterContext.Shard(clock: 0, count: 0)
         shard.clock = max(number, shard.clock &+ 1)

@@ -3,19 +3,19 @@ import DataModel
 import Environment
 import Primitives
 
-/// A counter write on its way to its leader.
+/// A counter write that a coordinator forwards to its leader.
 ///
 ///     request := format u8 (1) · level u16 · limit u32 · mutation of deltas · [incarnation u64]
 ///
-/// `limit` is how many milliseconds the leader has. They end a little before the coordinator stops waiting, so that what the
-/// leader says of its replicas still arrives.
+/// `limit` is the leader's timeout in milliseconds. It is slightly shorter than the coordinator's, so that the leader's
+/// report on its replicas arrives in time.
 struct CounterRequest {
     private static let format: UInt8 = 1
 
     let level: Consistency
     let limitMilliseconds: UInt32
     let deltas: [UInt8]
-    /// The incarnation of the table that the deltas were encoded for. Release 1.10 ignores it and does not send it.
+    /// The table incarnation that the deltas were encoded for. Release 1.10 ignores it and does not send it.
     let incarnation: UInt64?
 
     init(level: Consistency, limitMilliseconds: UInt32, deltas: [UInt8], incarnation: UInt64?) {
@@ -40,7 +40,7 @@ struct CounterRequest {
         self.incarnation = hasIncarnation ? try reader.readUInt64() : nil
     }
 
-    /// Whether a mutation is complete without the last 8 bytes. The leader refuses a malformed one.
+    /// Whether the mutation is complete without the last 8 bytes. The leader rejects a malformed mutation.
     private static func endsWithIncarnation(_ bytes: RawSpan) -> Bool {
         do throws(DecodingError) {
             try MutationReader.validate(bytes.extracting(0..<max(0, bytes.byteCount - 8)))
@@ -57,12 +57,12 @@ struct CounterRequest {
     }
 }
 
-/// What the leader of a counter write says became of it.
+/// The leader's response to a counter write.
 ///
-///     answer  := status u8 · [required i32 · number i32] · [count u16 · (node (16) · reason u16)*]
-///     status  := 0 counted · 1 unavailable · 2 timed out · 3 failed · 4 overloaded
+///     response := status u8 · [required i32 · number i32] · [count u16 · (node (16) · reason u16)*]
+///     status   := 0 applied · 1 unavailable · 2 timed out · 3 failed · 4 overloaded
 ///
-/// The number is how many replicas are alive (1), or have answered (2, 3); the replicas that failed follow for 3 only.
+/// `number` counts the replicas that are alive (1) or have responded (2, 3). The failed replicas follow only for 3.
 enum CounterAnswer {
     static func write(_ failure: CoordinationFailure?, to writer: inout ByteWriter) {
         switch failure {
@@ -89,7 +89,7 @@ enum CounterAnswer {
         writer.write(Int32(truncatingIfNeeded: number))
     }
 
-    /// Why the write failed; nil when it did not.
+    /// Decodes a response. Returns the failure, or nil if the write succeeded.
     static func read(_ body: RawSpan, _ level: Consistency) throws(DecodingError) -> CoordinationFailure? {
         var reader = ByteReader(body)
         let status: UInt8 = try reader.readUInt8()
@@ -117,7 +117,7 @@ enum CounterAnswer {
     }
 }
 
-/// Waits for what a leader answers. Confined to its loop; `Sendable` is unchecked for that reason.
+/// Waits for the leader's response. Confined to its loop; `Sendable` is unchecked for that reason.
 final class AwaitedLeader: Awaited<Result<[UInt8], MessageFailure>>, ReplyReceiver, @unchecked Sendable {
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) { finish(.success([UInt8](copying: body))) }
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) { finish(.failure(failure)) }

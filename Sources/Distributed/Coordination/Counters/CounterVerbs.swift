@@ -4,8 +4,7 @@ package import Environment
 import Primitives
 import Storage
 
-/// Leads the counter writes that other nodes send, on one loop: hops to the partition's shard, and answers what became
-/// of the write.
+/// Handles forwarded counter writes on one loop: leads each on its partition's shard and returns the outcome.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class CounterVerbs: RequestHandler, @unchecked Sendable {
@@ -30,7 +29,7 @@ package final class CounterVerbs: RequestHandler, @unchecked Sendable {
         self.host = host
     }
 
-    /// Has the loops of a node lead. Called once, before messages come; everything is by the index of the shard.
+    /// Registers a handler on each loop. Call once, before any message arrives. All arrays are indexed by shard.
     package static func register(
         on messages: [ShardMessages], _ node: NodeReplica, _ coordinators: [CounterCoordinator], views: [ClusterView],
         tables: @escaping TableLookup, _ host: Host

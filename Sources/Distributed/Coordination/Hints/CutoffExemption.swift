@@ -12,9 +12,9 @@ enum CutoffExemption {
     /// `MLHT cutoff time`, in place of a table ID. No generated ID has its variant.
     private static let marker: UUID = UUID(high: 0x4D4C_4854_2063_7574, low: 0x6F66_6620_7469_6D65)
 
-    /// Returns the bytes to store for a hint of another node.
+    /// Returns the bytes to store for a hint received from another node.
     ///
-    /// - Parameter known: the last truncation of the table that its sender had begun, and whose hints it has left out.
+    /// - Parameter known: the last truncation of the table that the sender had started; it omitted older hints.
     static func stored(_ mutation: RawSpan, madeAt: Int64, known: Int64?, _ times: TruncationTimes?) -> [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 24 + mutation.byteCount)
         // The time is read before the stamp, so that a truncation in between is not exempted.

@@ -2,21 +2,21 @@ package import Cluster
 internal import DataModel
 package import Primitives
 
-/// A mutation that a replica missed, kept by the coordinator until the replica is back.
+/// A mutation that a replica missed. The coordinator stores it until the replica is back.
 package struct Hint: Hashable, Sendable {
-    /// When the write was made, in microseconds since 1970.
+    /// The time of the write, in microseconds since 1970.
     package let createdMicroseconds: Int64
-    /// `gc_grace_seconds` of the table at that time. A hint that is older could bring back what a tombstone has deleted
-    /// and compaction has forgotten, so it is not delivered any more.
+    /// The table's `gc_grace_seconds` at that time. An older hint is not delivered, because it could resurrect data
+    /// whose tombstone has been purged.
     package let graceSeconds: UInt32
-    /// In the one encoding of mutations.
+    /// The encoded mutation.
     package let mutation: [UInt8]
-    /// What its sender knew when it sent the hint; nil on disk, and before `Formats.checkedWrites`.
+    /// The sender's schema epoch and truncation stamp at delivery; nil on disk and before `Formats.checkedWrites`.
     package var sent: WriteTicket?
-    /// The truncation time of this node that does not apply to it (`CutoffExemption`).
+    /// A local truncation time that does not apply to this hint (`CutoffExemption`).
     var exemptCutoff: Int64?
 
-    /// The largest mutation that is kept: the commit log takes no larger one.
+    /// The size limit of a hinted mutation. The commit log accepts nothing larger.
     package static let maximumMutationByteCount = 16 << 20
 
     /// In place of `graceSeconds`, marks rows that were repaired during a ring change. No table's grace period is that long.
@@ -33,10 +33,10 @@ package struct Hint: Hashable, Sendable {
         self.mutation = mutation
     }
 
-    /// The table that the mutation is of; nil when the bytes are too few for one.
+    /// The table ID of the mutation; nil if the mutation is too short to contain one.
     package var table: UUID? { UUID(mutation.span.bytes) }
 
-    /// What the replica checks it against.
+    /// The ticket that the replica checks before applying the hint.
     var ticket: WriteTicket {
         WriteTicket(.hint, schemaEpoch: sent?.schemaEpoch, truncation: sent?.truncation, madeAt: createdMicroseconds)
     }
@@ -48,18 +48,18 @@ package struct Hint: Hashable, Sendable {
     }
 }
 
-/// Hints on their way to their replica, as one message.
+/// A message that carries hints to their target replica.
 ///
-///     batch  := format u8 (1, 2) · target (16) · count u16 · hint*
-///     hint   := created i64 · grace u32 · length u32 · mutation · ticket (format 2 only)
-///     answer := applied u32 · malformed u32
+///     batch    := format u8 (1, 2) · target (16) · count u16 · hint*
+///     hint     := created i64 · grace u32 · length u32 · mutation · ticket (format 2 only)
+///     response := applied u32 · malformed u32
 package struct HintBatch: Hashable, Sendable {
     package let target: NodeID
     package let hints: [Hint]
 
     private static let format: UInt8 = 1
     private static let formatWithTickets: UInt8 = 2
-    /// The most hints of a batch.
+    /// The maximum number of hints in a batch.
     package static let maximumCount = 4_096
 
     package init(target: NodeID, hints: [Hint]) {
@@ -84,7 +84,7 @@ package struct HintBatch: Hashable, Sendable {
         return writer.array()
     }
 
-    /// Reads a batch; nothing in it is trusted, the mutations themselves are not looked at.
+    /// Decodes a batch from untrusted bytes. The mutations themselves are not validated.
     package init(_ bytes: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(bytes.span.bytes)
         let format: UInt8 = try reader.readUInt8()
@@ -119,17 +119,17 @@ package struct HintBatch: Hashable, Sendable {
     }
 }
 
-/// The replica's side: takes batches of hints and gives them to whoever applies them.
+/// The replica's side of hinted handoff: receives batches of hints and passes them on to be applied.
 package enum HintReceiver {
     package static let refusesWrongTarget: UInt16 = 1
     package static let refusesMalformed: UInt16 = 2
     package static let refusesForNow: UInt16 = 3
 
-    /// Names the handler of hints.
+    /// Registers the handler for hint messages.
     ///
-    /// - Parameter apply: applies one hint and returns once that is as durable as a write. When it throws, the whole batch
-    ///   comes again later; for what can never be applied, such as a mutation of a table that is gone, it returns.
-    /// - Parameter succession: keeps hints for other nodes; without it they are refused.
+    /// - Parameter apply: applies one hint and returns once it is as durable as a write. If it throws, the whole batch
+    ///   is resent later, so it must not throw for a hint that can never be applied, such as one for a dropped table.
+    /// - Parameter succession: stores hints addressed to other nodes. If nil, such hints are rejected.
     package static func register(
         on messenger: any Messenger, local: NodeID, succession: HintSuccession? = nil,
         apply: @escaping @Sendable (NodeID, Hint) async throws -> Void
@@ -165,8 +165,7 @@ package enum HintReceiver {
         }
     }
 
-    /// Damage that a checksum did not show, or a mutation of a version that this node does not read: sending it again
-    /// would not help.
+    /// Rejects corruption that the checksum missed and unknown mutation versions. Resending would not help.
     private static func isWellFormed(_ hint: Hint) -> Bool {
         do throws(DecodingError) {
             try MutationReader.validate(hint.mutation.span.bytes)

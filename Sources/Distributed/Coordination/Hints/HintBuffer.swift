@@ -3,12 +3,12 @@ internal import Environment
 internal import Primitives
 internal import Synchronization
 
-/// What all loops know of one replica that hints are kept for.
+/// The state of one hinted replica, shared by all loops.
 final class HintTarget: Sendable {
     let id: NodeID
-    /// Since when it is down, in microseconds since 1970; the largest number while it is up or nobody knows.
+    /// When the replica went down, in microseconds since 1970; `.max` if it is up or its state is unknown.
     let outageStart = Atomic<Int64>(.max)
-    /// Bytes of hints that wait for the disk or are on it.
+    /// The size of its hints, both buffered and on disk.
     let pendingByteCount = Atomic<Int>(0)
     let isEnabled: Atomic<Bool>
 
@@ -18,9 +18,9 @@ final class HintTarget: Sendable {
     }
 }
 
-/// Hints of one loop for one replica that wait for the disk, as bodies of records, each after its length.
+/// One loop's buffered hints for one replica, as length-prefixed record bodies.
 ///
-/// `Sendable` is unchecked because it belongs to the loop that fills it until it is taken, and then to loop 0.
+/// `Sendable` is unchecked because the filling loop owns it until it is drained, and loop 0 owns it afterward.
 final class HintRun: @unchecked Sendable {
     let target: HintTarget
     var bodies = ByteWriter(capacity: 1_024)
@@ -32,13 +32,13 @@ final class HintRun: @unchecked Sendable {
     }
 }
 
-/// Hints of one loop that wait for the disk.
+/// One loop's hints that have not been written to disk yet.
 ///
 /// `Sendable` is unchecked because all uses are on that loop.
 final class HintBuffer: @unchecked Sendable {
     private var runs: [NodeID: HintRun] = [:]
     private(set) var byteCount = 0
-    /// Whether the store was told that there is something to do, since the last `take`.
+    /// Whether a flush has been requested since the last `take`.
     var hasRung = false
 
     func run(for id: NodeID) -> HintRun? { runs[id] }
@@ -59,7 +59,7 @@ final class HintBuffer: @unchecked Sendable {
         byteCount += bodyByteCount + HintRecord.headByteCount
     }
 
-    /// Hands all over, ascending by replica, and starts anew.
+    /// Removes and returns all runs, sorted by replica.
     func take() -> [HintRun] {
         let taken: [HintRun] = runs.values.filter { $0.hintCount > 0 }.sorted { $0.target.id < $1.target.id }
         runs = [:]
@@ -69,7 +69,7 @@ final class HintBuffer: @unchecked Sendable {
     }
 }
 
-/// Whoever waits goes on once it has been rung since the last wait. One waiter. Confined to loop 0.
+/// An auto-reset event for one waiter: `wait` returns once it has been signaled since the previous wait.
 ///
 /// `Sendable` is unchecked because all uses are on loop 0.
 final class HintBell: @unchecked Sendable {

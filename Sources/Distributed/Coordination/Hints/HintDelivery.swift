@@ -2,29 +2,25 @@ package import Cluster
 package import Environment
 package import Primitives
 
-/// Brings hints to replicas that are back, file by file in the order in which they were made; and, when this node is about
-/// to leave, those for others to its successor.
+/// Delivers hints to replicas that are up, oldest file first. While this node is leaving, it also hands the hints for
+/// replicas that are down to its successor.
 ///
-/// A replica's files are delivered by one session at a time, a few batches ahead of the answers and no faster than the
-/// throttle. A hint is delivered at least once: a file is deleted when all of it was answered, and a session that is
-/// interrupted goes on later where the answers ended. Each flush of the store, and each replica that comes up, starts
-/// the sessions that are missing.
+/// Each replica has at most one session, which keeps a few batches in flight and obeys the throttle. Delivery is at
+/// least once: a file is deleted when all of it is acknowledged, and an interrupted session later resumes after the
+/// last acknowledged batch. Missing sessions start after each flush of the store and whenever a replica comes up.
 ///
-/// Confined to loop 0: methods may be called from anywhere and go there.
-///
-/// `Sendable` is unchecked because everything that changes does so on loop 0.
+/// Methods may be called from anywhere and hop to loop 0. `Sendable` is unchecked because all state changes on loop 0.
 package final class HintDelivery: @unchecked Sendable {
-    /// What happened since the start.
+    /// Totals since startup.
     package struct Counters: Hashable, Sendable {
         package var delivered = 0
         package var failedBatches = 0
         package var timedOutBatches = 0
-        /// Too old to be delivered.
         package var expired = 0
         package var ofDroppedTables = 0
-        /// Made before their table was truncated.
+        /// Hints created before their table was truncated.
         package var ofTruncatedTables = 0
-        /// Refused by the replica as no mutation.
+        /// Hints that the replica rejected as invalid mutations.
         package var malformed = 0
         package var damaged = 0
 
@@ -32,7 +28,7 @@ package final class HintDelivery: @unchecked Sendable {
     }
 
     private static let windowByteCount = 256 << 10
-    /// After how many delivered bytes the progress is noted.
+    /// The number of delivered bytes between two updates of the progress file.
     private static let noteByteCount = 1 << 20
 
     private let store: HintStore
@@ -50,21 +46,21 @@ package final class HintDelivery: @unchecked Sendable {
     private var sessions: [NodeID: any BackgroundWork] = [:]
     private var isRunning = false
     private var isPaused = false
-    /// Who takes the hints for replicas that are down.
+    /// The node that takes over the hints for replicas that are down.
     private var successor: NodeID?
-    /// For each node that has left the ring, this node.
+    /// Maps each node that has left the ring to this node, which now receives its hints.
     private var heirs: [NodeID: NodeID] = [:]
     private var throttleBytesPerSecond: Int
     private var otherNodeCount = 1
-    /// When what was sent so far would have been sent at the rate.
+    /// The time at which the throttle allows the next batch.
     private var paidUntilNanoseconds: UInt64 = 0
     private var counters = Counters()
 
     /// - Parameters:
-    ///   - tableExists: whether a table is still there; asked on loop 0.
-    ///   - truncatedAt: when a table was last truncated, by the clock that hints are dated with.
-    ///   - ticket: what this node knows of a table now, for the replica to check hints against; asked on loop 0.
-    ///   - missed: told of hints that are too old to be delivered.
+    ///   - tableExists: whether a table still exists; called on loop 0.
+    ///   - truncatedAt: when a table was last truncated, by the clock that dates hints.
+    ///   - ticket: the current ticket of a table, which the replica checks hints against; called on loop 0.
+    ///   - missed: notified of expired hints.
     package init(
         store: HintStore, host: Host, messenger: any Messenger, liveness: Liveness,
         tableExists: @escaping @Sendable (UUID) -> Bool,
@@ -86,7 +82,7 @@ package final class HintDelivery: @unchecked Sendable {
         self.throttleBytesPerSecond = store.options.throttleBytesPerSecond
     }
 
-    /// Begins to deliver, to those that are up and to those that come up. Once.
+    /// Starts delivering to replicas that are up now or come up later. Call once.
     package func start() async {
         await loop.value { [self] in
             isRunning = true
@@ -96,7 +92,7 @@ package final class HintDelivery: @unchecked Sendable {
         }
     }
 
-    /// Ends all sessions; each waits for the batches that are on their way.
+    /// Stops all sessions. Each waits for its batches in flight.
     package func stop() async {
         let ending: [any BackgroundWork] = await loop.value { [self] in
             isRunning = false
@@ -107,14 +103,14 @@ package final class HintDelivery: @unchecked Sendable {
         for session in ending { await session.wait() }
     }
 
-    // MARK: Switches and what operators see
+    // MARK: Settings and statistics
 
-    /// (`nodetool pausehandoff`)
+    /// Implements `nodetool pausehandoff`.
     package func pause() async {
         await loop.value { [self] in isPaused = true }
     }
 
-    /// (`nodetool resumehandoff`)
+    /// Implements `nodetool resumehandoff`.
     package func resume() async {
         await loop.value { [self] in
             isPaused = false
@@ -126,8 +122,8 @@ package final class HintDelivery: @unchecked Sendable {
         await loop.value { [self] in isPaused }
     }
 
-    /// Names the node that takes the hints for replicas that are down, because this one is about to leave; it keeps them
-    /// for them (`HintSuccession`).
+    /// Sets the node that takes over the hints for replicas that are down, because this node is about to leave. The
+    /// successor stores them for those replicas (`HintSuccession`).
     package func leave(to successor: NodeID?) async {
         await loop.value { [self] in
             self.successor = successor
@@ -142,12 +138,12 @@ package final class HintDelivery: @unchecked Sendable {
         await store.flush()
     }
 
-    /// (`nodetool sethintedhandoffthrottlekb`) 0 for no limit.
+    /// Implements `nodetool sethintedhandoffthrottlekb`; 0 means no limit.
     package func setThrottle(bytesPerSecond: Int) async {
         await loop.value { [self] in throttleBytesPerSecond = max(0, bytesPerSecond) }
     }
 
-    /// How many other nodes may be delivering to the same replica: the throttle is split between them.
+    /// Sets how many nodes may be delivering to the same replica. The throttle is divided among them.
     package func setOtherNodeCount(_ count: Int) async {
         await loop.value { [self] in otherNodeCount = max(1, count) }
     }
@@ -163,7 +159,7 @@ package final class HintDelivery: @unchecked Sendable {
         if isUp { begin() }
     }
 
-    /// Starts a session for each replica that is up and has files, and none already.
+    /// Starts a session for each replica that is up, has hint files and has no session yet.
     private func begin() {
         for folder in store.sortedFolders where !folder.files.isEmpty {
             let id: NodeID = folder.target.id
@@ -177,7 +173,7 @@ package final class HintDelivery: @unchecked Sendable {
 
     private func mayDeliver(to id: NodeID) -> Bool { receiver(of: id) != nil }
 
-    /// Who is sent the hints for a replica now: nobody when it is nil.
+    /// Returns the node to which a replica's hints should be sent now, or nil if there is none.
     private func receiver(of id: NodeID) -> NodeID? {
         guard isRunning else { return nil }
         if let heir = heirs[id] { return heir }
@@ -199,7 +195,7 @@ package final class HintDelivery: @unchecked Sendable {
                 await store.gate.enter()
                 await folder.remove(file.name)
                 store.gate.leave()
-            case .unreadable: continue  // tried again by a later session
+            case .unreadable: continue  // retried by a later session
             case .interrupted: return
             }
         }
@@ -211,7 +207,7 @@ package final class HintDelivery: @unchecked Sendable {
         case unreadable
     }
 
-    /// Delivers one file from where the last session ended.
+    /// Delivers one file, resuming where the last session stopped.
     private func deliver(_ file: HintFile, of folder: HintFolder) async -> Outcome {
         let path: String = folder.path(file.name.name)
         do throws(DiskError) {
@@ -252,7 +248,7 @@ package final class HintDelivery: @unchecked Sendable {
                 _ = await flight.land(all: true)
                 throw error
             }
-            // A file that is shorter than it was has lost its end.
+            // A short read means that the file has been truncated.
             let isEnd: Bool = window.count < wanted || start + wanted >= file.byteCount
             let entries: [HintFileReader.Entry] = reader.read(window, isEnd: isEnd)
             isGoingOn = await send(entries, file.name, folder, &flight)
@@ -272,7 +268,7 @@ package final class HintDelivery: @unchecked Sendable {
         return isGoingOn && areAllAnswered ? .delivered : .interrupted
     }
 
-    /// What the disk cannot read is passed over like what is damaged.
+    /// Reads a window. Unreadable sectors are skipped like corrupt records.
     private static func read(_ count: Int, at offset: Int, of file: any DiskFile) async throws(DiskError) -> [UInt8] {
         do throws(DiskError) {
             return try await file.read(count, at: offset)
@@ -282,7 +278,7 @@ package final class HintDelivery: @unchecked Sendable {
         }
     }
 
-    /// Sends what was read, batch by batch; false when that must end.
+    /// Sends the entries in batches. Returns false if the session must stop.
     private func send(
         _ entries: [HintFileReader.Entry], _ file: HintFileName, _ folder: HintFolder, _ flight: inout HintFlight
     ) async -> Bool {
@@ -302,7 +298,7 @@ package final class HintDelivery: @unchecked Sendable {
         return true
     }
 
-    /// The next hints that are worth sending, their bytes, and where the rest begins.
+    /// Returns the next batch of deliverable hints, its size, and the index of the first remaining entry.
     private func batch(_ entries: [HintFileReader.Entry], from start: Int) -> (hints: [Hint], byteCount: Int, next: Int)
     {
         var hints: [Hint] = []
@@ -337,7 +333,7 @@ package final class HintDelivery: @unchecked Sendable {
 
     private func send(_ chosen: [Hint], to id: NodeID) -> HintBatchOnItsWay {
         let way = HintBatchOnItsWay()
-        // The throttle may have held them for long, and tables may have been truncated meanwhile.
+        // The throttle may have delayed the hints for long enough that their table was truncated meanwhile.
         let hints: [Hint] = chosen.filter { !isFromBeforeTruncation($0) }.map { stored in
             var hint: Hint = stored
             hint.sent = stored.table.flatMap(ticket)
@@ -371,11 +367,11 @@ package final class HintDelivery: @unchecked Sendable {
             try reader.skip(4)
             return Int(try reader.readUInt32())
         } catch {
-            return 0  // only a number that is shown
+            return 0  // only used for statistics
         }
     }
 
-    /// Waits until the throttle allows these bytes; false when the session was cancelled meanwhile.
+    /// Waits until the throttle allows `byteCount` bytes. Returns false if the session was canceled meanwhile.
     private func pace(_ byteCount: Int) async -> Bool {
         guard throttleBytesPerSecond > 0, byteCount > 0 else { return true }
         let now: UInt64 = time.monotonicNanoseconds
@@ -392,7 +388,7 @@ package final class HintDelivery: @unchecked Sendable {
     }
 }
 
-/// One batch that was sent.
+/// A batch of hints in flight.
 ///
 /// `Sendable` is unchecked because all uses are on loop 0.
 private final class HintBatchOnItsWay: @unchecked Sendable {
@@ -400,7 +396,7 @@ private final class HintBatchOnItsWay: @unchecked Sendable {
     var work: (any BackgroundWork)?
 }
 
-/// The batches of one file that are on their way, in their order.
+/// The in-flight batches of one hint file, in the order in which they were sent.
 private struct HintFlight {
     private let folder: HintFolder
     private let file: HintFileName
@@ -422,8 +418,8 @@ private struct HintFlight {
         batches.append((end, way))
     }
 
-    /// Waits for the oldest batch, or for all; false when one of them, now or before, was not answered. Progress ends
-    /// before the first that was not.
+    /// Waits for the oldest batch, or for all. Returns false if any batch so far was not acknowledged. Progress stops
+    /// before the first such batch.
     mutating func land(all: Bool) async -> Bool {
         while !batches.isEmpty {
             let oldest = batches.removeFirst()

@@ -2,15 +2,15 @@ internal import Cluster
 internal import Environment
 internal import Primitives
 
-/// The names of the files of hints: `<host id>-<20 digits>.hints`, and beside each one how much of it was delivered.
+/// The name of a hint file, `<host id>-<20 digits>.hints`, and of the progress file next to it.
 struct HintFileName: Hashable, Comparable, Sendable {
     let target: NodeID
-    /// Ascending over all targets, in the order in which files were made.
+    /// Increases in order of file creation, across all targets.
     let number: UInt64
 
     static let ending = ".hints"
     static let progressEnding = ".progress"
-    /// For a file of which nothing can be read.
+    /// The suffix given to a file that cannot be read at all.
     static let unreadableEnding = ".unreadable"
 
     private var stem: String {
@@ -26,7 +26,7 @@ struct HintFileName: Hashable, Comparable, Sendable {
         self.number = number
     }
 
-    /// Nil for the name of something else.
+    /// Returns nil if `name` is not the name of a hint file.
     init?(_ name: String) {
         guard name.hasSuffix(HintFileName.ending) else { return nil }
         let stem: Substring = name.dropLast(HintFileName.ending.utf8.count)
@@ -41,24 +41,24 @@ struct HintFileName: Hashable, Comparable, Sendable {
     }
 }
 
-/// What is known of one file of hints.
+/// The in-memory metadata of one hint file.
 struct HintFile: Sendable {
     let name: HintFileName
     let head: HintFileHead
-    /// What is whole: a write that failed may have left more.
+    /// The length of the complete records. A failed write may have left more bytes.
     var byteCount: Int
-    /// Nil for a file of a former process that did not end in an orderly way.
+    /// Nil for a file left by an unclean shutdown.
     var hintCount: Int?
-    /// All before this was delivered or needs not be.
+    /// All hints before this offset were delivered or are obsolete.
     var deliveredOffset: Int = HintFileHead.byteCount
-    /// When its last hint was made, as far as that is known.
+    /// The creation time of the newest hint, as far as it is known.
     var newestMicroseconds: Int64
 }
 
-/// How much of a file was delivered: a note beside it that is written over and never made durable. When it is lost or
-/// torn, hints are delivered once more.
+/// The delivery progress of a hint file, stored next to it. It is overwritten in place and never synced. If it is lost
+/// or torn, hints are delivered again.
 ///
-///     progress := magic u32 · salt of the file u64 · offset u64 · hint count i64 (-1: not known) · newest i64 · checksum u32
+///     progress := magic u32 · file salt u64 · offset u64 · hint count i64 (-1: unknown) · newest i64 · checksum u32
 struct HintProgress: Hashable, Sendable {
     /// `MLHP`.
     static let magic: UInt32 = 0x4D4C_4850
@@ -103,7 +103,7 @@ struct HintProgress: Hashable, Sendable {
         guard stored == computed else { throw .checksumMismatch(offset: offset, stored: stored, computed: computed) }
     }
 
-    /// Takes over what is noted, unless it is of another file or makes no sense.
+    /// Applies the progress to `file`, unless it belongs to another file or its offset is out of range.
     func apply(to file: inout HintFile) {
         guard salt == file.head.salt, offset <= UInt64(file.byteCount) else { return }
         file.deliveredOffset = max(HintFileHead.byteCount, Int(offset))

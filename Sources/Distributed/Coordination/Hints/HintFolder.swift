@@ -3,14 +3,14 @@ internal import Environment
 internal import Primitives
 internal import Synchronization
 
-/// The files of one replica: the one being written, and those before it.
+/// The hint files of one replica: the active file and the sealed files before it.
 ///
-/// `Sendable` is unchecked because all uses are on loop 0; what waits for the disk goes through the gate of the store, so
-/// that only one piece of work at a time changes what is here.
+/// `Sendable` is unchecked because all uses are on loop 0. Work that waits for the disk holds the store's gate, so only
+/// one task at a time changes this state.
 final class HintFolder: @unchecked Sendable {
     let target: HintTarget
     private unowned let store: HintStore
-    /// Ascending; the last one is being written while `open` is there.
+    /// Oldest first. The last file is active while `open` is set.
     private(set) var files: [HintFile] = []
     private var open: (any DiskFile)?
     private var isUnsynced = false
@@ -23,7 +23,7 @@ final class HintFolder: @unchecked Sendable {
 
     func path(_ name: String) -> String { "\(store.options.directory)/\(name)" }
 
-    /// Takes over a file of a former process.
+    /// Adds a file written before the last restart.
     func adopt(_ file: HintFile) {
         files.append(file)
         files.sort { $0.name < $1.name }
@@ -32,8 +32,8 @@ final class HintFolder: @unchecked Sendable {
 
     // MARK: Writing
 
-    /// Writes hints; returns why they could not be written. On the disk are then none, some or all of those that are
-    /// reported as lost.
+    /// Writes hints and returns the failure, if any. After a failure, any number of the hints reported as lost may
+    /// still be on disk.
     func write(_ runs: [HintRun], isSynced: Bool) async -> HintRefusal? {
         var bodies = ByteWriter(capacity: 16)
         var hintCount = 0
@@ -65,8 +65,8 @@ final class HintFolder: @unchecked Sendable {
         }
     }
 
-    /// As many of the bodies from `place` on as go into the file that is being written, or into a new one when not even
-    /// the first does.
+    /// Returns a chunk with as many of the bodies from offset `place` on as fit in the active file. Starts a new file
+    /// if not even the first one fits.
     private func prepare(_ bytes: [UInt8], from place: Int) async throws(DiskError) -> HintChunk {
         if let chunk = chunk(bytes, from: place) { return chunk }
         try await end()
@@ -77,7 +77,7 @@ final class HintFolder: @unchecked Sendable {
         return chunk
     }
 
-    /// Nil when there is no file that the first body goes into.
+    /// Returns nil if there is no active file or the first body does not fit in it.
     private func chunk(_ bytes: [UInt8], from place: Int) -> HintChunk? {
         guard open != nil, let file = files.last else { return nil }
         let isNew: Bool = file.byteCount == 0
@@ -107,7 +107,7 @@ final class HintFolder: @unchecked Sendable {
         return chunk
     }
 
-    /// Makes a new file, named for the first of the bodies.
+    /// Creates a new file, dated by the first of the bodies.
     private func begin(_ bytes: [UInt8], from place: Int) async throws(DiskError) {
         var created: Int64 = 0
         do throws(DecodingError) {
@@ -144,7 +144,7 @@ final class HintFolder: @unchecked Sendable {
         isNameUnsynced = false
     }
 
-    /// Makes what was written durable, as far as the disk allows.
+    /// Syncs what has been written. Failures are reported, not thrown.
     func sync() async {
         guard isUnsynced || isNameUnsynced else { return }
         do throws(DiskError) {
@@ -153,12 +153,12 @@ final class HintFolder: @unchecked Sendable {
             let place: String = files.last.map { path($0.name.name) } ?? store.options.directory
             store.report(.failed(path: place, reason: "\(error)"))
             store.failureCount.add(1, ordering: .relaxed)
-            // What a failed sync has left nobody knows; what comes next goes elsewhere.
+            // The file's contents are unknown after a failed sync, so further hints go to a new file.
             await abandon()
         }
     }
 
-    /// Ends the file that is being written, so that it can be delivered whole.
+    /// Closes the active file, so that all of it can be delivered.
     func seal() async {
         await sync()
         do throws(DiskError) {
@@ -177,7 +177,7 @@ final class HintFolder: @unchecked Sendable {
         await note(file)
     }
 
-    /// Lets go of the file that is being written after it failed.
+    /// Abandons the active file after an I/O error.
     private func abandon() async {
         let former: (any DiskFile)? = open
         open = nil
@@ -192,7 +192,7 @@ final class HintFolder: @unchecked Sendable {
 
     // MARK: Delivering
 
-    /// The first file, or the first one after another; it is ended first when it is being written.
+    /// Returns the first file, or the first one after `former`. Seals it if it is the active file.
     func nextFile(after former: HintFileName?) async -> HintFile? {
         let name: HintFileName? = files.first { file in former.map { $0 < file.name } ?? true }?.name
         if open != nil, name == files.last?.name { await seal() }
@@ -201,7 +201,7 @@ final class HintFolder: @unchecked Sendable {
 
     func has(_ name: HintFileName) -> Bool { files.contains { $0.name == name } }
 
-    /// Remembers how much of a file was delivered.
+    /// Records how much of a file has been delivered. Also writes the progress file if `isNoted`.
     func setDelivered(_ name: HintFileName, offset: Int, isNoted: Bool) async {
         guard let index = files.firstIndex(where: { $0.name == name }), offset > files[index].deliveredOffset else {
             return
@@ -210,7 +210,7 @@ final class HintFolder: @unchecked Sendable {
         if isNoted { await note(files[index]) }
     }
 
-    /// Notes how much of a file was delivered.
+    /// Writes the progress file of a hint file.
     func noteDelivered(_ name: HintFileName) async {
         guard let file = files.first(where: { $0.name == name }) else { return }
         await note(file)
@@ -231,7 +231,7 @@ final class HintFolder: @unchecked Sendable {
         }
     }
 
-    /// Forgets and deletes a file.
+    /// Deletes a hint file and its progress file.
     func remove(_ name: HintFileName) async {
         guard let index = files.firstIndex(where: { $0.name == name }) else { return }
         files.remove(at: index)
@@ -240,7 +240,6 @@ final class HintFolder: @unchecked Sendable {
         recount()
     }
 
-    /// Deletes all files.
     func removeAll() async {
         let former: (any DiskFile)? = open
         open = nil
@@ -250,8 +249,8 @@ final class HintFolder: @unchecked Sendable {
         recount()
     }
 
-    /// Corrects the count of bytes after it may have been wrong in either direction. What is in buffers at this moment is
-    /// not counted, which a limit of many megabytes does not notice.
+    /// Recomputes the pending byte count, which may be off in either direction. Buffered hints are not counted, which
+    /// is negligible for a limit of many megabytes.
     private func recount() {
         target.pendingByteCount.store(files.reduce(0) { $0 + $1.byteCount }, ordering: .relaxed)
     }
@@ -271,11 +270,11 @@ final class HintFolder: @unchecked Sendable {
     }
 }
 
-/// Records that go into a file with one write.
+/// Records that are appended to a file in a single write.
 private struct HintChunk: Sendable {
-    /// Where in the file.
+    /// The file offset.
     let offset: Int
-    /// Where the bodies end in what was to be written.
+    /// The offset in the input at which the chunk's bodies end.
     var end: Int
     var hintCount = 0
     var newestMicroseconds: Int64 = .min

@@ -2,26 +2,26 @@ internal import Cluster
 internal import DataModel
 internal import Primitives
 
-/// The bytes of a file of hints (docs/formats/hints.md).
+/// The header of a hint file (docs/formats/hints.md).
 ///
 ///     file   := head (64) · the same head (64) · record*
 ///     head   := magic u32 · version u16 · 0 u16 · target (16) · salt u64 · created i64 · zeros (20) · checksum u32
 ///     record := marker u32 · length u32 · checksum of the body u32 · checksum of these 12 bytes u32 · body
 ///     body   := created i64 · grace u32 · mutation
 ///
-/// The checksums of a record start from the salt of the file and the offset of the record: what looks like a record
-/// inside of a mutation, by accident or because somebody wrote it there, is never taken for one.
+/// Record checksums are seeded with the file's salt and the record's offset. Bytes inside a mutation that look like a
+/// record, by accident or by design, are therefore never mistaken for one.
 struct HintFileHead: Hashable, Sendable {
     /// `MLHT`.
     static let magic: UInt32 = 0x4D4C_4854
     static let version: UInt16 = 1
     static let copyByteCount = 64
-    /// Where the records begin.
+    /// The offset of the first record.
     static let byteCount = 128
 
     let target: NodeID
     let salt: UInt64
-    /// When the first hint of the file was made, in microseconds since 1970.
+    /// The creation time of the file's first hint, in microseconds since 1970.
     let createdMicroseconds: Int64
 
     func write(to writer: inout ByteWriter) {
@@ -46,7 +46,7 @@ struct HintFileHead: Hashable, Sendable {
         self.createdMicroseconds = createdMicroseconds
     }
 
-    /// Reads the first copy that is whole.
+    /// Decodes the first intact copy of the header.
     init(_ bytes: [UInt8]) throws(DecodingError) {
         do throws(DecodingError) {
             try self.init(bytes, copyAt: 0)
@@ -80,16 +80,16 @@ struct HintFileHead: Hashable, Sendable {
     }
 }
 
-/// One record of a file of hints.
+/// The encoding of one record in a hint file.
 enum HintRecord {
     /// `HINT`.
     static let marker: UInt32 = 0x4849_4E54
     static let headByteCount = 16
-    /// Creation time and grace.
+    /// The size of the creation time and the grace period.
     static let bodyHeadByteCount = 12
     static let maximumBodyByteCount: Int = bodyHeadByteCount + Hint.maximumMutationByteCount
 
-    /// Where the checksums of the record at `offset` start.
+    /// Returns the checksum seed for the record at `offset`.
     static func seed(salt: UInt64, offset: Int) -> UInt32 {
         let low = UInt32(truncatingIfNeeded: salt)
         let high = UInt32(truncatingIfNeeded: salt >> 32)
@@ -109,22 +109,22 @@ enum HintRecord {
     }
 }
 
-/// Reads the records of a file window by window, past damage.
+/// Decodes the records of a hint file one window at a time, skipping corruption.
 ///
-/// A pure value: whoever owns it reads the bytes. A record whose body is damaged is passed over; where no head can be
-/// read, the next one is looked for byte by byte. A record that the end of the file cuts off is a write torn by a
-/// crash, which was never acknowledged. Any other unreadable tail counts as one corrupt record.
+/// A pure value: its owner does the I/O. A record with a corrupt body is skipped. After a corrupt header, the reader
+/// scans byte by byte for the next one. A record cut off by the end of the file is a write torn by a crash, which was
+/// never acknowledged. Any other unreadable tail counts as one corrupt record.
 struct HintFileReader: Sendable {
     struct Entry: Hashable, Sendable {
         let hint: Hint
-        /// Where the record ends in the file.
+        /// The file offset at which the record ends.
         let end: Int
     }
 
     let salt: UInt64
-    /// Where the next window begins.
+    /// The file offset of the next window.
     private(set) var offset: Int
-    /// The least size of the next window, unless the file ends before.
+    /// The minimum size of the next window, unless the file ends first.
     private(set) var neededByteCount: Int = HintRecord.headByteCount
     private(set) var damagedCount = 0
     /// Whether the bytes before `offset` could not be read.
@@ -135,7 +135,7 @@ struct HintFileReader: Sendable {
         self.offset = max(offset, HintFileHead.byteCount)
     }
 
-    /// Takes the records of a window that begins at `offset`, and moves on.
+    /// Decodes the records of a window that starts at `offset`, and advances `offset`.
     mutating func read(_ window: [UInt8], isEnd: Bool) -> [Entry] {
         var entries: [Entry] = []
         let start: Int = offset
@@ -168,9 +168,9 @@ struct HintFileReader: Sendable {
         return entries
     }
 
-    /// The length of the body whose head is here; nil when none is.
+    /// Returns the body length if a valid record header starts at `place`, and nil otherwise.
     private func bodyByteCount(_ window: [UInt8], _ place: Int, _ fileOffset: Int) -> Int? {
-        // The first byte of the marker, so that a search does not check a sum for each byte.
+        // Test the first marker byte, so that a scan does not compute a checksum at every offset.
         guard window[place] == UInt8(truncatingIfNeeded: HintRecord.marker >> 24) else { return nil }
         let span = window.span
         let head = span.bytes.extracting(place..<(place + HintRecord.headByteCount))

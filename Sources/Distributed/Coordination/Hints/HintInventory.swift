@@ -8,7 +8,7 @@ import Primitives
 ///
 /// It is kept outside the hints directory, which may be lost as a whole.
 struct HintInventory: Equatable, Sendable {
-    /// False while a process runs: nothing is known of its hints if it does not shut down cleanly.
+    /// False while the node runs, so that the hint files count as unknown after an unclean shutdown.
     var isClosed: Bool
     var byteCounts: [HintFileName: Int] = [:]
 

@@ -5,11 +5,11 @@ import Primitives
 import Storage
 import Synchronization
 
-/// Hands what the writes of one shard could not bring to a replica to the hints. Confined to its loop.
+/// Passes the mutations that one shard could not deliver to a replica on to the hint store. Confined to its loop.
 final class HintKeeper: HintSink {
     private let store: HintStore
     private let replica: ReplicaShard
-    /// Told of what is not kept.
+    /// Notified of hints that are not stored.
     private let missed: MissedWrites?
 
     init(store: HintStore, replica: ReplicaShard, missed: MissedWrites? = nil) {
@@ -27,7 +27,7 @@ final class HintKeeper: HintSink {
         do throws(HintRefusal) {
             try store.append(for: node, created: madeAt, grace: grace, mutation: mutation, on: replica.store.loop.index)
         } catch {
-            // The store counts what it refuses; the replica needs a repair of the range.
+            // The store counts rejected hints. The replica needs a repair of this range.
             missed?.note(mutation)
         }
     }
@@ -62,7 +62,7 @@ final class HintKeeper: HintSink {
                     for: node, created: madeAt, grace: grace, mutation: bytes, on: loop.index)
                 stored()
             } catch {
-                // The write then ends by its deadline.
+                // The write then times out.
                 missed?.note(bytes.span.bytes)
             }
         }
@@ -74,7 +74,7 @@ final class HintKeeper: HintSink {
         seconds == Hint.repairedRows ? seconds : min(seconds, grace(of: mutation))
     }
 
-    /// How long the deletions of the mutation's table are kept, in seconds: hints must not outlive them.
+    /// Returns the `gc_grace_seconds` of the mutation's table. Hints must not outlive its tombstones.
     private func grace(of mutation: RawSpan) -> UInt32 {
         guard let id = UUID(mutation), let table = replica.store.table(id) else { return 0 }
         return UInt32(clamping: table.definition.options.gcGraceSeconds)

@@ -1,38 +1,37 @@
 internal import Primitives
 
-/// What the hints are told at their start. Keys of the configuration are named in parentheses.
+/// The startup options of hinted handoff, with their configuration keys.
 package struct HintOptions: Sendable {
     /// When a hint counts as stored.
     package enum Durability: Sendable, Hashable {
-        /// Once it survives the process (`commitlog_sync: periodic`).
+        /// Once it survives a process crash (`commitlog_sync: periodic`).
         case written
-        /// Once it survives the machine (`commitlog_sync: batch` and `group`).
+        /// Once it survives a power failure (`commitlog_sync: batch` and `group`).
         case synced
     }
 
-    /// (`hints_directory`)
+    /// `hints_directory`.
     package var directory: String
-    /// Where the list of hint files is kept, by which lost ones are noticed; nil for no list.
+    /// The directory of the hint file inventory, which is used to detect lost files; nil for no inventory.
     package var inventoryDirectory: String?
     package var durability: Durability = .synced
-    /// (`hinted_handoff_enabled`)
+    /// `hinted_handoff_enabled`.
     package var isEnabled = true
-    /// (`hinted_handoff_disabled_datacenters`)
+    /// `hinted_handoff_disabled_datacenters`.
     package var disabledDatacenters: [String] = []
-    /// (`max_hint_window`)
+    /// `max_hint_window`.
     package var window: Duration = .seconds(3 * 3_600)
-    /// (`max_hints_size_per_host`), 0 for no limit.
+    /// `max_hints_size_per_host`; 0 for no limit.
     package var maximumBytesPerTarget = 0
-    /// (`max_hints_file_size`)
+    /// `max_hints_file_size`.
     package var fileByteCount: Int = 128 << 20
-    /// (`hints_flush_period`)
+    /// `hints_flush_period`.
     package var flushPeriod: Duration = .seconds(10)
-    /// How many bytes of hints may wait to be written, for all loops together. As many may be on their way to the disk.
+    /// The limit on buffered hints, for all loops together. The same amount again may be in the middle of a flush.
     package var bufferByteCount: Int = 32 << 20
-    /// (`hinted_handoff_throttle`), in bytes each second, split by the number of other nodes: all of them may have
-    /// hints for the one that has come back. 0 for no limit.
+    /// `hinted_handoff_throttle` in bytes per second; 0 for no limit. It is divided by the number of peers, because all
+    /// of them may have hints for the replica that has come back.
     package var throttleBytesPerSecond: Int = 1_024 << 10
-    /// How long a batch may take.
     package var batchTimeout: Duration = .seconds(10)
     package var batchByteCount: Int = 64 << 10
     package var batchesInFlight = 2
@@ -44,30 +43,30 @@ package struct HintOptions: Sendable {
 
 /// Why a hint was not stored.
 package enum HintRefusal: Error, Hashable, Sendable {
-    /// Hints are switched off, for all or for the datacenter of the replica.
+    /// Hinted handoff is disabled, globally or for the replica's datacenter.
     case disabled
-    /// The replica has been down for longer than hints are kept for; it needs a repair.
+    /// The replica has been down for longer than the hint window, and needs a repair.
     case windowPassed
-    /// More waits for the disk than may wait.
+    /// The hint buffer is full.
     case overloaded
-    /// The replica has as many bytes of hints as it may have.
+    /// The replica's hints have reached `max_hints_size_per_host`.
     case targetFull
     case tooLarge
     case closed
     case disk(String)
 }
 
-/// What an operator should look at.
+/// A problem with hints that needs an operator's attention.
 package enum HintProblem: Hashable, Sendable, CustomStringConvertible {
     /// Hints could not be written and are lost.
     case lost(path: String, hintCount: Int, reason: String)
-    /// Records of a file cannot be read; the others are delivered.
+    /// Some records of a file are corrupt. The others are delivered.
     case damaged(path: String, recordCount: Int)
-    /// Nothing of a file can be read; it has been given another name.
+    /// A file is entirely unreadable and has been renamed.
     case unreadable(path: String, reason: String)
-    /// A file has been removed, or is shorter than it was.
+    /// A file has been removed or truncated.
     case missing(path: String, byteCount: Int, expected: Int)
-    /// A file could not be read or removed now; it is tried again.
+    /// A file could not be read or removed. The operation will be retried.
     case failed(path: String, reason: String)
 
     package var description: String {

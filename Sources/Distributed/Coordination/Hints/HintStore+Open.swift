@@ -5,9 +5,9 @@ internal import Primitives
 internal import Storage
 internal import Synchronization
 
-/// What a start finds.
+/// Discovery of hint files at startup.
 extension HintStore {
-    /// Makes the folder, and finds the files of former processes.
+    /// Creates the hints directory and loads the files written before the last restart.
     func findFiles() async throws(DiskError) {
         try await disk.createDurableDirectory(options.directory)
         let names: [String] = try await disk.list(options.directory)
@@ -38,7 +38,7 @@ extension HintStore {
             guard let payload = try await HintInventory.record(in: directory, on: disk).load() else { return }
             inventory = try HintInventory(payload)
         } catch {
-            // Nothing is known then, as after a crash.
+            // Treat an unreadable inventory like an unclean shutdown.
             inventory = HintInventory(isClosed: false)
         }
         if !inventory.isClosed { mayHaveLost = true }
@@ -50,7 +50,7 @@ extension HintStore {
         }
     }
 
-    /// Records the present files, or that a process runs and changes them. On loop 0.
+    /// Stores the inventory: the current files if `isClosed`, or else a mark that the node is running. On loop 0.
     func storeInventory(isClosed: Bool) async {
         guard let directory = options.inventoryDirectory else { return }
         var inventory = HintInventory(isClosed: isClosed)
@@ -68,7 +68,7 @@ extension HintStore {
     private static let unwrittenName = "unwritten"
     var unwrittenPath: String { "\(options.directory)/\(HintStore.unwrittenName)" }
 
-    /// Says on the disk that there may be hints in memory.
+    /// Creates the marker file that records that there may be unflushed hints in memory.
     func markUnwritten() async {
         await storeInventory(isClosed: false)
         do throws(DiskError) {
@@ -81,7 +81,7 @@ extension HintStore {
         }
     }
 
-    /// Tries again to open the files that failed. Inside the gate.
+    /// Retries the files that could not be opened. The caller must hold the gate.
     func findUnopened() async {
         // A file stays in the backlog during its attempt. `find` appends it again if that fails.
         for name in unopened {
@@ -103,7 +103,7 @@ extension HintStore {
                 throw error
             }
             await file.close()
-            // A crash before the first hint was whole.
+            // The node crashed before the first hint was completely written.
             guard byteCount > HintFileHead.byteCount else { return await removeFile(path) }
             try await adopt(name, bytes, byteCount)
         } catch {
@@ -134,7 +134,7 @@ extension HintStore {
         folder(of: name.target).adopt(file)
     }
 
-    /// Nil when there is none, or none that can be read.
+    /// Returns nil if the progress file is missing or unreadable.
     private func progress(of name: HintFileName) async -> HintProgress? {
         let path = "\(options.directory)/\(name.progressName)"
         do {
@@ -150,12 +150,12 @@ extension HintStore {
             await file.close()
             return try HintProgress(bytes)
         } catch {
-            // The file is delivered once more from its beginning.
+            // The file is delivered again from its start.
             return nil
         }
     }
 
-    /// Removes a file that need not be there; it is no matter when it stays.
+    /// Removes a file if it exists. A failure is reported, but is harmless.
     func removeFile(_ path: String) async {
         do throws(DiskError) {
             if try await disk.kind(of: path) != nil { try await disk.remove(path) }

@@ -3,38 +3,38 @@ package import Environment
 internal import Primitives
 internal import Synchronization
 
-/// Keeps mutations that replicas missed, in one row of files for each replica, until `HintDelivery` has brought them.
+/// Stores the mutations that replicas missed, in a sequence of files per replica, until `HintDelivery` delivers them.
 ///
 ///     append on any loop ──▶ HintBuffer of that loop ──flush──▶ <host id>-<number>.hints ──▶ HintDelivery
 ///
-/// `append` never waits: it copies into a bounded buffer or refuses. Buffers are written each flush period, when half full,
-/// and at once when somebody waits for durability; all that wait share one write and one sync. A file is written by one
-/// process only: after a start new hints go into new files.
+/// `append` never waits: it copies into a bounded buffer or rejects the hint. Buffers are flushed every flush period,
+/// when half full, and immediately when a caller waits for durability. All waiters share one write and one sync. After
+/// a restart, new hints go into new files.
 ///
-/// What waits in memory is lost with the process. So a file says that there is a process that has not written everything,
-/// from before the first hint until an orderly end: whoever finds it at a start has missed writes to look for.
+/// Buffered hints are lost in a crash. A marker file therefore exists from before the first hint until a clean
+/// shutdown. If it is found at startup, replicas may have missed writes.
 ///
-/// `Sendable` is unchecked because buffers are used on their loops only, what is atomic or behind a lock is marked so, and
-/// all else is confined to loop 0.
+/// `Sendable` is unchecked because each buffer is used only on its loop, shared state is atomic or locked, and
+/// everything else is confined to loop 0.
 package final class HintStore: @unchecked Sendable {
-    /// What happened since the start.
+    /// Totals since startup.
     package struct Counters: Hashable, Sendable {
         package var created = 0
         package var refused = 0
-        /// Taken, and then not written because of the disk.
+        /// Hints that were accepted but could not be written to disk.
         package var lost = 0
         package var damaged = 0
         package var flushes = 0
     }
 
-    /// What waits for one replica.
+    /// The pending hints of one replica.
     package struct Backlog: Hashable, Sendable {
         package let target: NodeID
         /// Includes files that cannot be opened, whose size is unknown.
         package let fileCount: Int
-        /// Those that wait for the disk included.
+        /// Includes buffered hints.
         package let byteCount: Int
-        /// Nil when it is not known for a file of a process that did not end in an orderly way.
+        /// Nil if the count is unknown for a file, as after an unclean shutdown.
         package let hintCount: Int?
         package let oldestMicroseconds: Int64?
         package let newestMicroseconds: Int64?
@@ -56,16 +56,16 @@ package final class HintStore: @unchecked Sendable {
     private let windowMicroseconds: Atomic<Int64>
     private let createdCount = Atomic<Int>(0)
     private let refusedCount = Atomic<Int>(0)
-    /// Hints from other nodes that were to be kept for the present owners of their partitions.
+    /// Counts hints from other nodes that had to be stored for the current owners of their partitions.
     let forwardedCount: Atomic<Int> = Atomic(0)
-    /// Failures that may have cost such a hint, and that a later attempt need not meet.
+    /// Counts failures that may have lost such a hint and that a retry could avoid.
     let failureCount: Atomic<Int> = Atomic(0)
-    /// Entered once for each loop, replica and flush.
+    /// Locked once per loop, replica and flush.
     private let targets = Mutex<[NodeID: HintTarget]>([:])
 
     // Confined to loop 0.
     var folders: [NodeID: HintFolder] = [:]
-    /// Files of former processes that the disk has failed to open.
+    /// Files from before the last restart that could not be opened.
     var unopened: [HintFileName] = []
     private var retryAtNanoseconds: UInt64 = 0
     var nextNumber: UInt64 = 1
@@ -77,7 +77,7 @@ package final class HintStore: @unchecked Sendable {
     private var datacenters: [NodeID: String] = [:]
     private var isEnabledAtAll: Bool
     private var closedDatacenters: [String]
-    /// Whether a former process may have ended with hints in memory.
+    /// Whether hints may have been lost from memory or disk before this start.
     package internal(set) var mayHaveLost = false
     private var isMarked = false
     /// Called on loop 0 after a flush.
@@ -100,7 +100,7 @@ package final class HintStore: @unchecked Sendable {
         self.closedDatacenters = options.disabledDatacenters.sorted()
     }
 
-    /// Finds the hints of former processes and begins to take new ones. On loop 0.
+    /// Loads the existing hint files and starts accepting hints. On loop 0.
     package static func open(
         host: Host, options: HintOptions, report: @escaping @Sendable (HintProblem) -> Void = { _ in }
     ) async throws(DiskError) -> HintStore {
@@ -110,29 +110,29 @@ package final class HintStore: @unchecked Sendable {
         return store
     }
 
-    /// Writes what waits and takes no more.
+    /// Flushes the buffers and stops accepting hints.
     package func close() async {
         guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
         await onLoop { [self] in bell.ring() }
         await work?.wait()
-        // What the disk did not take is looked for after the next start.
+        // If hints were lost, keep the marker file, so that the next start knows about the missed writes.
         guard isMarked, counters.lost == 0 else { return }
         await background.run("list hints", on: loops[0]) { [self] in await storeInventory(isClosed: true) }.wait()
         await removeFile(unwrittenPath)
     }
 
-    // MARK: Taking hints
+    // MARK: Accepting hints
 
-    /// Keeps a hint in memory until the next flush. On the loop that is named.
+    /// Buffers a hint until the next flush. Must be called on the loop with index `loop`.
     ///
-    /// Hot: once per write and replica that is down. It waits for nothing.
+    /// Hot: once per write and replica that is down. It never waits.
     ///
     /// - Parameters:
-    ///   - created: when the write was made, in microseconds since 1970.
-    ///   - grace: `gc_grace_seconds` of the table.
-    ///   - loop: the index of the caller's loop.
-    ///   - isInherited: whether another node hands the hint over. It may be the only copy of an acknowledged write, so the
-    ///     switches, the window and the size limits do not apply; its sender waits for each batch, which bounds the memory.
+    ///   - created: the time of the write, in microseconds since 1970.
+    ///   - grace: the table's `gc_grace_seconds`.
+    ///   - isInherited: whether another node is handing the hint over. It may be the only copy of an acknowledged
+    ///     write, so it is stored even if hints are disabled or the window or a quota is exceeded. The sender waits for
+    ///     each batch, which bounds the memory.
     package func append(
         for target: NodeID, created: Int64, grace: UInt32, mutation: RawSpan, on loop: Int, isInherited: Bool = false
     ) throws(HintRefusal) {
@@ -140,7 +140,7 @@ package final class HintStore: @unchecked Sendable {
         if buffers[loop].byteCount * 2 > bufferLimit { ring(loop, isSyncWanted: false) }
     }
 
-    /// Keeps a hint and returns once it is as durable as the options ask: what consistency ANY counts.
+    /// Stores a hint and returns once it has the configured durability. Such a hint satisfies consistency level ANY.
     package func appendDurably(
         for target: NodeID, created: Int64, grace: UInt32, mutation: [UInt8], on loop: Int, isInherited: Bool = false
     ) async throws(HintRefusal) {
@@ -182,7 +182,7 @@ package final class HintStore: @unchecked Sendable {
         if byteCount > Hint.maximumMutationByteCount { throw .tooLarge }
         let limit: Int = isInherited ? 0 : options.maximumBytesPerTarget
         if limit > 0, target.pendingByteCount.load(ordering: .relaxed) + byteCount > limit { throw .targetFull }
-        // An empty buffer takes one hint of any size.
+        // An empty buffer accepts one hint of any size.
         if !isInherited, buffer.byteCount > 0, buffer.byteCount + byteCount + 64 > bufferLimit { throw .overloaded }
     }
 
@@ -191,7 +191,7 @@ package final class HintStore: @unchecked Sendable {
             if let target = targets[id] { return target }
             let target = HintTarget(id: id, isEnabled: options.isEnabled)
             targets[id] = target
-            // Whether its datacenter is switched off only loop 0 knows; for members that is settled before any hint.
+            // Only loop 0 knows whether its datacenter is disabled. For members, that is set before their first hint.
             loops[0].execute { [self] in target.isEnabled.store(isEnabled(id), ordering: .relaxed) }
             return target
         }
@@ -278,9 +278,9 @@ package final class HintStore: @unchecked Sendable {
         return groups
     }
 
-    // MARK: Members and switches
+    // MARK: Members and settings
 
-    /// Takes who the members are, and who of them is down now.
+    /// Updates the cluster members, and records which of them are down.
     package func setMembers(_ members: [Member], isAlive: @escaping @Sendable (NodeID) -> Bool) async {
         let hasOthersNow: Bool = await onLoop { [self] in
             datacenters = [:]
@@ -290,7 +290,7 @@ package final class HintStore: @unchecked Sendable {
             }
             for member in members where !isAlive(member.id) { noteDown(member.id) }
             applySwitches()
-            // Alone a node has nobody to keep hints for.
+            // A single node never stores hints.
             guard members.count > 1, !isMarked else { return false }
             isMarked = true
             return true
@@ -298,7 +298,7 @@ package final class HintStore: @unchecked Sendable {
         if hasOthersNow { await markUnwritten() }
     }
 
-    /// The replica has gone down, or come up: from the first the window counts. On loop 0, as listeners of `Liveness` are.
+    /// Records that a replica went up or down; going down starts the hint window. On loop 0 (`Liveness` listener).
     package func note(_ id: NodeID, isUp: Bool) {
         if isUp {
             targets.withLock { $0[id] }?.outageStart.store(.max, ordering: .relaxed)
@@ -311,12 +311,12 @@ package final class HintStore: @unchecked Sendable {
         _ = target(id).outageStart.min(time.wallMicroseconds, ordering: .relaxed)
     }
 
-    /// Refuses all new hints, inherited ones too, or accepts them again. The next `flush` finds all that were accepted before.
+    /// Starts or stops rejecting all new hints, even inherited ones. The next `flush` includes all that were accepted.
     package func setRefusing(_ isRefusing: Bool) {
         self.isRefusing.store(isRefusing, ordering: .relaxed)
     }
 
-    /// (`nodetool enablehandoff`, `disablehandoff`)
+    /// Implements `nodetool enablehandoff` and `disablehandoff`.
     package func setEnabled(_ isEnabled: Bool) async {
         await onLoop { [self] in
             isEnabledAtAll = isEnabled
@@ -324,7 +324,7 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    /// (`nodetool enablehintsfordc`, `disablehintsfordc`)
+    /// Implements `nodetool enablehintsfordc` and `disablehintsfordc`.
     package func setEnabled(_ isEnabled: Bool, datacenter: String) async {
         await onLoop { [self] in
             closedDatacenters.removeAll { $0 == datacenter }
@@ -333,17 +333,17 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    /// (`nodetool statushandoff`)
+    /// Implements `nodetool statushandoff`.
     package func switches() async -> (isEnabled: Bool, disabledDatacenters: [String]) {
         await onLoop { [self] in (isEnabledAtAll, closedDatacenters) }
     }
 
-    /// (`nodetool setmaxhintwindow`)
+    /// Implements `nodetool setmaxhintwindow`.
     package func setWindow(_ window: Duration) {
         windowMicroseconds.store(HintStore.microseconds(window), ordering: .relaxed)
     }
 
-    /// (`nodetool getmaxhintwindow`)
+    /// Implements `nodetool getmaxhintwindow`.
     package var window: Duration { .microseconds(windowMicroseconds.load(ordering: .relaxed)) }
 
     private func applySwitches() {
@@ -356,7 +356,7 @@ package final class HintStore: @unchecked Sendable {
         return datacenters[id].map { !closedDatacenters.contains($0) } ?? true
     }
 
-    // MARK: What operators see
+    // MARK: Operator commands
 
     package func currentCounters() async -> Counters {
         await onLoop { [self] in
@@ -367,7 +367,7 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    /// What waits for each replica, ascending (`nodetool listpendinghints`).
+    /// Returns the pending hints of each replica, sorted by node ID (`nodetool listpendinghints`).
     package func backlog() async -> [Backlog] {
         await onLoop { [self] in
             // A replica whose hints are all in memory has no folder yet.
@@ -376,19 +376,19 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    /// Writes what is in memory to files, so that it is delivered soon.
+    /// Flushes the buffered hints to files, so that they are delivered soon.
     package func flush() async {
         let work = background.run("flush hints", on: loops[0]) { [self] in
-            // After the last flush nothing is delivered any more.
+            // Nothing is delivered after the final flush.
             if !isClosed.load(ordering: .acquiring) { await flush(isLast: false) }
             flushed()
         }
         await work.wait()
     }
 
-    /// Runs `body`, and returns once the hints that were kept meanwhile are as durable as the options ask.
+    /// Runs `body`, and returns once the hints stored meanwhile have the configured durability.
     ///
-    /// - Throws: also when a forwarded hint may not have been kept.
+    /// - Throws: also if a forwarded hint may not have been stored.
     func syncing(after body: () async throws -> Void) async throws {
         let created: Int = createdCount.load(ordering: .relaxed)
         let forwarded: Int = forwardedCount.load(ordering: .relaxed)
@@ -403,7 +403,7 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    /// Whether a hint that was kept before this is called waits for one of some nodes. Writes what is in memory to files.
+    /// Returns whether any hint stored before this call is pending for one of `nodes`. Flushes the buffers first.
     package func hasHints(for nodes: Set<NodeID>) async -> Bool {
         await flush()
         return await onLoop { [self] in folders.values.contains { nodes.contains($0.target.id) && !$0.files.isEmpty } }
@@ -435,7 +435,7 @@ package final class HintStore: @unchecked Sendable {
         }
     }
 
-    // MARK: Parts
+    // MARK: Internals
 
     var sortedFolders: [HintFolder] { folders.values.sorted { $0.target.id < $1.target.id } }
 
@@ -459,7 +459,7 @@ package final class HintStore: @unchecked Sendable {
 }
 
 extension Int64 {
-    /// The nearest value to a product that may be too large.
+    /// Clamps a full-width product that may overflow.
     fileprivate init(clamping product: (high: Int64, low: UInt64)) {
         if product.high == 0, product.low <= UInt64(Int64.max) {
             self = Int64(product.low)

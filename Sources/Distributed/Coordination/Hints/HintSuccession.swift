@@ -1,15 +1,15 @@
 package import Cluster
 import Environment
 
-/// Takes over hints from another node: those for this one, and those that a leaving node has for replicas that are down.
+/// Receives hints from another node: those for this node, and those that a leaving node has for replicas that are down.
 package struct HintSuccession: Sendable {
     private let store: HintStore
     private let missed: MissedWrites?
     private let node: NodeReplica
-    /// Whether a node is or was in the ring; asked on loop 0.
+    /// Whether a node is or was in the ring; called on loop 0.
     private let isMember: @Sendable (NodeID) -> Bool
 
-    /// - Parameter missed: told of hints that are not kept.
+    /// - Parameter missed: notified of hints that are not stored.
     package init(
         store: HintStore, missed: MissedWrites?, node: NodeReplica, isMember: @escaping @Sendable (NodeID) -> Bool
     ) {
@@ -19,19 +19,19 @@ package struct HintSuccession: Sendable {
         self.isMember = isMember
     }
 
-    /// Applies hints for this node, and returns once they and those that were kept for other owners are durable.
+    /// Applies hints for this node. Returns once they, and any hints stored for other owners, are durable.
     func apply(_ hints: [Hint], by apply: @escaping @Sendable (Hint) async throws -> Void) async throws {
         try await store.syncing { try await forAll(hints, apply) }
     }
 
-    /// Keeps hints for another node, and returns once they are as durable as the options ask.
+    /// Stores hints for another node, and returns once they have the configured durability.
     ///
-    /// - Throws: when they cannot be kept now: they come again.
+    /// - Throws: if they cannot be stored now. The sender will retry.
     func take(_ hints: [Hint], for target: NodeID) async throws {
         try await forAll(hints) { try await take($0, for: target) }
     }
 
-    /// Handles all hints at once, so that they share a sync. With one sync each, a batch can outlast its timeout every time.
+    /// Handles all hints concurrently, so that they share a sync. With one sync each, a batch could always time out.
     private func forAll(_ hints: [Hint], _ body: @escaping @Sendable (Hint) async throws -> Void) async throws {
         let works: [LoopWork<Void, any Error>] = hints.map { hint in
             LoopWork("take over a hint", on: node.host.loops[0], of: node.host) { try await body(hint) }
@@ -44,7 +44,7 @@ package struct HintSuccession: Sendable {
     }
 
     private func take(_ hint: Hint, for target: NodeID) async throws {
-        // Hints for a node that has left go on to the present replicas (`HintDelivery.redirect`).
+        // Hints for a node that has left are forwarded to the current replicas (`HintDelivery.redirect`).
         guard isMember(target) else { return }
         if try await node.shards[0].isForFormerTable(hint) { return }
         try node.shards[0].admission.checkBeforePassingOn(hint)

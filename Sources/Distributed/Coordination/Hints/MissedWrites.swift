@@ -4,19 +4,19 @@ package import Environment
 package import Primitives
 import Synchronization
 
-/// Where replicas have missed writes for good, as far as this node knows: it has given up the hints. These ranges are
-/// repaired before all others.
+/// The token ranges in which replicas have permanently missed writes because this node dropped their hints. Repair
+/// handles these ranges first.
 ///
-/// The ring is cut into `cellCount` equal cells, so that what is kept is bounded however many writes are missed.
+/// The ring is divided into `cellCount` equal cells, which bounds the state no matter how many writes are missed.
 package final class MissedWrites: Sendable {
     private let marks: TokenSecondsRecord
-    /// When hints of nobody knows which tables were given up.
+    /// When hints of unknown tables were last dropped.
     private let everythingAtSeconds = Mutex<Int64>(TokenSeconds.never)
     private let time: any TimeSource
 
     private static let cellBits: UInt64 = 10
     package static let cellCount = 1 << 10
-    /// A cell is marked for a while ahead, so that a stream of missed writes costs no more than one look each.
+    /// A cell is marked this far into the future, so that each write in a stream of missed writes costs only a lookup.
     private static let aheadSeconds: Int64 = 8
 
     private static let magic: UInt32 = 0x4D4C_524D
@@ -26,7 +26,7 @@ package final class MissedWrites: Sendable {
         self.time = time
     }
 
-    /// Reads what former processes have marked; should that be lost, every range is still verified in its turn. On loop 0.
+    /// Loads the stored marks. If they are lost, the regular repair cycle still verifies every range. On loop 0.
     package static func open(directory: String, host: Host) async -> MissedWrites {
         MissedWrites(
             await TokenSecondsRecord.open(name: "missed", magic: magic, directory: directory, disk: host.disk),
@@ -35,7 +35,7 @@ package final class MissedWrites: Sendable {
 
     // MARK: Marking
 
-    /// A replica will not hear of a mutation. Called on any loop.
+    /// Records that a replica will never receive a mutation. May be called on any loop.
     package func note(_ mutation: RawSpan) {
         guard let table = UUID(mutation), let token = Token(ofMutation: mutation) else { return }
         note(table, token)
@@ -54,13 +54,13 @@ package final class MissedWrites: Sendable {
         }
     }
 
-    /// Hints were given up that nobody has looked into.
+    /// Records that hints were dropped without their tables and tokens being known.
     package func noteEverything() {
         let now: Int64 = time.wallSeconds
         everythingAtSeconds.withLock { $0 = max($0, now) }
     }
 
-    /// Marks all ranges of these tables, if hints of unknown tables were given up.
+    /// Marks all ranges of `tables` if hints of unknown tables were dropped.
     package func spread(over tables: [UUID]) {
         let seconds: Int64 = everythingAtSeconds.withLock { $0 }
         guard seconds > TokenSeconds.never else { return }
@@ -74,7 +74,7 @@ package final class MissedWrites: Sendable {
 
     package var isEmpty: Bool { marks.isEmpty && everythingAtSeconds.withLock { $0 == TokenSeconds.never } }
 
-    /// The tokens of a table that were missed somewhere, ascending, neighbours joined.
+    /// Returns the token ranges of a table with missed writes, sorted, with adjacent ranges merged.
     package func tokens(of table: UUID) -> [ClosedRange<Token>] {
         guard let known = marks[table] else { return [] }
         var found: [ClosedRange<Token>] = []
@@ -90,20 +90,20 @@ package final class MissedWrites: Sendable {
         return found
     }
 
-    /// Whether anything of a range is marked.
+    /// Whether any part of a range is marked.
     package func contains(_ table: UUID, _ tokens: ClosedRange<Token>) -> Bool {
         marks[table].map { $0.largest(in: tokens) > TokenSeconds.never } ?? false
     }
 
-    /// All replicas were equal as of a cut: what was missed before it is there now.
+    /// Clears the marks older than `cutAtSeconds`, the time as of which a repair made all replicas equal.
     package func clear(_ table: UUID, _ tokens: ClosedRange<Token>, cutAtSeconds: Int64) {
-        // The marks are ahead of the writes, so that those of the last seconds before the cut are repaired again.
+        // Marks are dated ahead of their writes, so writes from the last seconds before that time are repaired again.
         marks.change(table) { known in
             known.change(tokens) { $0 < cutAtSeconds ? TokenSeconds.never : $0 }
         }
     }
 
-    /// Forgets the tables that are not among these.
+    /// Discards the marks of all other tables.
     package func keep(only tables: Set<UUID>) { marks.keep(only: tables) }
 
     /// Makes the marks durable. On loop 0.

@@ -1,8 +1,8 @@
 package import DataModel
 package import Primitives
 
-/// A second for every token of the ring: runs of tokens with the same one, ascending. Tokens of which nothing is known
-/// have `never`.
+/// Maps every token of the ring to a time in seconds, stored as sorted runs of tokens with the same time. Tokens
+/// without a known time map to `never`.
 ///
 /// A pure value.
 package struct TokenSeconds: Hashable, Sendable {
@@ -13,7 +13,7 @@ package struct TokenSeconds: Hashable, Sendable {
 
     package static let never: Int64 = .min
 
-    /// Each reaches to the next one's first token; the first starts at the smallest token.
+    /// Each run extends to the start of the next. The first starts at the minimum token.
     package private(set) var runs: [Run] = [Run(first: .minimum, seconds: TokenSeconds.never)]
 
     package init() {}
@@ -23,7 +23,7 @@ package struct TokenSeconds: Hashable, Sendable {
     /// Hot while a compaction runs: once per partition.
     package func seconds(of token: Token) -> Int64 { runs[place(of: token)].seconds }
 
-    /// The smallest of some tokens.
+    /// Returns the earliest time in a token range.
     package func smallest(in tokens: ClosedRange<Token>) -> Int64 {
         var index: Int = place(of: tokens.lowerBound)
         var smallest: Int64 = runs[index].seconds
@@ -34,7 +34,7 @@ package struct TokenSeconds: Hashable, Sendable {
         return smallest
     }
 
-    /// The largest of some tokens.
+    /// Returns the latest time in a token range.
     package func largest(in tokens: ClosedRange<Token>) -> Int64 {
         var index: Int = place(of: tokens.lowerBound)
         var largest: Int64 = runs[index].seconds
@@ -45,7 +45,7 @@ package struct TokenSeconds: Hashable, Sendable {
         return largest
     }
 
-    /// Some tokens with their seconds: ascending, without gaps, neighbours with the same second joined.
+    /// Returns the runs within a token range: sorted, without gaps, and with equal neighbors merged.
     package func seconds(in tokens: ClosedRange<Token>) -> [(tokens: ClosedRange<Token>, seconds: Int64)] {
         var found: [(tokens: ClosedRange<Token>, seconds: Int64)] = []
         var index: Int = place(of: tokens.lowerBound)
@@ -57,7 +57,7 @@ package struct TokenSeconds: Hashable, Sendable {
         return found
     }
 
-    /// Changes the second of some tokens.
+    /// Transforms the times in a token range.
     package mutating func change(_ tokens: ClosedRange<Token>, _ body: (Int64) -> Int64) {
         cut(at: tokens.lowerBound)
         if tokens.upperBound < .maximum { cut(at: Token(ordinal: tokens.upperBound.ordinal + 1)) }
@@ -69,7 +69,7 @@ package struct TokenSeconds: Hashable, Sendable {
         runs = changed
     }
 
-    /// Sets the second of some tokens where it is not later already.
+    /// Raises the times in a token range to at least `seconds`.
     package mutating func raise(_ tokens: ClosedRange<Token>, to seconds: Int64) {
         change(tokens) { max($0, seconds) }
     }
@@ -84,7 +84,7 @@ package struct TokenSeconds: Hashable, Sendable {
         runs.insert(Run(first: token, seconds: runs[index].seconds), at: index + 1)
     }
 
-    /// The index of the run that a token is in.
+    /// Returns the index of the run that contains a token.
     private func place(of token: Token) -> Int {
         var low = 0
         var high: Int = runs.count

@@ -4,9 +4,9 @@ package import Environment
 package import Primitives
 import Synchronization
 
-/// A second for every token of some tables (`TokenSeconds`), kept in one durable record.
+/// Persists a `TokenSeconds` map for each of several tables in one durable record.
 ///
-/// Read and changed on any loop; made durable when its owner says so, a little later.
+/// It can be read and changed on any loop. Changes become durable later, when the owner calls `save`.
 ///
 ///     payload := (table (16) · seconds (`TokenSeconds`))*, ascending by table
 package final class TokenSecondsRecord: Sendable {
@@ -24,7 +24,7 @@ package final class TokenSecondsRecord: Sendable {
         self.state = Mutex(State(tables: tables))
     }
 
-    /// Reads what former processes knew. A record that is damaged is as good as none. On loop 0.
+    /// Loads the record. A corrupt record is treated as missing. On loop 0.
     package static func open(name: String, magic: UInt32, directory: String, disk: any Disk) async -> TokenSecondsRecord
     {
         let record = DurableRecord(disk: disk, directory: directory, name: name, magic: magic)
@@ -38,10 +38,10 @@ package final class TokenSecondsRecord: Sendable {
 
     package var isEmpty: Bool { state.withLock { $0.tables.isEmpty } }
 
-    /// What is known of a table; nil when that is nothing. Hot while a compaction runs: once per partition.
+    /// The map of a table, or nil if it is empty. Hot while a compaction runs: once per partition.
     package subscript(table: UUID) -> TokenSeconds? { state.withLock { $0.tables[table] } }
 
-    /// Changes what is known of a table; a table of which nothing is left is forgotten.
+    /// Updates the map of a table, and removes it if it becomes empty.
     package func change(_ table: UUID, _ body: (inout TokenSeconds) -> Void) {
         state.withLock { state in
             let before: TokenSeconds = state.tables[table] ?? TokenSeconds()
@@ -53,7 +53,7 @@ package final class TokenSecondsRecord: Sendable {
         }
     }
 
-    /// Forgets the tables that are not among these.
+    /// Discards the maps of all other tables.
     package func keep(only tables: Set<UUID>) {
         state.withLock { state in
             let count: Int = state.tables.count
@@ -62,10 +62,10 @@ package final class TokenSecondsRecord: Sendable {
         }
     }
 
-    /// Makes durable what has changed. On loop 0.
+    /// Stores the record durably if it has changed. On loop 0.
     ///
-    /// - Parameter omitted: tokens that are saved as unknown, by table. The value 0 is a mark, not a time, and is kept.
-    ///   Called with the record locked.
+    /// - Parameter omitted: returns the token ranges to save as unknown, by table. The value 0 is a mark, not a time,
+    ///   and is kept. Called with the record locked.
     package func save(omitting omitted: @Sendable () -> [UUID: [ClosedRange<Token>]] = { [:] })
         async throws(MetadataError)
     {

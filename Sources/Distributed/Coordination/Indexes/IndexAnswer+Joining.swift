@@ -2,8 +2,8 @@ import DataModel
 import Storage
 
 extension IndexAnswer {
-    /// Joins the answers of shards or nodes to a search that is not in the order of the ring. If one of them could not search,
-    /// that is the answer.
+    /// Combines the responses of shards or nodes to a search that is not in token order. If one of them could not
+    /// search, its response is the result.
     init(joining answers: [IndexAnswer]) {
         if answers.count == 1 {
             self = answers[0]

@@ -4,24 +4,24 @@ import Environment
 import Primitives
 import Storage
 
-/// Collects what replicas have found, until the level is met or can not be any more.
+/// Collects the replicas' responses to an index search, until the consistency level is met or can no longer be met.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
     private let rule: AnswerRule
     private let plan: ReplicaPlan
     private var spare: [Int]
-    /// Whether a replica that has more has it behind what it says. What is nearest may be anywhere.
+    /// Whether a replica's further matches all sort after those it returned. This is not true of nearest neighbors.
     private let isInOrder: Bool
     private var answers: [IndexAnswer] = []
     private(set) var answered: UInt64 = 0
     private(set) var failures: [NodeID: ReplicaFailure] = [:]
     private(set) var isStale = false
-    /// Replicas on which the index is still being made.
+    /// Replicas that are still building the index.
     private(set) var unready: [Int] = []
-    /// Those of them in whose place others were asked.
+    /// The unready replicas for which a spare was queried instead.
     private var replaced: [Int] = []
-    /// Replicas that were asked and have neither answered nor failed.
+    /// Replicas that were queried and have neither responded nor failed.
     private var awaited: UInt64 = 0
     var askAnother: (Int) -> Void = { _ in }
 
@@ -37,7 +37,7 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         askAnother(position)
     }
 
-    /// Asks the replicas that are left, because one that was asked is silent.
+    /// Speculative retry: queries all spare replicas, because a response is overdue.
     func speculate() {
         while end == nil, !spare.isEmpty { ask(spare.removeFirst()) }
     }
@@ -67,7 +67,7 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         awaited &= ~(1 << UInt64(position))
         if answer == .notReady {
             unready.append(position)
-            // Whoever has the index finds the same, and sooner. For a quorum of each data centre not everybody will do.
+            // A replica that has the index finds the same rows sooner. At EACH_QUORUM, spares are not interchangeable.
             if !spare.isEmpty, rule.others.isEmpty {
                 replaced.append(position)
                 return ask(spare.removeFirst())
@@ -91,12 +91,12 @@ final class PlaceGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
             ask(next)
             if end != nil || rule.isMet(by: answered | awaited) { return }
         }
-        // One without its index is still better than none: the table is read then.
+        // A replica without the index is better than none: the query then scans the table.
         guard let position = replaced.popLast() else { return finish(.failed) }
         count(position, .notReady)
     }
 
-    /// What all of them have together, as far as all have looked.
+    /// The union of all matches, up to the point that every replica has searched.
     var answer: IndexAnswer {
         var found: [(bytes: [UInt8], place: IndexPlace)] = []
         var end: [UInt8]?

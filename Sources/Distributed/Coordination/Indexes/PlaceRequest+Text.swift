@@ -2,13 +2,13 @@ import DataModel
 import Primitives
 import Storage
 
-/// The parts of requests and answers that belong to full-text indexes (formats 14):
+/// The parts of index requests and responses that belong to full-text indexes (format 14):
 ///
 ///     text       := u32 count · clause * · goal
 ///     clause     := terms · (0 | 1 · prefix: bytes)
 ///     terms      := u32 count · bytes *
 ///     goal       := 0, matches | 1 · terms · weight f64 * · average length f64 | 2 · terms · u32 count · (first · last u64) *
-///     ranked     := u32 count · (score f32 · place: bytes) *
+///     ranked     := u32 count · (score f32 · row key: bytes) *
 ///     statistics := partial u8 · documents u64 · tokens u64 · u32 count · frequency u64 *
 extension PlaceRequest {
     static let rankedKind: UInt8 = 3

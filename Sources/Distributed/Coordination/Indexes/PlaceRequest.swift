@@ -2,15 +2,15 @@ import DataModel
 package import Primitives
 package import Storage
 
-/// A search of an index as a replica is asked for it, and its answer:
+/// An index search request to a replica, and the encoding of its response:
 ///
-///     request := table UUID · index u64 · place limit u32 · entry limit u32 · flags u8 (1 one partition, 2 after a place,
-///                  4 nearest, 8 text) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count · terms *
-///                  · [text]
-///     terms   := 0 · term | 1 · start · end | 2 · start | 3 + kind · start · end · pattern
-///     answer  := 0, too many | 0 · 1, the index is not ready | 1 or 2, complete · u32 count · place * · [horizon f32]
-///              | 3 · ranked | 4 · statistics
-///     all of these are bytes behind their number, u32
+///     request  := table UUID · index u64 · row limit u32 · entry limit u32 · flags u8 (1 one partition, 2 after a row,
+///                 4 nearest, 8 text) · partitions, as in a read · [after: bytes] · [vector: bytes] · u16 count
+///                 · terms * · [text]
+///     terms    := 0 · term | flags u8 (1 range, 2 end, 4 pattern, 8 `IndexPattern.isEnd`) · start · [end] · [pattern]
+///     response := 0, too many | 0 · 1, index not ready | 1 or 2, complete · u32 count · row key * · [horizon f32]
+///                 | 3 · ranked | 4 · statistics
+///     terms, bounds, patterns and row keys are bytes, prefixed by a u32 length
 package struct PlaceRequest: Sendable, Hashable {
     package var table: UUID
     package var command: IndexCommand
@@ -66,7 +66,7 @@ package struct PlaceRequest: Sendable, Hashable {
         self.command.text = text
     }
 
-    // MARK: Parts
+    // MARK: Fields
 
     static func write(_ bytes: [UInt8], to writer: inout ByteWriter) {
         writer.write(UInt32(truncatingIfNeeded: bytes.count))

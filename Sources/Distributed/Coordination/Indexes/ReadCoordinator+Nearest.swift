@@ -4,12 +4,12 @@ import Environment
 import Primitives
 package import Storage
 
-/// Searches for the nearest vectors or the best texts in several parts of the ring, each with its replicas.
+/// Nearest-neighbor and ranked full-text searches across several token ranges, each with its own replicas.
 ///
-/// A search costs about the same however large the part is. So each node is asked once for all that it has, and as few of them
-/// as together make a read at the level in every part.
+/// A search costs about the same regardless of the size of the range. Each node is therefore queried once for all of
+/// its data, using as few nodes as meet the consistency level in every range.
 extension ReadCoordinator {
-    /// - Returns: nil when too few of them answered: then the parts can be searched one by one.
+    /// - Returns: Nil if too few nodes responded. The caller can then search the ranges one by one.
     package func nearestPlaces(
         _ request: PlaceRequest, _ plans: [ReplicaPlan], _ level: Consistency, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil
@@ -55,8 +55,8 @@ extension ReadCoordinator {
         link.end()
     }
 
-    /// Nodes that are up and with which every part has as many replicas as the level needs, this one first; nil when too few
-    /// are up.
+    /// Returns few live nodes that together meet the consistency level in every range, preferring this node. Returns
+    /// nil if too few nodes are up.
     func fewestNodes(for plans: [ReplicaPlan], _ level: Consistency) -> [NodeID]? {
         var open: [(plan: ReplicaPlan, rule: AnswerRule, answered: UInt64)] = []
         var seen: Set<ObjectIdentifier> = []
@@ -72,7 +72,7 @@ extension ReadCoordinator {
                     useful[plan.set.node(at: position), default: 0] += 1
                 }
             }
-            // Of nodes that are as useful the one with the least id, so that the choice is the same each time.
+            // Break ties by node ID, so that the choice is deterministic.
             func isBetter(_ left: NodeID, _ right: NodeID) -> Bool {
                 let counts: (Int, Int) = (useful[left] ?? 0, useful[right] ?? 0)
                 if counts.0 != counts.1 { return counts.0 > counts.1 }
@@ -91,7 +91,7 @@ extension ReadCoordinator {
     }
 }
 
-/// Collects what nodes have found, until every part has answers for the level, or one can no longer get them.
+/// Collects search responses until every range meets the consistency level, or one of them no longer can.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
@@ -107,7 +107,7 @@ private final class NearestGather: Awaited<Bool>, ReplyReceiver, @unchecked Send
         asked = Set(nodes)
     }
 
-    /// Returns the other live replicas of the parts that still lack answers, and counts them as asked.
+    /// Returns the other live replicas of the ranges that still lack responses, and marks them as queried.
     func addSubstitutes(_ liveness: Liveness) -> [NodeID] {
         var added: [NodeID] = []
         for (plan, rule) in parts where !isMet(plan, rule, by: answered) {

@@ -4,17 +4,18 @@ import Environment
 import Primitives
 package import Storage
 
-/// Searches of indexes.
+/// Index searches.
 ///
-/// As many replicas are asked as a read at the level needs, and what any of them has is taken: of an update whose level was
-/// reached, at least one has heard. The rows are then read at the level as any others, so that what is out of date on one
-/// replica costs a look and no more.
+/// The coordinator queries as many replicas as the consistency level requires and takes the union of their matches: at
+/// least one of them has each update that met its level. The matching rows are then read normally at that level, so a
+/// stale entry on one replica only costs an extra read.
 extension ReadCoordinator {
-    /// After this the other replicas are asked too. A search takes far longer than a read, so the estimate of reads does not do.
+    /// The delay before the spare replicas are queried too. Searches are far slower than reads, so the read latency
+    /// estimate does not apply.
     static let searchPatience: Duration = .milliseconds(300)
 
-    /// - Parameter plan: nil for what this node has.
-    /// - Throws: `CoordinationFailure`; `PlacementMoved` when replicas know of a newer placement, and this node does too.
+    /// - Parameter plan: nil to search only the local data.
+    /// - Throws: `CoordinationFailure`; `PlacementMoved` if the replicas and this node both know of a newer placement.
     package func places(
         _ request: PlaceRequest, _ plan: ReplicaPlan?, _ level: Consistency, timeoutMilliseconds: UInt32,
         trace: RequestTrace? = nil

@@ -4,16 +4,16 @@ import Environment
 package import Primitives
 package import Storage
 
-/// A range of the ring, and its replicas.
+/// A token range and its replicas.
 package typealias ReplicatedTokens = (tokens: ClosedRange<Token>, plan: ReplicaPlan)
 
 /// The statistics of a full-text index over a whole table. Each range is counted by one of its replicas, so that the sums do not
 /// depend on the replication factor or on the number of nodes.
 extension ReadCoordinator {
-    /// How long each round of requests waits at most, before other replicas are asked.
+    /// The timeout of each round of requests, after which other replicas are queried.
     private static let statisticsPatienceMilliseconds: [UInt32] = [500, 2_000, 8_000]
 
-    /// Never fails: the result is partial if no replica of some range has answered.
+    /// Never fails: the result is partial if no replica of some range has responded.
     package func textStatistics(
         of terms: [[UInt8]], table: UUID, index: UInt64, _ ranges: [ReplicatedTokens], _ level: Consistency,
         timeoutMilliseconds: UInt32, trace: RequestTrace?
@@ -62,7 +62,7 @@ extension ReadCoordinator {
         return total
     }
 
-    /// Gives each range to a live replica, and prefers those that have one already. Ranges without one stay in `ranges`.
+    /// Assigns each range to a live replica, preferring those already chosen. Unassigned ones stay in `ranges`.
     private func divide(
         _ ranges: inout [ReplicatedTokens], _ level: Consistency, avoiding failed: Set<NodeID>
     ) -> [(node: NodeID, ranges: [ReplicatedTokens])] {
@@ -84,7 +84,7 @@ extension ReadCoordinator {
         return shares
     }
 
-    /// The best first.
+    /// Returns the live replicas, best first.
     private func liveReplicas(_ plan: ReplicaPlan, _ level: Consistency) -> [NodeID] {
         let alive: UInt64 = plan.alive(view.liveness) & plan.readRule(level).members
         return scores.order(plan, alive) { view.isBetterAskedLast($0) }.map(plan.set.node(at:))
@@ -122,7 +122,7 @@ private enum StatisticsAnswer {
     case failed(String)
 }
 
-/// The answer of one node. Confined to its loop; `Sendable` is unchecked for that reason.
+/// Waits for one node's response. Confined to its loop; `Sendable` is unchecked for that reason.
 private final class AwaitedSearch: Awaited<StatisticsAnswer>, ReplyReceiver, @unchecked Sendable {
     func take(_ answer: IndexAnswer) {
         guard case .statistics(let statistics) = answer else {

@@ -1,19 +1,18 @@
 package import Primitives
 
-/// The number of one attempt to decide something about a partition: the time at which it was made, and random bits, so
-/// that no two attempts of a cluster have the same.
+/// A Paxos ballot: a timestamp plus random bits that make it unique in the cluster.
 ///
-/// It says which attempt is later, and nothing about the time of what is written. In tables and texts a ballot is a
-/// version 1 UUID.
+/// A ballot orders Paxos rounds; it does not determine the timestamp of the written data. In tables and in text it is
+/// represented as a version 1 UUID.
 package struct Ballot: Hashable, Comparable, Sendable {
     /// Since 1970.
     package let microseconds: Int64
-    /// 62 random bits: as many as a version 1 UUID has room for.
+    /// 62 random bits, as many as fit in a version 1 UUID.
     package let tie: UInt64
 
-    /// Less than every ballot of an attempt.
+    /// Less than every real ballot.
     package static let none = Ballot(microseconds: 0, tie: 0)
-    /// The latest time that fits a version 1 UUID, with room above: a ballot can always be made greater.
+    /// The latest allowed time. It fits in a version 1 UUID with headroom, so that a ballot can always be increased.
     package static let maximumMicroseconds: Int64 = 1 << 56
     package static let byteCount = 16
     private static let tieMask: UInt64 = 1 << 62 - 1
@@ -34,7 +33,7 @@ package struct Ballot: Hashable, Comparable, Sendable {
         UUID.timeBased(timestamp: UInt64(bitPattern: microseconds &* 10 &+ UUID.unixEpoch), low: tie)
     }
 
-    /// The ballot that a UUID stands for; nil when it stands for none.
+    /// Converts a version 1 UUID. Returns nil if it does not represent a ballot.
     package init?(_ uuid: UUID) {
         let microseconds: Int64 = (Int64(bitPattern: uuid.timestamp) &- UUID.unixEpoch) / 10
         guard uuid.version == 1, microseconds >= 0, microseconds <= Ballot.maximumMicroseconds else { return nil }

@@ -1,19 +1,20 @@
 package import Environment
 
-/// How long a contender stays away after it was overtaken: random, and longer each time, so that contenders find gaps
-/// between each other.
+/// Randomized exponential backoff for a Paxos proposer whose ballot was superseded. It lets competing proposers find
+/// gaps between each other's rounds.
 package struct ContentionPause: Sendable {
     private var count = 0
 
-    /// The longest that the first pause can be, and that any can.
+    /// The upper bounds of the first delay and of any delay.
     private static let firstMicroseconds: UInt64 = 2_000
     private static let longestMicroseconds: UInt64 = 50_000
 
     package init() {}
 
-    /// The next pause: between nothing and a bound that doubles.
+    /// Returns the next delay: a random duration up to a bound that doubles each time.
     ///
-    /// - Parameter isShort: for who has to know what became of a proposal before others have decided too much.
+    /// - Parameter isShort: set by a proposer that must learn the fate of its proposal before too many others are
+    ///   decided.
     package mutating func next(_ entropy: any Entropy, isShort: Bool = false) -> Duration {
         var bound: UInt64 = min(
             ContentionPause.longestMicroseconds, ContentionPause.firstMicroseconds << UInt64(min(count, 16)))

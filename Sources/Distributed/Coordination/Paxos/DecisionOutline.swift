@@ -2,11 +2,11 @@ import DataModel
 import Primitives
 import Storage
 
-/// What a late replica needs to know of a decision's mutation: which rows it changed, and what it deleted.
+/// What a lagging replica needs from a decision's mutation: which rows it changed, and what it deleted.
 struct DecisionOutline {
     /// One slice for each row, ascending.
     let rows: [ClusteringSlice]
-    /// A mutation with the tombstones alone, which cannot bring a row back however late it is; nil when there are none.
+    /// A mutation with only the tombstones, which cannot resurrect a row however late it is; nil if there are none.
     let deletions: [UInt8]?
 
     init(_ bytes: [UInt8]) throws(DecodingError) {
@@ -41,7 +41,7 @@ struct DecisionOutline {
         self.deletions = hasDeletions ? output.array() : nil
     }
 
-    /// A row without its marker and its values; nil when nothing is left.
+    /// Returns a row without its marker and live cells, or nil if nothing remains.
     private static func tombstones(of row: RawSpan) throws(DecodingError) -> [UInt8]? {
         var reader = try RowReader(row)
         var output = ByteWriter()

@@ -1,12 +1,12 @@
 import Environment
 
-/// What one replica remembers about the decisions of one partition.
+/// One replica's Paxos state for one partition.
 package struct PaxosState: Hashable, Sendable {
-    /// The greatest ballot that the replica has answered: it has nothing to do with lesser ones any more.
+    /// The highest ballot that the replica has promised. It rejects lower ones.
     package var promised: Ballot
-    /// The last proposal that it has accepted, unless that is known to be decided.
+    /// The last accepted proposal, unless it is known to be committed.
     package var accepted: PaxosProposal?
-    /// The last decision that it has recorded.
+    /// The last committed proposal.
     package var committed: PaxosProposal?
 
     package init(promised: Ballot = .none, accepted: PaxosProposal? = nil, committed: PaxosProposal? = nil) {
@@ -15,14 +15,13 @@ package struct PaxosState: Hashable, Sendable {
         self.committed = committed
     }
 
-    /// Ballots below this one are refused. The parts of a state are forgotten one by one as their time runs out, so none
-    /// of them alone says it.
+    /// Lower ballots are rejected. The parts of the state expire separately, so no single one gives this bound.
     package var floor: Ballot {
         max(promised, max(accepted?.ballot ?? .none, committed?.ballot ?? .none))
     }
 
-    /// The same for a table that has been truncated at a time: what was written or proposed before is gone, and nothing
-    /// from before is answered any more, so that it can not come back.
+    /// Returns the state after a truncation at the given time. Earlier values are dropped and earlier ballots are
+    /// rejected, so that truncated data cannot come back.
     package func truncated(at microseconds: Int64) -> PaxosState {
         var state: PaxosState = self
         if let value = accepted, value.origin.microseconds <= microseconds { state.accepted = nil }
@@ -35,27 +34,27 @@ package struct PaxosState: Hashable, Sendable {
     }
 }
 
-/// What a replica answers to a ballot.
+/// A replica's response to a prepare.
 package enum PaxosPromise: Hashable, Sendable {
-    /// It will refuse lesser ballots, and this is what it knows.
+    /// The replica will reject lower ballots, and reports its last accepted and committed proposals.
     case promised(accepted: PaxosProposal?, committed: PaxosProposal?)
-    /// It has answered a greater ballot, or lets somebody finish who has waited longer.
+    /// The replica has promised a higher ballot, or gives priority to a proposer that has waited longer.
     case refused(by: Ballot, isCourtesy: Bool)
 }
 
-/// The rules by which a replica promises, accepts and commits: all that the safety of the protocol rests on.
+/// The Paxos acceptor rules for prepare, propose and commit. The safety of the protocol depends on them alone.
 ///
-/// Pure: a state goes in, a state and an answer come out. `PaxosReplica` makes the new state durable before the answer
-/// leaves.
+/// Pure: each method maps a state to a new state and a response. `PaxosReplica` makes the new state durable before it
+/// sends the response.
 package struct PaxosAcceptor: Sendable {
-    /// Whether a ballot may be answered, given the least that has to be. Tests put a wrong rule here, to see it found.
+    /// Whether a ballot is high enough for the state's floor. Tests inject a wrong rule to see it detected.
     private let mayAnswer: @Sendable (_ ballot: Ballot, _ floor: Ballot) -> Bool
 
     package init(mayAnswer: @escaping @Sendable (Ballot, Ballot) -> Bool = { $0 >= $1 }) {
         self.mayAnswer = mayAnswer
     }
 
-    /// A ballot begins. The same one may begin again: then it reads on, or its message came twice.
+    /// Handles a prepare. The same ballot may be prepared again, to read further pages or as a duplicate message.
     package func prepare(_ ballot: Ballot, _ state: PaxosState) -> (PaxosState, PaxosPromise) {
         guard mayAnswer(ballot, state.floor) else {
             return (state, .refused(by: state.floor, isCourtesy: false))
@@ -65,11 +64,11 @@ package struct PaxosAcceptor: Sendable {
         return (next, .promised(accepted: state.accepted, committed: state.committed))
     }
 
-    /// A value is proposed.
+    /// Handles a proposal.
     ///
-    /// - Returns: nil when it is accepted, else the ballot that stands against it.
+    /// - Returns: The new state, and the higher ballot if the proposal is rejected.
     package func propose(_ proposal: PaxosProposal, _ state: PaxosState) -> (PaxosState, refusedBy: Ballot?) {
-        // A proposal that comes again, or after its own decision: the answer is what it was.
+        // A duplicate proposal, or one that arrives after its own commit, is accepted again.
         if state.committed?.ballot == proposal.ballot || state.accepted?.ballot == proposal.ballot {
             return (state, nil)
         }
@@ -85,12 +84,12 @@ package struct PaxosAcceptor: Sendable {
         return (next, nil)
     }
 
-    /// A value has been decided. Always taken: a decision is final, whatever was promised since.
+    /// Handles a commit. It is never rejected: a decision is final, regardless of later promises.
     ///
-    /// - Returns: also whether the mutation has to be applied.
+    /// - Returns: The new state, and whether the mutation must be applied.
     package func commit(_ proposal: PaxosProposal, _ state: PaxosState) -> (PaxosState, isToApply: Bool) {
         if let known = state.committed, known.ballot >= proposal.ballot {
-            // An earlier decision may be one that this replica has missed.
+            // This replica may have missed an earlier decision.
             return (state, known.ballot != proposal.ballot)
         }
         var next: PaxosState = state

@@ -3,14 +3,14 @@ import DataModel
 import Environment
 import Primitives
 
-/// One decision on its way to all replicas: who has it, whether that is enough, and hints for who has not.
+/// Sends one Paxos commit to all replicas, counts the acknowledgments, and stores hints for replicas that miss it.
 ///
 ///     decided ─┬─▶ this node ──────────────┐
-///              ├─▶ replicas that are up ───┴─▶ enough of them ─▶ the client
-///              └─▶ hints for those that are down, silent, or fail
+///              ├─▶ replicas that are up ───┴─▶ consistency level met ─▶ the client
+///              └─▶ hints for replicas that are down, time out or fail
 ///
-/// The end comes once enough replicas have it. A hint has the mutation alone; that it was decided the replica learns from
-/// the next ballot.
+/// It finishes once enough replicas have acknowledged. A hint contains only the mutation; the replica learns of the
+/// decision from the next ballot.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecked Sendable {
@@ -24,7 +24,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
     private var failures: [NodeID: ReplicaFailure] = [:]
     private var messages: ShardMessages?
     private var timer: (any LoopTimer)?
-    /// Set while a decision for a table with a change feed is on its way.
+    /// Set while a decision for a table with a change feed is in flight.
     private var change: PendingChange?
     /// Whether a replica knows of a newer placement.
     private var isStale = false
@@ -91,7 +91,7 @@ final class PaxosCommit: Awaited<CoordinationFailure?>, ReplyReceiver, @unchecke
         }
     }
 
-    // MARK: What comes
+    // MARK: Responses
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         settle(quorum.replicaConfirmed(Int(truncatingIfNeeded: tag)))

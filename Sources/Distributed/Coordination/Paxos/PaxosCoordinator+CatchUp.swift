@@ -4,19 +4,19 @@ import Environment
 import Primitives
 import Storage
 
-/// Brings the last decision to a quorum before anything else is proposed.
+/// Catch-up: brings the last decision to a quorum before anything else is proposed.
 ///
-///     its rows as they are now, from promisers that have it ─▶ the other promisers ─▶ the decision without its mutation
+///     current rows, from promisers that have the decision ─▶ the other promisers ─▶ the decision without its mutation
 ///
-/// The mutation of an old decision is never sent again: its rows may have been deleted since, and the tombstones purged.
-/// Their present state is right whatever was purged, so nothing here depends on the table's options.
+/// The mutation of an old decision is never resent: its rows may have been deleted since, and the tombstones purged.
+/// The current rows are correct regardless of purging, so nothing here depends on the table's options.
 extension PaxosCoordinator {
-    /// How long the commit of a decision may be under way. Until then its mutation is a write like any other.
+    /// How long a commit may be in flight. Up to this age, its mutation is treated as an ordinary write.
     static let commitMicroseconds: Int64 = 5_000_000
-    /// How many rows are read at once.
+    /// The maximum number of rows per read.
     private static let copiedRowLimit = 1_000
 
-    /// Returns the last decision of a round as participants that lack it may record it; nil when another ballot is needed.
+    /// Returns the last decision in the form that lagging participants may commit, or nil if a new ballot is needed.
     func catchUp(with decision: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun) async throws -> PaxosProposal? {
         if needsCommit(decision, round, run) {
             // With the stamp of a promiser that has missed a truncation, replicas would confirm it without its rows.
@@ -33,7 +33,7 @@ extension PaxosCoordinator {
         let holders: UInt64 = round.holders(of: decision)
         if run.rule.isMet(by: holders) { return decision.withoutMutation }
         let span = TruncationSpan(round.pages(of: holders).map(\.truncation))
-        // Replicas do not take rows from one that has missed a truncation.
+        // Replicas reject rows from a replica that has missed a truncation.
         if round.pages.values.contains(where: { $0.truncation > span.oldest }) { return decision }
         run.trace?.add("Copying the rows of ballot \(decision.ballot.uuid) to replicas that missed its commit")
         let outline = try DecisionOutline(decision.mutation)
@@ -61,7 +61,7 @@ extension PaxosCoordinator {
         return !replica.shard.admission.mayHavePurged(table, since: decision.origin.microseconds)
     }
 
-    /// Copies rows from the promisers that have a decision to the others; false when that has not succeeded.
+    /// Copies rows from the promisers that have a decision to the other promisers. Returns false on failure.
     private func copy(
         _ slices: [ClusteringSlice], of decision: PaxosProposal, _ round: PrepareRound, _ run: PaxosRun
     ) async throws -> Bool {
@@ -74,12 +74,12 @@ extension PaxosCoordinator {
         while true {
             let answers: PrepareRound = await ask(round.ballot, read, round.promised, run)
             run.highest = max(run.highest, answers.highest)
-            // With another last decision, or one that a quorum has by now, the next ballot has less to do.
+            // If the last decision has changed, or a quorum has it by now, a new ballot has less work to do.
             guard answers.isPromised, answers.latestCommit == decision else { return false }
             let holders: UInt64 = answers.holders(of: decision)
             let pages: [ReadPage] = answers.pages(of: holders)
             let covered: ReadMark? = .earliest(pages.map(\.covered), isReversed: false)
-            // Only one way: a late replica may have rows whose tombstones the others have purged.
+            // Copy in one direction only: a lagging replica may have rows whose tombstones its peers have purged.
             let nothing = ReadPage(
                 covered: nil, liveRowCount: 0, tombstoneCount: 0, digest: PageDigest(), fragments: [])
             let repairs: [[[UInt8]]] = try PageRepair.repairs(
@@ -92,7 +92,7 @@ extension PaxosCoordinator {
         }
     }
 
-    /// Writes mutations to participants as a read repair; true once all of them have them durably.
+    /// Sends mutations to participants as a read repair. Returns true once all have stored them durably.
     private func deliver(_ mutations: [[UInt8]], _ span: TruncationSpan, to targets: UInt64, _ run: PaxosRun) async
         -> Bool
     {

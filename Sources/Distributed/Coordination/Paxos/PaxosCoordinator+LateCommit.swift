@@ -6,12 +6,12 @@ import Storage
 /// While a coordinator is paused, others may finish its value, delete the rows and purge the tombstones. Its commit would
 /// bring the rows back.
 extension PaxosCoordinator {
-    /// For this long, replicas keep younger requests from finishing the value (`PromiseCourtesy`).
+    /// For this long, replicas prevent younger requests from finishing the value (`PromiseCourtesy`).
     private static let pauseNanoseconds: UInt64 = 200_000_000
 
-    /// Whether a chosen value must not be committed any more. Whoever decided the next one has sent it to all replicas.
+    /// Whether a chosen value must no longer be committed. The proposer of the next value has sent it to all replicas.
     ///
-    /// - Throws: `CoordinationFailure` if no quorum tells. The next ballot then commits it.
+    /// - Throws: `CoordinationFailure` if no quorum responds. The next ballot then commits the value.
     func isSuperseded(_ decision: PaxosProposal, _ run: PaxosRun) async throws -> Bool {
         let now: UInt64 = host.time.monotonicNanoseconds
         guard let proposed = run.proposedNanoseconds, now &- proposed > PaxosCoordinator.pauseNanoseconds,

@@ -5,7 +5,7 @@ import Environment
 /// Serial reads without a ballot (docs/decisions/transactions.md). They take one round trip, write nothing, and disturb
 /// no other request.
 extension PaxosCoordinator {
-    /// Whether a read may try. A pending replica does not know the state yet, and a sole replica needs no messages.
+    /// Whether to try a read without a ballot. A pending replica lacks the state, and a sole replica needs no messages.
     func mayReadQuietly(_ run: PaxosRun) -> Bool {
         run.isRead && view.messages.formats >= .quietReads && run.plan.set.isSettled && !run.plan.isLocalOnly
     }
@@ -20,7 +20,7 @@ extension PaxosCoordinator {
 }
 
 extension PaxosState {
-    /// Whether the greatest ballot has brought a decision or an empty value. If a quorum has the same such state, no
+    /// Whether the highest ballot ended in a decision or an empty value. If a quorum has the same such state, no
     /// earlier proposal can still be chosen, and no later ballot has been promised by a quorum.
     var isQuiet: Bool {
         #if PLANTS

@@ -3,11 +3,11 @@ import DataModel
 import Environment
 import Primitives
 
-/// The messages of a decision.
+/// The prepare, propose and commit phases.
 extension PaxosCoordinator {
-    /// The participants that are up.
+    /// Returns the live participants as a bit mask of plan positions.
     ///
-    /// - Throws: `.unavailable` when they are too few, unless something was proposed already.
+    /// - Throws: `.unavailable` if there are too few, unless a value has already been proposed.
     func participants(_ run: PaxosRun) throws -> UInt64 {
         let alive: UInt64 = run.plan.writable(view.liveness)
         if let shortage = run.rule.shortage(alive: alive) {
@@ -18,7 +18,7 @@ extension PaxosCoordinator {
         return alive & run.rule.members
     }
 
-    /// Goes on with the replicas that the partition has now.
+    /// Switches the run to the partition's current replicas if they have changed.
     private func followPlacement(_ run: PaxosRun) throws {
         guard let placement = replica.placement, let plan = placement.plan(of: run.request.table, run.request.token),
             plan.set.fingerprint != run.plan.set.fingerprint
@@ -30,22 +30,22 @@ extension PaxosCoordinator {
         replica.placement?.stamp(of: run.plan, incarnation: replica.incarnation(of: run.request.table)) ?? .none
     }
 
-    /// A ballot after all that this node and the run have seen.
+    /// Returns a ballot higher than any that this node or the run has seen.
     private func nextBallot(_ run: PaxosRun) -> Ballot {
         view.clock.observe(run.highest.microseconds)
         return Ballot(
             microseconds: max(view.clock.nextDate(), run.highest.microseconds &+ 1), tie: host.entropy.next())
     }
 
-    /// Stays away for a while.
+    /// Backs off after contention.
     func pause(_ run: PaxosRun) async throws {
         run.contentionCount += 1
         try await host.time.sleep(for: run.pause.next(host.entropy, isShort: !run.attempts.isEmpty))
     }
 
-    // MARK: Promises
+    // MARK: Prepare
 
-    /// Begins ballots until a quorum has promised one.
+    /// Prepares new ballots until a quorum promises one.
     ///
     /// - Throws: `CoordinationFailure`.
     func promises(_ run: PaxosRun) async throws -> PrepareRound {
@@ -61,20 +61,20 @@ extension PaxosCoordinator {
             run.received = run.rule.received(round.promised)
             if round.hasMetOlderRequest { run.hasGivenWay = true }
             if round.hasOtherPlacement {
-                // With the answers this node has heard that it is behind, or the others are about to hear it.
+                // Either this node has just learned that its metadata is stale, or the replicas soon will.
                 try await host.time.sleep(for: run.pause.next(host.entropy))
             } else if round.hasRefusal {
                 try await pause(run)
             } else if round.failures.values.contains(where: { $0 != .nodeDown }) {
                 throw run.failure(round.failures)
             } else if round.isLost {
-                // Connections that have just broken, of nodes that may be back at once.
+                // Connections have just broken, but the nodes may be back immediately.
                 try await host.time.sleep(for: run.pause.next(host.entropy))
             }
         }
     }
 
-    /// Begins one ballot, reading with it.
+    /// Prepares one ballot on `targets`, together with a read.
     func ask(_ ballot: Ballot, _ read: PageRequest, _ targets: UInt64, _ run: PaxosRun) async -> PrepareRound {
         let plan: ReplicaPlan = run.plan
         // A keyspace that had no replicas has no owners to read from.
@@ -126,10 +126,10 @@ extension PaxosCoordinator {
         }
     }
 
-    // MARK: Proposals
+    // MARK: Propose
 
-    /// Proposes a value with the ballot of a round, and pauses when it is not accepted. The last decision comes along
-    /// for those that may have missed it.
+    /// Proposes a value with a promised ballot, and backs off if it is not accepted. The last decision is attached for
+    /// replicas that may have missed it.
     func propose(_ proposal: PaxosProposal, _ promises: PrepareRound, _ run: PaxosRun) async throws -> ProposeRound {
         var decision: PaxosProposal?
         if let latest = promises.latestCommit {
@@ -194,20 +194,20 @@ extension PaxosCoordinator {
         }
     }
 
-    // MARK: Decisions
+    // MARK: Commit
 
-    /// Brings a decision to the replicas, and returns once it has reached as many as the request wants.
+    /// Commits a decision, and returns once the request's commit level is met.
     ///
-    /// - Throws: `CoordinationFailure`. The decision stands all the same.
+    /// - Throws: `CoordinationFailure`. The decision remains valid.
     func commit(_ decision: PaxosProposal, _ run: PaxosRun) async throws {
         if try await isSuperseded(decision, run) { return try checkStored(superseded: decision, run) }
         var commit: PaxosCommit = startCommit(decision, run, mayBeRetried: true)
-        // Whoever comes next finds the decision at the replicas, or brings it there himself. After a transaction, that
-        // would take a round on all its participants.
+        // Release the partition early: the next proposer finds the decision on the replicas, or commits it itself.
+        // After a transaction, that would cost a round on all its participants.
         if decision.transaction == nil { run.leave() }
         var pause: Duration = .milliseconds(25)
         while let failure = await commit.wait() {
-            // The partition has moved, and the refusals have told this node that it is behind.
+            // The partition has moved, and the rejections told this node that its metadata is stale.
             guard commit.isToBeRetried else { throw failure }
             try await host.time.sleep(for: pause)
             pause = pause * 4
@@ -221,7 +221,7 @@ extension PaxosCoordinator {
     func startCommit(_ decision: PaxosProposal, _ run: PaxosRun, level: Consistency? = nil, mayBeRetried: Bool = false)
         -> PaxosCommit
     {
-        // It belongs to those who hold the partition now, also when others have decided.
+        // Commit to the partition's current replicas, even if different ones made the decision.
         let plan: ReplicaPlan = replica.placement?.plan(of: run.request.table, run.request.token) ?? run.plan
         run.trace?.add("Committing proposal with ballot \(decision.ballot.uuid)")
         var message = PaxosCommitMessage(table: run.request.table, key: run.request.key, decision: decision)
@@ -236,14 +236,14 @@ extension PaxosCoordinator {
         return commit
     }
 
-    /// Tells the participants that nothing more comes with a ballot, so that they need not show it any courtesy.
+    /// Tells the participants that a ballot is abandoned, so that they stop giving it priority.
     func release(_ ballot: Ballot, _ run: PaxosRun) {
         let message = PaxosCommitMessage(
             table: run.request.table, key: run.request.key, decision: PaxosProposal(ballot: ballot, mutation: []))
         announce(message, to: run.rule.members, of: run.plan)
     }
 
-    /// Releases a ballot, and tells all replicas that no participant needs an intent any more.
+    /// Releases a ballot, and tells all replicas that no participant still needs an intent.
     func announceSettlement(of origin: Ballot, releasing ballot: Ballot, _ run: PaxosRun) {
         var message: PaxosCommitMessage = PaxosCommitMessage(
             table: run.request.table, key: run.request.key,
@@ -270,7 +270,7 @@ extension PaxosCoordinator {
 }
 
 extension Duration {
-    /// As the timeout of a message: whole milliseconds, at least one.
+    /// The duration as a message timeout: whole milliseconds, at least 1.
     var paxosMilliseconds: UInt32 {
         UInt32(max(1, min(3.6e6, self / .milliseconds(1))))
     }

@@ -4,20 +4,20 @@ package import Environment
 import Primitives
 import Storage
 
-/// Decides about partitions of one shard together with their replicas, one value after the other, so that what is read
-/// and what is written from it is one step for everybody who goes the same way.
+/// The Paxos proposer for the partitions of one shard. It decides one value at a time per partition, which makes a read
+/// and the write that depends on it atomic with respect to other lightweight transactions.
 ///
-///     ballot ─▶ promises, with what was decided, is unfinished, and the rows read
-///                 ├─▶ something unfinished ─▶ proposed again ─▶ decided ─▶ a new ballot
-///                 └─▶ the caller's choice ─▶ proposed, the last decision coming along ─▶ decided ─▶ committed
+///     prepare ─▶ promises, with the last decision, any unfinished proposal, and the rows read
+///                 ├─▶ unfinished proposal ─▶ propose it again ─▶ decided ─▶ a new ballot
+///                 └─▶ the caller's choice ─▶ propose, with the last decision attached ─▶ decided ─▶ commit
 ///
-/// A value is accepted only where the decision before it is recorded, and its rows reach a quorum no later than that
-/// (`catchUp`), so the last decision is never out of sight.
-/// A request that does not know whether its value was accepted goes on until it has found out, or says that it does not
-/// know; it never says that the value was not written as long as that can still happen.
+/// A replica accepts a value only after it has recorded the previous decision, whose rows have reached a quorum by then
+/// (`catchUp`). The last decision is therefore always visible. A request that is unsure whether its value was accepted
+/// continues until it finds out, or reports an unknown outcome. It never reports a value as not written while it still
+/// can be.
 ///
-/// Requests of this node for one partition go one after the other, the oldest first; against those of other nodes there
-/// are random pauses, and courtesy for who has waited longer (`PromiseCourtesy`).
+/// Local requests for one partition run one at a time, oldest first. Contention between nodes is resolved by random
+/// backoff and by priority for the request that has waited longest (`PromiseCourtesy`).
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class PaxosCoordinator: @unchecked Sendable {
@@ -31,7 +31,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
     /// Set once, at start; nil in tests of one partition.
     weak var resolver: TransactionResolver?
 
-    /// How much of a partition is read at most for one decision.
+    /// The maximum number of bytes read from a partition for one decision.
     static let readByteLimit = 256 << 20
     private static let laterPageRowLimit: Int = 5_000
 
@@ -43,15 +43,15 @@ package final class PaxosCoordinator: @unchecked Sendable {
         self.loop = loop
     }
 
-    /// Reads a partition and writes what `body` makes of it, with nobody in between.
+    /// Atomically reads a partition and writes the mutation that `body` derives from it.
     ///
-    /// `body` gets all that the request reads, page by page, and the ballot. The ballot gives the order of decisions and no
-    /// time: the mutation has to be later than what was read (`StoredTimes`). `body` may be called several times, and only
-    /// the last choice counts.
+    /// `body` receives all pages of the read, and the ballot. The ballot orders decisions but is not a write timestamp:
+    /// the mutation must be newer than the data read (`StoredTimes`). `body` may be called several times; only its last
+    /// choice counts.
     ///
-    /// - Throws: `CoordinationFailure`: `.unavailable` and `.contended` and `.writeTimedOut(.compareAndSet, …)` when
-    ///   nothing was written, `.outcomeUnknown` when nobody knows, `.writeTimedOut(.simple, …)` when it was decided and
-    ///   will be written everywhere but has not been yet. What `body` throws.
+    /// - Throws: what `body` throws, or `CoordinationFailure`: `.unavailable`, `.contended` or
+    ///   `.writeTimedOut(.compareAndSet, …)` if nothing was written; `.outcomeUnknown`; `.writeTimedOut(.simple, …)` if
+    ///   the value was decided and will reach all replicas, but has not yet.
     package func decide<Result>(
         _ request: PaxosRequest, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result {
@@ -69,8 +69,8 @@ package final class PaxosCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Reads one page of a partition as it is after all that was decided before, and makes sure that nothing that was
-    /// only proposed before is decided afterwards.
+    /// Performs a serial read of one page. The page reflects all earlier decisions, and no earlier proposal can be
+    /// decided afterward.
     ///
     /// - Throws: `CoordinationFailure`.
     package func read(_ request: PaxosRequest) async throws -> MergedPage {
@@ -102,7 +102,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         let hasToWait: Bool = locks.isHeld(run.request.token)
         try await run.enter(host.time, on: loop)
         defer { run.leave() }
-        // Otherwise the ballot of each read would make the next ones need theirs.
+        // Try again without a ballot. Otherwise each read's ballot would force the next reads to use one too.
         if hasToWait, mayReadQuietly(run), let page = try await readQuietly(run) {
             return try body([page], .none).result
         }
@@ -130,7 +130,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         }
     }
 
-    /// A value of this request was decided while it was not looking.
+    /// Completes a request that finds one of its earlier proposals already decided.
     private func settled<Result>(
         _ result: Result?, _ origin: Ballot, _ round: PrepareRound, _ run: PaxosRun
     ) async throws -> Result? {
@@ -144,7 +144,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         return result
     }
 
-    /// Proposes a value again that was found unfinished; it may be one of this request.
+    /// Proposes an unfinished value again. It may be one of this request's own values.
     private func finish<Result>(
         _ value: PaxosProposal, _ result: Result?, _ round: PrepareRound, _ run: PaxosRun
     ) async throws -> Result? {
@@ -159,7 +159,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         return nil
     }
 
-    /// Reads the partition and asks what is to be written; nil when another ballot is needed.
+    /// Reads the partition and calls `body` to choose the write. Returns nil if a new ballot is needed.
     private func choose<Result>(
         _ round: PrepareRound, _ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> PaxosChoice<Result>? {
@@ -175,7 +175,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Proposes a new value; false when another ballot is needed.
+    /// Proposes a new value. Returns false if a new ballot is needed.
     private func propose(_ mutation: [UInt8], _ round: PrepareRound, _ run: PaxosRun) async throws -> Bool {
         // After an empty value, further reads need no ballot.
         if mutation.isEmpty, round.isClean, !mayReadQuietly(run) {
@@ -188,7 +188,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
             if !mutation.isEmpty, answers.mayBeAccepted { run.attempts.append(proposal) }
             return false
         }
-        // What was proposed before with lesser ballots can not be decided any more.
+        // Earlier proposals with lower ballots can no longer be decided.
         run.attempts = []
         if !mutation.isEmpty { try await commit(proposal, run) }
         return true
@@ -196,9 +196,9 @@ package final class PaxosCoordinator: @unchecked Sendable {
 
     // MARK: Reading
 
-    /// Reads with a ballot that a quorum has promised; nil when another ballot is needed.
+    /// Reads under a ballot that a quorum has promised. Returns nil if a new ballot is needed.
     ///
-    /// - Parameter first: the answers that have the first page, if it came with the promises.
+    /// - Parameter first: the responses that contain the first page, if it came with the promises.
     func pages(of read: PartitionRead, first: PrepareRound?, _ round: PrepareRound, _ run: PaxosRun) async throws
         -> [MergedPage]?
     {
@@ -219,7 +219,7 @@ package final class PaxosCoordinator: @unchecked Sendable {
         }
     }
 
-    /// The commit of the last decision may not have reached any replica of another quorum. The first one is then asked.
+    /// Reads a further page. A different quorum may lack the last commit entirely; the original quorum is then queried.
     private func readOn(_ request: PageRequest, _ round: PrepareRound, _ run: PaxosRun) async throws -> PrepareRound? {
         for targets in [UInt64.max, round.promised] {
             let next: PrepareRound = await ask(round.ballot, request, try participants(run) & targets, run)

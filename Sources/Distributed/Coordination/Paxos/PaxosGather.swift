@@ -1,7 +1,7 @@
 import Cluster
 import Environment
 
-/// Collects what the participants answer to one message, until more answers would change nothing or time is up.
+/// Collects the participants' responses to one Paxos message, until the outcome is known or the timeout expires.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class PaxosGather<Round: ParticipantAnswers>: ReplyReceiver, @unchecked Sendable {
@@ -13,7 +13,7 @@ final class PaxosGather<Round: ParticipantAnswers>: ReplyReceiver, @unchecked Se
     private var isHurried = false
     private var waiting: UnsafeContinuation<Void, Never>?
 
-    /// Whoever has been refused is likely to fail, and waits for the other answers no longer than this.
+    /// How long to wait for further responses after a rejection, which makes the round likely to fail.
     private static var refusalPatience: Duration { .milliseconds(50) }
 
     init(_ round: Round, on loop: any Loop) {
@@ -29,7 +29,7 @@ final class PaxosGather<Round: ParticipantAnswers>: ReplyReceiver, @unchecked Se
 
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         switch failure {
-        // Its time is the round's: the timer ends that.
+        // The message has the same timeout as the round, whose timer handles it.
         case .timedOut: break
         case .refused(_, let code, _):
             update { $0.failed(Int(truncatingIfNeeded: tag), node, ReplicaFailure(rawValue: code) ?? .unknown) }
@@ -65,7 +65,7 @@ final class PaxosGather<Round: ParticipantAnswers>: ReplyReceiver, @unchecked Se
         waiting = nil
     }
 
-    /// Waits for the end, and returns what has come of it.
+    /// Waits until the round finishes or times out, and returns it.
     func wait(atMost limit: Duration) async -> Round {
         if !isEnded, !round.isOver {
             await withUnsafeContinuation { continuation in

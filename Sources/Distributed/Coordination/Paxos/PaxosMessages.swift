@@ -2,19 +2,19 @@ package import DataModel
 package import Primitives
 import Storage
 
-/// A ballot begins for a partition, and the partition is read with it:
+/// A Paxos prepare request, combined with a read of the partition:
 ///
 ///     prepare := ballot (16) · since i64 · placement · table UUID · key (u16 length · bytes) · [page request]
 ///     placement := epoch u64 · fingerprint u64
 package struct PaxosPrepare: Sendable, Hashable {
-    /// `.none` asks for a read without a promise, which is refused unless `PaxosState.isQuiet` (formats 13).
+    /// `.none` requests a read without a promise, which is rejected unless `PaxosState.isQuiet` (format 13).
     package let ballot: Ballot
-    /// When the request began that the ballot is for, in microseconds: who has waited longer goes first.
+    /// When the client request started, in microseconds. The request that has waited longer has priority.
     package let since: Int64
     package let placement: PlacementStamp
     package let table: UUID
     package let key: [UInt8]
-    /// What of the partition to read; nil when the replica answers no reads.
+    /// What to read from the partition; nil if the replica does not serve reads.
     package let read: PageRequest?
 
     package init(
@@ -59,10 +59,10 @@ package struct PaxosPrepare: Sendable, Hashable {
     }
 }
 
-/// The answer:
+/// The response to a prepare:
 ///
-///     answer := 0 (u8) · ballot (16) · is courtesy u8
-///             | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page) · [proposal] · [proposal] · [page]
+///     response := 0 (u8) · ballot (16) · is courtesy u8
+///               | 1 (u8) · flags u8 (1 accepted, 2 committed, 4 page) · [proposal] · [proposal] · [page]
 package struct PrepareAnswer: Sendable, Hashable {
     package let promise: PaxosPromise
     package let page: ReadPage?
@@ -108,7 +108,7 @@ package struct PrepareAnswer: Sendable, Hashable {
     }
 }
 
-/// A value is proposed for a partition, with the last decision for a replica that may have missed it:
+/// A Paxos propose request, with the last decision attached for a replica that may have missed it:
 ///
 ///     propose := placement · table UUID · key (u16 length · bytes) · has decision u8 · proposal · [proposal]
 ///                · [truncation i64]
@@ -119,7 +119,7 @@ package struct PaxosPropose: Sendable, Hashable {
     package let proposal: PaxosProposal
     /// Applied before the proposal is accepted.
     package let decision: PaxosProposal?
-    /// The oldest of the truncations that the replicas had finished which were read for the value; nil before
+    /// The oldest finished-truncation stamp among the replicas that were read for the value; nil before
     /// `Formats.checkedWrites`.
     package var truncation: Int64?
 
@@ -160,7 +160,7 @@ package struct PaxosPropose: Sendable, Hashable {
     }
 }
 
-/// The answer: 1 (u8) when it was accepted, else 0 (u8) and the ballot that stands against it (16).
+/// The response to a proposal: 1 (u8) if it was accepted, or 0 (u8) followed by the higher ballot (16).
 package enum ProposeAnswer {
     package static func write(refusedBy ballot: Ballot?, to writer: inout ByteWriter) {
         writer.write(UInt8(ballot == nil ? 1 : 0))
@@ -173,18 +173,18 @@ package enum ProposeAnswer {
     }
 }
 
-/// A value has been decided, or, when it is empty, whoever began its ballot has no more to do with it:
+/// A Paxos commit request. An empty decision instead means that the proposer has released its ballot.
 ///
 ///     commit := table UUID · key (u16 length · bytes) · proposal · [truncation i64 | settled u8]
 ///
-/// The answer is empty.
+/// The response is empty.
 package struct PaxosCommitMessage: Sendable, Hashable {
     package let table: UUID
     package let key: [UInt8]
     package let decision: PaxosProposal
     /// As in `PaxosPropose`.
     package var truncation: Int64?
-    /// With an empty decision: no participant needs the intent with its origin any more (formats 12).
+    /// With an empty decision, means that no participant still needs the intent with its origin (format 12).
     package var isSettlement: Bool = false
 
     package init(table: UUID, key: [UInt8], decision: PaxosProposal) {
@@ -213,7 +213,7 @@ package struct PaxosCommitMessage: Sendable, Hashable {
 }
 
 extension PaxosProposal {
-    /// Makes sure that the mutation is whole and about one partition.
+    /// Checks that the mutation is well formed and belongs to the given partition.
     package func check(isFor table: UUID, _ key: [UInt8]) throws(DecodingError) {
         if mutation.isEmpty { return }
         let bytes: RawSpan = mutation.span.bytes

@@ -3,11 +3,11 @@ import DataModel
 package import Environment
 import Primitives
 
-/// By which placement of a partition a coordinator asks its replicas.
+/// Identifies the placement that a coordinator used to choose a partition's replicas.
 package struct PlacementStamp: Sendable, Hashable {
-    /// The epoch of the metadata by which the coordinator acts.
+    /// The coordinator's cluster metadata epoch.
     package let epoch: UInt64
-    /// Which replicas the partition has there (`ReplicaSet.fingerprint`), XOR the incarnation of its table.
+    /// The partition's `ReplicaSet.fingerprint` at that epoch, XOR the incarnation of its table.
     package let fingerprint: UInt64
 
     package init(epoch: UInt64, fingerprint: UInt64) {
@@ -15,7 +15,7 @@ package struct PlacementStamp: Sendable, Hashable {
         self.fingerprint = fingerprint
     }
 
-    /// Of no placement there is.
+    /// Matches no real placement.
     package static let none = PlacementStamp(epoch: 0, fingerprint: 0)
 
     func write(to writer: inout ByteWriter) {
@@ -29,21 +29,21 @@ package struct PlacementStamp: Sendable, Hashable {
     }
 }
 
-/// Makes sure that all who take part in a decision mean the same replicas.
+/// Ensures that all participants in a Paxos round agree on the partition's replica set.
 ///
-/// Majorities of two different sets need not meet, so a replica promises and accepts only for coordinators that place the
-/// partition where the replica does. Which of both is behind shows the epoch: a replica that is catches up before it answers,
-/// a coordinator that is gets refused, catches up, and begins again with another ballot. Changes of the metadata that leave
-/// the partition where it is disturb nobody.
+/// Majorities of two different sets need not intersect, so a replica promises and accepts only if the coordinator's
+/// placement matches its own. The epoch shows which of them is stale. A stale replica catches up before it responds. A
+/// stale coordinator is rejected, catches up, and retries with a new ballot. Metadata changes that do not move the
+/// partition have no effect.
 ///
-/// On one shard, confined to its loop; `Sendable` is unchecked for that reason.
+/// There is one per shard, confined to its loop; `Sendable` is unchecked for that reason.
 package final class PaxosPlacement: @unchecked Sendable {
     private let view: ClusterView
     private let tables: TableLookup
     private let applied: AppliedEpoch
     private let loop: any Loop
 
-    /// How long a message waits until this node has caught up with its coordinator.
+    /// How long a message waits for this node to catch up with the coordinator's epoch.
     private static let patience: Duration = .milliseconds(500)
 
     package init(view: ClusterView, tables: @escaping TableLookup, applied: AppliedEpoch, loop: any Loop) {
@@ -55,7 +55,7 @@ package final class PaxosPlacement: @unchecked Sendable {
 
     var local: NodeID { view.local }
 
-    /// The replicas of a partition as this node sees them now; nil when it does not know the table.
+    /// Returns the current replicas of a partition, or nil if the table is unknown.
     func plan(of table: UUID, _ token: Token) -> ReplicaPlan? {
         guard let replication = tables(table) else { return nil }
         do throws(ReplicationError) {
@@ -63,17 +63,17 @@ package final class PaxosPlacement: @unchecked Sendable {
         } catch { return nil }
     }
 
-    /// What this node's messages say of the placement that they go by.
+    /// Returns the placement stamp for this node's outgoing messages.
     func stamp(of plan: ReplicaPlan, incarnation: UInt64) -> PlacementStamp {
         PlacementStamp(epoch: applied.epoch, fingerprint: plan.set.fingerprint ^ incarnation)
     }
 
-    /// Whether a placement is the present one.
+    /// Whether a replica set fingerprint matches the partition's current placement.
     func isCurrent(_ fingerprint: UInt64, _ table: UUID, _ token: Token) -> Bool {
         plan(of: table, token)?.set.fingerprint == fingerprint
     }
 
-    /// Waits until this node knows as much as a coordinator; false when it did already, or does not in time.
+    /// Waits until this node reaches the coordinator's epoch. Returns false if it already had, or on timeout.
     func catchUp(with stamp: PlacementStamp) async -> Bool {
         guard stamp.epoch > applied.epoch else { return false }
         return await applied.wait(for: stamp.epoch, within: PaxosPlacement.patience, on: loop)

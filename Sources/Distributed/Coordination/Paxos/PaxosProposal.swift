@@ -1,18 +1,18 @@
 package import Primitives
 
-/// A value that was proposed for a partition: a mutation, or nothing, under the ballot with which it was proposed last.
+/// A value proposed for a partition (a possibly empty mutation), with the ballot of its latest proposal.
 ///
-/// A value that is found unfinished is proposed again with a greater ballot; its bytes stay as they are, so that it is
-/// the same write however often it is applied. `origin` says which value it is. `ancestors` says which values were
-/// decided before it, so that whoever lost sight of a proposal can find out what became of it.
+/// An unfinished value is proposed again with a higher ballot but the same bytes, so that applying it is idempotent.
+/// `origin` identifies the value. `ancestors` lists the values decided before it, which lets a proposer determine the
+/// fate of a proposal whose outcome it missed.
 package struct PaxosProposal: Hashable, Sendable {
     package var ballot: Ballot
     /// The ballot with which the value was proposed first.
     package let origin: Ballot
-    /// The origins of the values that were decided before, the last one first; `.none` stands for the beginning.
+    /// The origins of the previously decided values, newest first. `.none` marks the start of the history.
     package let ancestors: [Ballot]
-    /// Empty when nothing is written: reads, and conditions that do not hold. Those are never recorded as decisions, so
-    /// an empty mutation in a recorded decision says that a quorum has its rows.
+    /// Empty if nothing is written, as for reads and failed conditions. Those are never committed, so an empty mutation
+    /// in a committed decision means that a quorum has its rows.
     package private(set) var mutation: [UInt8]
     /// Makes the value an intent, which is recorded as a decision only if its transaction commits. Nil in a decision once
     /// all participants have recorded theirs.
@@ -20,7 +20,7 @@ package struct PaxosProposal: Hashable, Sendable {
     /// The result of a transaction that has an ID, in the partition of that ID.
     package let outcome: [UInt8]?
 
-    /// How many ancestors are remembered.
+    /// The maximum number of ancestors kept.
     package static let ancestorLimit = 16
 
     package init(
@@ -38,7 +38,7 @@ package struct PaxosProposal: Hashable, Sendable {
 
     package var isEmpty: Bool { mutation.isEmpty && transaction == nil && outcome == nil }
 
-    /// The same value, proposed anew.
+    /// Returns the same value with a new ballot.
     package func proposed(with ballot: Ballot) -> PaxosProposal {
         var again: PaxosProposal = self
         again.ballot = ballot
@@ -52,7 +52,7 @@ package struct PaxosProposal: Hashable, Sendable {
         return rest
     }
 
-    /// What a value that follows this one has for ancestors.
+    /// The ancestors of the value that follows this one.
     package var lineage: [Ballot] { Array(([origin] + ancestors).prefix(PaxosProposal.ancestorLimit)) }
 
     //     proposal := ballot (16) · origin (16) · u8 count · ancestor (16) * · u32 length · mutation
@@ -113,20 +113,19 @@ package struct PaxosProposal: Hashable, Sendable {
     }
 }
 
-/// What became of a value that was proposed and whose acceptance was not seen.
+/// The outcome of a proposal whose acceptance the proposer did not observe.
 package enum ProposalFate: Sendable, Equatable {
-    /// It was decided.
     case decided
-    /// It has not been decided before the present ballot, and is not once something else is decided with it.
+    /// It was not decided before the current ballot, and never will be once that ballot decides another value.
     case undecided
-    /// So much has been decided since that nobody knows any more.
+    /// So many values have been decided since that the history no longer covers it.
     case unknown
 }
 
 extension PaxosProposal? {
-    /// What became of the value that was first proposed with `origin`, when this is the last one known to be decided.
+    /// Returns the fate of the value first proposed with `origin`, given that `self` is the last known decision.
     ///
-    /// Values are decided in the order of their origins, so one that is not among those around it was passed over.
+    /// Values are decided in the order of their origins, so one that is missing between two ancestors was skipped.
     package func fate(of origin: Ballot) -> ProposalFate {
         guard let last = self, last.origin >= origin else { return .undecided }
         if last.origin == origin || last.ancestors.contains(origin) { return .decided }

@@ -4,27 +4,27 @@ import Environment
 import Primitives
 import Storage
 
-/// What a node has decided by itself.
+/// The outcome of a decision made by a sole replica.
 struct LoneDecision<Result> {
     let result: Result
     let isWritten: Bool
-    /// Where in the log all stands that the result tells of.
+    /// The commit log position that must be durable before the result is returned.
     let position: LogPosition
 }
 
-/// Decisions about partitions of which this node is the only replica.
+/// The fast path for partitions whose only replica is this node.
 ///
-/// This node's state is the quorum, so nobody has to be asked, and promise, acceptance and decision are one turn:
+/// The local state is the quorum, so no messages are needed. Prepare, propose and commit happen under a single lock:
 ///
-///     the partition's turn ─▶ state and rows read ─▶ choice ─▶ rows written ─▶ state written ─▶ one wait for the log
+///     lock the partition ─▶ read state and rows ─▶ choose ─▶ write rows ─▶ write state ─▶ one commit log wait
 ///
-/// What is left behind is what the long way leaves: a decision with its ballot. So coordinators elsewhere, which go the
-/// long way because they are no replicas, find their ballots refused when something came in between, and replicas that
-/// are added later find a decision and nothing unfinished. It costs one wait for the log instead of three.
+/// The resulting state is the same as after the full protocol: a decision with its ballot. Coordinators that are not
+/// replicas run the full protocol, and their ballots are rejected if a decision intervened. Replicas added later find a
+/// decision and nothing unfinished. The fast path waits for the commit log once instead of three times.
 extension PaxosReplica {
-    /// - Returns: nil when it takes more than one turn: something is unfinished, or somebody else goes first; or when this
-    ///   node is the only replica no more.
-    /// - Throws: `ReplicaError` and `CoordinationFailure.overloaded` when nothing was written, `.outcomeUnknown`; what
+    /// - Returns: Nil if the full protocol is needed: a proposal is unfinished, another request has priority, or this
+    ///   node is no longer the only replica.
+    /// - Throws: `ReplicaError` or `CoordinationFailure.overloaded` if nothing was written; `.outcomeUnknown`; what
     ///   `body` throws.
     func decideAlone<Result>(
         _ run: PaxosRun, _ clock: HybridClock, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
@@ -95,21 +95,21 @@ extension PaxosReplica {
         }
     }
 
-    /// A ballot after all that was answered.
+    /// Returns a ballot higher than any in `state`.
     private func ballot(after state: PaxosState, _ clock: HybridClock) -> Ballot {
         Ballot(microseconds: max(clock.nextDate(), state.floor.microseconds &+ 1), tie: shard.host.entropy.next())
     }
 }
 
 extension PaxosState {
-    /// Whether nothing was accepted that is not known to be decided, and no transaction waits to be settled.
+    /// Whether there is no unfinished proposal and no unsettled transaction.
     fileprivate var isFinished: Bool { (accepted?.isEmpty ?? true) && committed?.transaction == nil }
     /// Whether a ballot after the last decision may still be proposed.
     fileprivate var hasOpenPromise: Bool { promised > committed?.ballot ?? .none }
 }
 
 extension PaxosCoordinator {
-    /// Decides where this node is the only replica; nil when the long way has to be gone.
+    /// Decides on the sole-replica fast path. Returns nil if the full protocol is needed.
     func decideAlone<Result>(
         _ run: PaxosRun, _ body: ([MergedPage], Ballot) throws -> PaxosChoice<Result>
     ) async throws -> Result? {

@@ -4,20 +4,20 @@ import Environment
 import Primitives
 import Storage
 
-/// This node as a replica in the decisions of the partitions of one shard: promises, accepts, commits, and has it in the
-/// commit log before it answers.
+/// The replica side of Paxos for the partitions of one shard. It promises, accepts and commits, and makes each step
+/// durable in the commit log before it responds.
 ///
-///     message ─▶ the partition's turn ─▶ state read ─▶ PaxosAcceptor ─▶ state written ─▶ durable ─▶ answer
+///     message ─▶ lock the partition ─▶ read state ─▶ PaxosAcceptor ─▶ write state ─▶ durable ─▶ response
 ///
-/// One message of a partition at a time reads and writes its state; the waiting for the log is outside of the turn, for
-/// the log keeps the order.
+/// Only one message at a time reads and writes a partition's state. The wait for durability happens outside the lock,
+/// because the commit log preserves the order.
 ///
 /// Confined to the shard's loop; `Sendable` is unchecked for that reason.
 package final class PaxosReplica: @unchecked Sendable {
     package let shard: ReplicaShard
     let table: PaxosTable
     let acceptor: PaxosAcceptor
-    /// Where partitions are; nil in tests of one replica alone.
+    /// Nil in tests of a single replica.
     let placement: PaxosPlacement?
     private let lag: MetadataLag?
     let locks = PartitionLocks()
@@ -26,14 +26,14 @@ package final class PaxosReplica: @unchecked Sendable {
     private var scratch = ByteWriter(capacity: 256)
     private var lastClustering: (stateID: UUID, key: [UInt8])?
 
-    /// How long a message waits for its partition.
+    /// How long a message waits for the partition lock.
     static let patience: Duration = .seconds(2)
-    /// How long a request may still be waiting for its value to be decided, the clock drift that nodes accept included.
+    /// How long a request may still be waiting for its value to be decided, including the tolerated clock drift.
     private static let requestMicroseconds: Int64 = 120_000_000
     /// Twice the age up to which a coordinator sends a decision with its mutation, since clocks differ.
     private static let catchUpMicroseconds: Int64 = 10_000_000
 
-    /// - Parameter courtesy: for how long those who began later let somebody finish to whom a promise was made.
+    /// - Parameter courtesy: how long a promised ballot has priority over requests that started later.
     package init(
         shard: ReplicaShard, table: PaxosTable, acceptor: PaxosAcceptor = PaxosAcceptor(),
         courtesy: Duration = .milliseconds(200), placement: PaxosPlacement? = nil, lag: MetadataLag? = nil
@@ -46,9 +46,9 @@ package final class PaxosReplica: @unchecked Sendable {
         self.courtesy = PromiseCourtesy(courtesy)
     }
 
-    // MARK: What replicas are asked
+    // MARK: Requests
 
-    /// Promises a ballot, and reads with it.
+    /// Promises a ballot and performs its read.
     ///
     /// - Throws: `ReplicaError`.
     package func prepare(_ request: PaxosPrepare) async throws(ReplicaError) -> PrepareAnswer {
@@ -61,7 +61,7 @@ package final class PaxosReplica: @unchecked Sendable {
             return try await answer(request, token)
         }
         guard case .promised = promise else { return PrepareAnswer(promise: promise, page: nil) }
-        // After the state: the page then has every decision that the state tells of.
+        // Read the rows after the state, so that the page includes every decision that the state reports.
         var page: ReadPage?
         if let read = request.read {
             let writer = PageWriter(read)
@@ -106,9 +106,9 @@ package final class PaxosReplica: @unchecked Sendable {
             ? stored.state.accepted.map { $0.ballot > stored.withheld } ?? true : !plan.isLocalReader
     }
 
-    /// Accepts a proposal, after it has applied the decision that comes with it.
+    /// Applies the attached decision, if any, and then accepts or rejects the proposal.
     ///
-    /// - Returns: nil when it is accepted, else the ballot that stands against it.
+    /// - Returns: Nil if the proposal is accepted, or else the ballot that caused the rejection.
     package func propose(_ request: PaxosPropose) async throws(ReplicaError) -> Ballot? {
         let token: Token = request.token
         try await agree(on: request.placement, request.table, token)
@@ -143,22 +143,22 @@ package final class PaxosReplica: @unchecked Sendable {
         return refusedBy
     }
 
-    /// Applies a decision.
+    /// Commits a decision.
     ///
-    /// - Parameter epoch: of the placement that chose this replica, or an earlier one. The decision is refused if a ring
-    ///   change has fenced that placement by the time its rows are applied: its stream may have passed them.
+    /// - Parameter epoch: the epoch of the placement that chose this replica, or an earlier one. The commit is rejected
+    ///   if a ring change has fenced that placement by the time its rows are applied: streaming may have passed them.
     package func commit(_ request: PaxosCommitMessage, plannedAt epoch: UInt64? = nil) async throws(ReplicaError) {
         let token: Token = request.token
         if request.decision.isEmpty { return release(request) }
         if mayLackFeed(for: request), await lag?.catchUp(on: shard.store.loop) != nil { throw .lateChange }
         let position: LogPosition = try await inTurn(token) { () throws(ReplicaError) in
             var stored: PaxosTable.Stored = try await load(request.table, request.key, token)
-            // A transaction keeps its turn until it is settled.
+            // A transaction keeps its priority until it is settled.
             if request.decision.transaction == nil { courtesy.finished(token, request.decision.ballot) }
             let ticket = WriteTicket(.paxos, placementEpoch: epoch, truncation: request.truncation)
             let position: LogPosition = try await apply(
                 request.decision, &stored, request.table, request.key, ticket, isCatchUp: false)
-            // The record of an intent counts by itself, and a ring change may have streamed the state before it.
+            // An intent's record matters even without rows, and a ring change may already have streamed the state.
             if request.decision.transaction != nil, let epoch, !shard.admission.isInForce(epoch, false) {
                 throw .otherPlacement
             }
@@ -167,23 +167,23 @@ package final class PaxosReplica: @unchecked Sendable {
         try await waitUntilDurable(position)
     }
 
-    /// Whether a decision is stamped for a change feed that this node may have yet to hear of, even if it has an earlier one.
+    /// Whether a decision is stamped for a change feed that this node may not know yet, even if it has an earlier feed.
     private func mayLackFeed(for request: PaxosCommitMessage) -> Bool {
         guard shard.mayBeStale(at: shard.host.time.monotonicNanoseconds) else { return false }
         let mutation: [UInt8] = request.decision.mutation
         return (try? ChangeLayout(mutation.span.bytes))?.stamp != nil
     }
 
-    /// Shows a ballot no more courtesy, of which nothing more comes.
+    /// Ends the priority of a ballot that its proposer has released.
     package func release(_ request: PaxosCommitMessage) {
         if request.isSettlement { noteSettlement(request) }
         courtesy.finished(request.token, request.decision.ballot)
     }
 
-    /// The row first and then the state, in the order of the log: a state that says that a decision has been applied is
-    /// never there without it.
+    /// Applies a decision's rows and then its state. In that commit log order, the state never claims a decision whose
+    /// rows are missing.
     ///
-    /// - Parameter isCatchUp: whether it is an earlier decision that comes with a proposal. `stored` is then updated.
+    /// - Parameter isCatchUp: whether this is an earlier decision attached to a proposal. `stored` is then updated.
     private func apply(
         _ decision: PaxosProposal, _ stored: inout PaxosTable.Stored, _ table: UUID, _ key: [UInt8],
         _ ticket: WriteTicket, isCatchUp: Bool
@@ -195,7 +195,7 @@ package final class PaxosReplica: @unchecked Sendable {
         guard isToApply || !isCatchUp else { return shard.store.log.lastPosition }
         guard let target = shard.store.table(table) else { throw .unknownTable(table) }
         if !decision.mutation.isEmpty {
-            // One that has not accepted it was no part of the quorum that may still acknowledge it.
+            // A replica that did not accept the value is not in the quorum that may still acknowledge it.
             let isAcceptor: Bool = !isCatchUp || stored.state.accepted?.origin == decision.origin
             if try mayUndoDeletion(decision, target, isCatchUp: isCatchUp, isAcceptor: isAcceptor) {
                 let bytes: [UInt8] = decision.mutation
@@ -211,7 +211,7 @@ package final class PaxosReplica: @unchecked Sendable {
         return position
     }
 
-    /// Whether a commit that a truncation has made obsolete here may be confirmed all the same.
+    /// Whether a commit that a local truncation has made obsolete may be acknowledged anyway.
     private func mayDiscard(_ ticket: WriteTicket, in target: TableStore) -> Bool {
         // Every acknowledged write must be in its feed, and this one would follow the truncation that removed it.
         if target.capturesChanges { return false }
@@ -220,7 +220,7 @@ package final class PaxosReplica: @unchecked Sendable {
         return known < shard.admission.truncations?.announced(target.id) ?? 0
     }
 
-    /// Applies the mutation of a decision; false when its table has been truncated since it was read for it.
+    /// Applies the mutation of a decision. Returns false if the table was truncated after the decision's read.
     func applyRows(of decision: PaxosProposal, to target: TableStore, _ ticket: WriteTicket) async throws(ReplicaError)
         -> Bool
     {
@@ -253,7 +253,7 @@ package final class PaxosReplica: @unchecked Sendable {
             shard.admission.mayHavePurged(target, since: madeAt),
             let token = Token(ofMutation: decision.mutation.span.bytes)
         else { return false }
-        // Its coordinator has not copied the rows, as those of release 1.5 never do.
+        // Its coordinator has not copied the rows; release 1.5 coordinators never do.
         if isCatchUp { return age > margin }
         // A value that is being finished: no promiser has applied it. If another replica has, a repair has spread its rows.
         let watermark: Int64 = shard.repairWatermark?(target.id, token) ?? TokenSeconds.never
@@ -262,12 +262,12 @@ package final class PaxosReplica: @unchecked Sendable {
         return true
     }
 
-    // MARK: Where the partition is
+    // MARK: Placement
 
-    /// Tells a table from dropped ones that had its id.
+    /// Distinguishes a table from dropped tables that had the same ID.
     func incarnation(of table: UUID) -> UInt64 { shard.store.table(table)?.definition.incarnation ?? 0 }
 
-    /// The id under which the state of a table is kept: a table that is created again does not inherit it.
+    /// Returns the ID under which a table's Paxos state is stored. A recreated table does not inherit the state.
     func stateID(of table: UUID) -> UUID { UUID(high: table.high, low: table.low ^ incarnation(of: table)) }
 
     /// The clustering key of a table's state.
@@ -279,7 +279,7 @@ package final class PaxosReplica: @unchecked Sendable {
         return key
     }
 
-    /// Waits until this node knows as much as a coordinator; refuses one that places the partition elsewhere.
+    /// Catches up with the coordinator's epoch if necessary, and rejects a request whose placement differs.
     private func agree(on stamp: PlacementStamp, _ table: UUID, _ token: Token) async throws(ReplicaError) {
         guard let placement else { return }
         guard shard.store.table(table) != nil else { throw .unknownTable(table) }
@@ -288,7 +288,7 @@ package final class PaxosReplica: @unchecked Sendable {
         try checkPlacement(stamp, table, token)
     }
 
-    /// The same for a message that had to wait for its turn.
+    /// Checks the placement again, after a message has waited for the partition lock.
     private func checkPlacement(_ stamp: PlacementStamp, _ table: UUID, _ token: Token) throws(ReplicaError) {
         guard isCurrent(stamp, table, token) else { throw .otherPlacement }
     }
@@ -297,9 +297,9 @@ package final class PaxosReplica: @unchecked Sendable {
         placement?.isCurrent(stamp.fingerprint ^ incarnation(of: table), table, token) ?? true
     }
 
-    // MARK: The state
+    // MARK: State
 
-    /// Runs `body` while nobody else reads and writes the state of the partition.
+    /// Runs `body` under the partition lock.
     private func inTurn<Value>(
         _ token: Token, _ body: () async throws(ReplicaError) -> Value
     ) async throws(ReplicaError) -> Value {
@@ -310,7 +310,7 @@ package final class PaxosReplica: @unchecked Sendable {
         return try await body()
     }
 
-    /// The state of a partition, after the rows of a decision that only another node has recorded are applied here.
+    /// Loads a partition's state. First applies the rows of a decision that only another node has recorded.
     ///
     /// Streaming and self-healing fetch the state of all tables in a range, whether or not they fetch their rows.
     func load(_ table: UUID, _ key: [UInt8], _ token: Token) async throws(ReplicaError) -> PaxosTable.Stored {
@@ -338,14 +338,14 @@ package final class PaxosReplica: @unchecked Sendable {
         return try await read(table, key, token)
     }
 
-    /// Says that this node has applied the rows of a decision, and has lost or cleaned up no rows of the table since.
-    /// Depends on the ballot too, because the cell may be merged with the decision of a node that wrote no receipt.
+    /// Returns the receipt that shows that this node applied a decision's rows, and has lost or cleaned up no rows of
+    /// the table since. It includes the ballot, because the cell may be merged with a decision that has no receipt.
     private func receipt(for decision: PaxosProposal, in table: UUID) -> UInt32 {
         let node: UInt64 = (placement?.local.uuid.low ?? 0) ^ (shard.store.table(table)?.lossSalt ?? 0)
         return UInt32(truncatingIfNeeded: node ^ decision.ballot.tie ^ UInt64(decision.ballot.microseconds))
     }
 
-    /// The state of a partition, as this replica has it.
+    /// Reads the stored state of a partition.
     func read(
         _ table: UUID, _ key: [UInt8], _ token: Token
     ) async throws(ReplicaError) -> PaxosTable.Stored {
@@ -387,11 +387,11 @@ package final class PaxosReplica: @unchecked Sendable {
         }
     }
 
-    /// Writes a state, if it is another than what is stored; returns where in the log it is, at the latest.
+    /// Writes a state if it differs from the stored one. Returns a commit log position that covers it.
     func write(
         _ state: PaxosState, over stored: PaxosTable.Stored, _ table: UUID, _ key: [UInt8], renewsReceipt: Bool = false
     ) async throws(ReplicaError) -> LogPosition {
-        // What is stored may not be durable yet, and the answer tells of it.
+        // The response depends on the stored state, which may not be durable yet.
         if state == stored.state, !renewsReceipt { return shard.store.log.lastPosition }
         guard let store = shard.store.table(self.table.id) else { throw .unknownTable(self.table.id) }
         // The next truncation must come after this state, even if the ballot's clock is ahead.

@@ -3,9 +3,9 @@ package import DataModel
 import Environment
 package import Primitives
 
-/// How long the parts of a decision may take.
+/// The timeouts of a lightweight transaction.
 package struct PaxosTimeouts: Sendable, Hashable {
-    /// Until nothing more is begun (`cas_contention_timeout`).
+    /// No new round starts after this time (`cas_contention_timeout`).
     package var contention: Duration
     /// For replicas to accept or commit (`write_request_timeout`).
     package var write: Duration
@@ -15,26 +15,26 @@ package struct PaxosTimeouts: Sendable, Hashable {
         self.write = write
     }
 
-    /// When `contention` ends if it begins now, on the monotonic clock.
+    /// Returns the monotonic time at which `contention` expires if it starts now.
     func contentionDeadline(_ time: any TimeSource) -> UInt64 {
         time.monotonicNanoseconds &+ UInt64(max(0, min(1e15, contention / .nanoseconds(1))))
     }
 }
 
-/// What is to be decided, or read, about one partition.
+/// A lightweight transaction or serial read on one partition.
 package struct PaxosRequest {
     package let key: [UInt8]
     package let plan: ReplicaPlan
-    /// SERIAL or LOCAL_SERIAL: whose agreement counts.
+    /// SERIAL or LOCAL_SERIAL, which selects the replicas that form the Paxos quorum.
     package let serial: Consistency
-    /// At which level what was decided has to be written.
+    /// The consistency level of the commit.
     package let commit: Consistency
-    /// What has to be read of the partition; its command names the one partition.
+    /// The read to perform. Its command must select only this partition.
     package let read: PageRequest
-    /// Whether its first page is all that is wanted; else a decision reads on to the end.
+    /// Whether only the first page is needed. Otherwise a decision reads all pages.
     package let isOnePage: Bool
     package let timeouts: PaxosTimeouts
-    /// Told what is done, by this node and by the replicas.
+    /// Receives trace events from this node and the replicas.
     package let trace: RequestTrace?
     /// The datacenter that LOCAL_SERIAL refers to; nil for this node's.
     var datacenter: String?
@@ -56,7 +56,7 @@ package struct PaxosRequest {
     package var table: UUID { read.table }
     package var token: Token { Token(ofKey: key.span.bytes) }
 
-    /// Whose promises and acceptances count.
+    /// Returns the quorum rule for promises and acceptances.
     func serialRule(_ plan: ReplicaPlan, local: NodeID) -> AnswerRule {
         guard let datacenter else { return plan.writeRule(serial) }
         let set: ReplicaSet = plan.set
@@ -70,7 +70,7 @@ package struct PaxosRequest {
         return ReplicaPlan(seen, counts, local: local).writeRule(serial)
     }
 
-    /// Who has to record a decision. A transaction is settled only when serial quorums have, whatever the commit level.
+    /// Returns the level and rule of a commit. A transaction also needs a serial quorum, at any commit level.
     func commitRule(of decision: PaxosProposal, at commit: Consistency, _ plan: ReplicaPlan, local: NodeID) -> (
         Consistency, AnswerRule
     ) {
@@ -83,7 +83,7 @@ package struct PaxosRequest {
     }
 }
 
-/// What whoever asks for a decision makes of what was read.
+/// The write and the result that the caller derives from the rows read.
 package struct PaxosChoice<Result> {
     /// Nil when the condition does not hold, or there is nothing to write.
     package let mutation: [UInt8]?

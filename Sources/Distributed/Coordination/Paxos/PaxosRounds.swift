@@ -2,35 +2,35 @@ package import Cluster
 import Environment
 import Primitives
 
-/// What the answers of the participants to one message come to. Positions are those of the replicas in their set.
+/// Accumulates the participants' responses to one Paxos message. A position is a replica's index in its replica set.
 package protocol ParticipantAnswers: SendableMetatype {
     mutating func replied(_ position: Int, _ body: RawSpan)
     mutating func failed(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure)
-    /// Whether more answers would change nothing.
+    /// Whether further responses cannot change the outcome.
     var isOver: Bool { get }
-    /// Whether somebody has refused: then the others are not waited for as long.
+    /// Whether any participant has rejected the message, which shortens the wait for the others.
     var hasRefusal: Bool { get }
 }
 
-/// Counts the promises of one ballot, and finds what has to be done before anything new is proposed with it.
+/// Counts the promises for one ballot, and determines what must happen before a new value is proposed with it.
 ///
-/// A pure value: `PaxosCoordinator` feeds it answers and does what `step` says.
+/// A pure value: `PaxosCoordinator` feeds it responses and acts on `step`.
 package struct PrepareRound: ParticipantAnswers, Sendable {
     package let ballot: Ballot
     package let rule: AnswerRule
-    /// Who was sent the ballot.
+    /// The positions to which the prepare was sent.
     package let asked: UInt64
-    /// Pending replicas that are gaining the partition. They may still have deleted rows from an earlier ownership, so only
-    /// the owners say what was written and decided. Every quorum includes a quorum of the owners.
+    /// Pending replicas that are gaining the partition. They may still have deleted rows from an earlier ownership, so
+    /// only the owners' rows and decisions count. Every quorum includes a quorum of the owners.
     private let gaining: UInt64
     package private(set) var promised: UInt64 = 0
     package private(set) var pages: [Int: ReadPage] = [:]
     package private(set) var failures: [NodeID: ReplicaFailure] = [:]
-    /// The greatest ballot that anybody has named.
+    /// The highest ballot seen in this round.
     package private(set) var highest: Ballot
-    /// Whether somebody has refused because it is the turn of an older request.
+    /// Whether a replica rejected the ballot because an older request has priority.
     private(set) var hasMetOlderRequest: Bool = false
-    /// The last decision that anybody knows; without its mutation if anybody has recorded it so.
+    /// The latest decision reported by any promiser; without its mutation if any of them recorded it that way.
     package private(set) var latestCommit: PaxosProposal?
     private var commitBallots: [Int: Ballot] = [:]
     private var lastAccepted: PaxosProposal?
@@ -50,12 +50,12 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     }
 
     package var hasRefusal: Bool { refused != 0 }
-    /// Whether somebody places the partition elsewhere.
+    /// Whether any replica has a different placement for the partition.
     package var hasOtherPlacement: Bool { failures.values.contains(.otherPlacement) }
     package var isPromised: Bool { rule.isMet(by: promised) }
-    /// Whether so many have refused or failed that the quorum is out of reach.
+    /// Whether so many replicas have rejected or failed that a quorum is impossible.
     package var isLost: Bool { !rule.isMet(by: asked & ~refused & ~failedPositions) }
-    /// A read without a ballot gives up at the first refusal, since the others may be slow and a ballot would succeed.
+    /// A read without a ballot stops at the first rejection, since the others may be slow and a ballot would succeed.
     package var isOver: Bool { isPromised || isLost || ballot.isNone && hasRefusal }
 
     package mutating func replied(_ position: Int, _ body: RawSpan) {
@@ -95,7 +95,7 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
                 if committed.ballot > latest || committed.ballot == latest && committed.mutation.isEmpty {
                     latestCommit = committed
                 }
-                // One replica that has heard of a transaction's settlement is enough.
+                // A transaction is settled if any one replica knows that it is.
                 if earlier?.origin == committed.origin, earlier?.transaction == nil || committed.transaction == nil {
                     latestCommit?.transaction = nil
                 }
@@ -105,9 +105,9 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
 
     private func bit(_ position: Int) -> UInt64 { 1 << UInt64(position & 63) }
 
-    // MARK: What follows
+    // MARK: Evaluation
 
-    /// A value that was proposed before and may have been decided, so that nothing else may be proposed first.
+    /// An earlier proposal that may have been decided. It must be finished before anything else is proposed.
     package var unfinished: PaxosProposal? { ifUndecided(lastAccepted) }
 
     private func ifUndecided(_ accepted: PaxosProposal?) -> PaxosProposal? {
@@ -116,8 +116,8 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
         return last.ballot > commit.ballot && last.origin != commit.origin ? last : nil
     }
 
-    /// Whether a participant is not known to have the last decision. Whatever is decided next is decided only where the
-    /// last decision has been recorded; otherwise it could be lost from sight.
+    /// Whether a participant may lack the last decision. A replica must record that decision before it accepts the next
+    /// one, or the decision could be lost.
     package func lacksLatestCommit(_ position: Int) -> Bool {
         guard let latest = latestCommit else { return false }
         return commitBallots[position] ?? .none < latest.ballot
@@ -128,14 +128,14 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
         commitBallots.reduce(0) { $1.value == decision.ballot ? $0 | bit($1.key) : $0 }
     }
 
-    /// What some of the promisers have read, in the order of their positions.
+    /// Returns the pages of the given promisers, ordered by position.
     func pages(of positions: UInt64) -> [ReadPage] {
         pages.filter { positions & bit($0.key) != 0 }.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    /// Whether every participant there is has promised and nobody knows of anything unfinished: then no older proposal
-    /// can be decided any more, and nothing needs to be proposed to make sure of it. A later proposal that is empty or
-    /// repeats the last decision does not settle a write, because it may have reached only a minority.
+    /// Whether all participants have promised and none has an unfinished proposal. Then no older proposal can still be
+    /// decided, and no empty proposal is needed to ensure that. A later proposal that is empty or repeats the last
+    /// decision does not settle a write, because it may have reached only a minority.
     package var isClean: Bool {
         promised & rule.members == rule.members && acceptedWrites.allSatisfy { ifUndecided($0) == nil }
     }
@@ -150,22 +150,22 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
         return pages.values.allSatisfy { $0 == page } ? page : nil
     }
 
-    /// What a new value has for ancestors.
+    /// The ancestors of a new value.
     package var lineage: [Ballot] { latestCommit?.lineage ?? [.none] }
 
-    /// What has to be done with this ballot.
+    /// The proposer's next step with this ballot.
     package enum Step: Sendable, Equatable {
         /// A value of this request was decided.
         case applied(origin: Ballot)
-        /// Nobody knows any more whether one was.
+        /// It can no longer be determined whether a value of this request was decided.
         case lostSight
-        /// A value is to be proposed again before anything else.
+        /// An unfinished value must be proposed again first.
         case finish(PaxosProposal)
-        /// The partition may be read and a new value be proposed.
+        /// The proposer may read the partition and propose a new value.
         case propose
     }
 
-    /// - Parameter attempts: the ballots with which this request has proposed values whose fate it has not seen.
+    /// - Parameter attempts: the origins of this request's proposals whose outcome is unknown.
     package func step(attempts: [Ballot]) -> Step {
         var isLost = false
         for attempt in attempts {
@@ -181,12 +181,12 @@ package struct PrepareRound: ParticipantAnswers, Sendable {
     }
 }
 
-/// Counts who has accepted a proposal.
+/// Counts the acceptances of a proposal.
 package struct ProposeRound: ParticipantAnswers, Sendable {
     package let rule: AnswerRule
     package private(set) var asked: UInt64
     package private(set) var accepted: UInt64 = 0
-    /// The greatest ballot that stands against it.
+    /// The highest ballot reported in a rejection.
     package private(set) var highest: Ballot = .none
     package private(set) var failures: [NodeID: ReplicaFailure] = [:]
     private var refused: UInt64 = 0
@@ -202,7 +202,7 @@ package struct ProposeRound: ParticipantAnswers, Sendable {
     package var isChosen: Bool { rule.isMet(by: accepted) }
     package var isLost: Bool { !rule.isMet(by: asked & ~refused & ~failedPositions) }
     package var isOver: Bool { isChosen || isLost }
-    /// Whether anybody may have accepted it: then it may still be decided, by somebody who finds it there.
+    /// Whether any replica may have accepted the value. If so, another proposer may still find and finish it.
     package var mayBeAccepted: Bool { asked & ~refused != 0 }
 
     package mutating func replied(_ position: Int, _ body: RawSpan) {
@@ -216,11 +216,11 @@ package struct ProposeRound: ParticipantAnswers, Sendable {
     package mutating func failed(_ position: Int, _ node: NodeID, _ reason: ReplicaFailure) {
         failures[node] = reason
         failedPositions |= bit(position)
-        // It has not looked at the value.
+        // The replica has not seen the value.
         if reason == .otherPlacement { notSent(position) }
     }
 
-    /// The proposal has not been sent there.
+    /// Records that the proposal did not reach a replica.
     package mutating func notSent(_ position: Int) {
         asked &= ~bit(position)
     }

@@ -3,36 +3,36 @@ import DataModel
 import Environment
 import Primitives
 
-/// One request on its way to a decision: what it has seen, tried and lost sight of.
+/// The proposer's state for one request, across all of its Paxos rounds.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class PaxosRun: @unchecked Sendable {
     let request: PaxosRequest
     let isRead: Bool
-    /// The replicas, and what the level asks of them. Others when the cluster changes.
+    /// The replicas and their quorum rule. Both are replaced when the placement changes.
     private(set) var plan: ReplicaPlan
     private(set) var rule: AnswerRule
-    /// When it began, in microseconds: who has waited longer goes first.
+    /// When the request started, in microseconds. The request that has waited longer has priority.
     let since: Int64
     private(set) var deadlineNanoseconds: UInt64
-    /// The greatest ballot that anybody has named.
+    /// The highest ballot seen so far.
     var highest: Ballot = .none
     var pause = ContentionPause()
     var contentionCount = 0
-    /// Whether it has lost half its time in this node's queues, or its turn at a replica. Only then does a retry keep its age:
-    /// a request that fails although it goes first must not do so again and again.
+    /// Whether the request spent half its time in local queues, or yielded to an older one at a replica. Only then does
+    /// a retry inherit its age: a request that fails despite having priority must not keep that priority.
     var hasGivenWay: Bool = false
     /// The proposals of this request whose fate is not known.
     var attempts: [PaxosProposal] = []
-    /// How many have answered the last message as was wished.
+    /// The number of successful responses to the last message.
     var received = 0
-    /// See `PaxosPropose.truncation`; of the present ballot.
+    /// `PaxosPropose.truncation` for the current ballot.
     var truncation: Int64?
     /// When the last value was proposed, on the monotonic clock.
     var proposedNanoseconds: UInt64?
     /// The origin of the last decision whose transaction this request has settled.
     var settledOrigin: Ballot = .none
-    /// How many pages the present copy of rows has finished, and the furthest that any copy has come.
+    /// The pages completed by the current catch-up copy, and the most that any copy has completed.
     var copiedPageCount: Int = 0
     private var furthestPageCount: Int = 0
     private let locks: PartitionLocks
@@ -50,10 +50,10 @@ final class PaxosRun: @unchecked Sendable {
 
     var trace: RequestTrace? { request.trace }
 
-    /// Goes on with other replicas.
+    /// Switches to a new replica plan.
     ///
-    /// - Throws: when it is not known whether former ones have accepted a value. What majorities of the new ones know does
-    ///   not tell for certain.
+    /// - Throws: if the previous replicas may have accepted a value. A majority of the new ones cannot tell for
+    ///   certain.
     func take(_ plan: ReplicaPlan, local: NodeID) throws(CoordinationFailure) {
         guard attempts.isEmpty else { throw failure }
         self.plan = plan
@@ -65,7 +65,7 @@ final class PaxosRun: @unchecked Sendable {
         return now >= deadlineNanoseconds ? .zero : .nanoseconds(Int64(clamping: deadlineNanoseconds - now))
     }
 
-    /// Gives the request its time again while a copy of rows makes progress. The next request would start that copy over.
+    /// Renews the deadline while a catch-up copy makes progress, because the next request would start that copy over.
     func renewDeadline(_ time: any TimeSource) {
         copiedPageCount += 1
         guard copiedPageCount > furthestPageCount else { return }
@@ -73,16 +73,16 @@ final class PaxosRun: @unchecked Sendable {
         deadlineNanoseconds = request.timeouts.contentionDeadline(time)
     }
 
-    // MARK: The turn among the requests of this node
+    // MARK: Local partition lock
 
-    /// - Throws: when time was up first.
+    /// - Throws: if the deadline passes first.
     func enter(_ time: any TimeSource, on loop: any Loop) async throws(CoordinationFailure) {
         holdsLock = await locks.enter(request.token, since: since, within: left(time), on: loop)
         guard holdsLock else { throw giveUpWaiting() }
         if left(time) < request.timeouts.contention / 2 { hasGivenWay = true }
     }
 
-    /// What the client is told when the wait for this node's other requests has timed out.
+    /// Returns the client's error for a timeout while waiting for this node's other requests.
     func giveUpWaiting() -> CoordinationFailure {
         contentionCount += 1
         hasGivenWay = true
@@ -96,7 +96,7 @@ final class PaxosRun: @unchecked Sendable {
 
     // MARK: Failures
 
-    /// What the client is told when there is no time left.
+    /// The error to return to the client when the deadline has passed.
     var failure: CoordinationFailure {
         let needed: Int = rule.needed
         if !attempts.isEmpty { return .outcomeUnknown(request.serial, received: received, required: needed) }
@@ -109,7 +109,7 @@ final class PaxosRun: @unchecked Sendable {
             : .writeTimedOut(.compareAndSet, request.serial, received: received, required: needed)
     }
 
-    /// What the client is told when replicas could not do their part.
+    /// Returns the client's error for failures on replicas.
     func failure(_ failures: [NodeID: ReplicaFailure]) -> CoordinationFailure {
         let needed: Int = rule.needed
         if !attempts.isEmpty { return .outcomeUnknown(request.serial, received: received, required: needed) }

@@ -2,8 +2,8 @@ package import DataModel
 package import Primitives
 import Storage
 
-/// How the state of a partition is kept in the table `system.paxos`: one row for each table, in a partition whose key is
-/// the partition's own, so that it is on the same shard whatever the number of shards.
+/// Encodes Paxos state in `system.paxos`. There is one row per table, under the same partition key as the data, so that
+/// both are on the same shard for any shard count.
 package struct PaxosTable: Sendable {
     package let id: UUID
     private let promised: UInt16
@@ -12,12 +12,12 @@ package struct PaxosTable: Sendable {
     private let committedBallot: UInt16
     private let committed: UInt16
     private let receipt: UInt16
-    /// Names the last intent whose transaction is settled.
+    /// Identifies the last intent whose transaction is settled.
     private let settlement: UInt16
-    /// The first six, ascending, as cells are written.
+    /// The first six columns, sorted in the order in which cells are written.
     private let columns: [UInt16]
 
-    /// Finds the columns in the table's definition; nil when it is another table's.
+    /// Looks up the column IDs. Returns nil if `definition` is not that of the Paxos table.
     package init?(_ definition: TableDefinition) {
         func id(_ name: String) -> UInt16? { definition.column(named: name).flatMap { $0.id < 16 ? $0.id : nil } }
         guard let promised = id("in_progress_ballot"), let acceptedBallot = id("proposal_ballot"),
@@ -48,13 +48,14 @@ package struct PaxosTable: Sendable {
 
     // MARK: Reading
 
-    /// A state as it is stored, and the timestamps that the next versions of its cells have to be written after.
+    /// A stored state, with the cell timestamps that the next update must exceed.
     package struct Stored: Sendable, Equatable {
         package var state = PaxosState()
         /// By column ID.
         fileprivate var timestamps: SIMD16<Int64> = .zero
         fileprivate var acceptedAtSeconds: Int64 = 0
-        /// Says which node has recorded the decision: streaming brings the rows of other nodes. Nil from release 1.5.
+        /// Identifies the node that recorded the decision, as streaming brings in other nodes' rows. Nil if release 1.5
+        /// wrote it.
         package var receipt: UInt32?
         /// The ballot of a stored decision that `state` omits, because this node may lack its rows.
         var withheld: Ballot = .none
@@ -76,7 +77,7 @@ package struct PaxosTable: Sendable {
         }
     }
 
-    /// Reads a row. What has expired is not there any more.
+    /// Decodes a row, ignoring expired cells.
     package func read(_ row: RawSpan, now: Int64) throws(DecodingError) -> Stored {
         var stored = Stored()
         var settled: UInt32?
@@ -110,12 +111,12 @@ package struct PaxosTable: Sendable {
         return stored
     }
 
-    /// The column has four bytes. These are random.
+    /// Abbreviates a ballot to four of its random bytes, which is the size of the column.
     private static func name(of origin: Ballot) -> UInt32 { UInt32(truncatingIfNeeded: origin.tie) }
 
     // MARK: Writing
 
-    /// How long the parts of a state are kept.
+    /// The TTL of the parts of a state.
     package struct Lifetime: Sendable {
         package let now: Int64
         package let seconds: UInt32
@@ -133,16 +134,16 @@ package struct PaxosTable: Sendable {
 
         var expiry: Int64 { now &+ Int64(seconds) }
 
-        /// A decision is forgotten everywhere at the same time, counted from its ballot. Its origin can be older than
-        /// a proposal that it has superseded.
+        /// A decision expires at the same time on all replicas, counted from its ballot. Its origin can be older than a
+        /// proposal that it has superseded.
         func expiry(of decision: PaxosProposal) -> Int64 {
             min(expiry, decision.ballot.microseconds / 1_000_000 &+ Int64(seconds))
         }
     }
 
-    /// The mutation that makes the row of a partition say `state` instead of what is stored.
+    /// Returns the mutation that changes a partition's row from `stored` to `state`.
     ///
-    /// - Parameter receipt: nil to leave the stored one.
+    /// - Parameter receipt: nil to keep the stored one.
     package func mutation(
         in clustering: [UInt8], key: [UInt8], from stored: Stored, to state: PaxosState, _ lifetime: Lifetime,
         receipt: UInt32? = nil
@@ -170,7 +171,7 @@ package struct PaxosTable: Sendable {
         }
     }
 
-    /// The mutation that notes a settlement. It depends on nothing that is stored, and may overtake the decision.
+    /// Returns the mutation that records a settlement. It needs no stored state, and may precede the decision.
     func mutation(in clustering: [UInt8], key: [UInt8], settling origin: Ballot, _ lifetime: Lifetime) -> [UInt8] {
         mutation(in: clustering, key: key, base: origin, byteCount: 0) { row, writer in
             withUnsafeBytes(of: PaxosTable.name(of: origin).bigEndian) { name in

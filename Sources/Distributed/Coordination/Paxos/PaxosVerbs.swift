@@ -3,11 +3,11 @@ import DataModel
 package import Environment
 import Primitives
 
-/// What coordinators ask of this node as a replica in their decisions, on one loop.
+/// Handles Paxos requests from coordinators on one loop.
 ///
-///     prepare, propose, commit ─▶ owner shard ─▶ PaxosReplica ─▶ answer
+///     prepare, propose, commit ─▶ owner shard ─▶ PaxosReplica ─▶ response
 ///
-/// A connection lives on some loop and the partition on some shard: the bytes go there and the answer comes back.
+/// The connection's loop need not own the partition, so requests hop to the owning shard and responses hop back.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
@@ -19,7 +19,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
     private var openCount = 0
     private var openByteCount = 0
 
-    /// Requests that may be under way on one loop, and their bytes. Further ones are refused.
+    /// The limits on the count and size of in-flight requests per loop. Further requests are rejected.
     private static let openLimit = 16_384
     private static let openByteLimit = 64 << 20
 
@@ -33,7 +33,7 @@ package final class PaxosVerbs: RequestHandler, @unchecked Sendable {
         self.host = host
     }
 
-    /// Has the loops of a node answer what its replicas are asked. Called once, before messages come.
+    /// Registers a handler on each loop. Call once, before any message arrives.
     package static func register(
         on messages: [ShardMessages], _ node: NodeReplica, _ replicas: [PaxosReplica], _ host: Host
     ) {

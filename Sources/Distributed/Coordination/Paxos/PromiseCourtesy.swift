@@ -1,12 +1,12 @@
 import DataModel
 
-/// Who is about to decide something in which partition, so that others let him finish who began later.
+/// Tracks which proposer holds a recent promise for each partition, so that younger requests let it finish.
 ///
-/// Safety does not need it: refusing a ballot is always allowed. It makes that contenders do not overtake each other for
-/// ever: for a short while after a promise only those who have waited longer get another one. It is forgotten with the
-/// process, and what it says of a coordinator that died is soon over.
+/// This prevents livelock: for a short time after a promise, only requests that have waited longer get another one.
+/// Safety does not depend on it, because a replica may always reject a ballot. The state is in memory only, and the
+/// entry of a failed coordinator soon expires.
 ///
-/// Hot: a look for each ballot of a replica.
+/// Hot: one lookup per prepare on a replica.
 struct PromiseCourtesy {
     private struct Holder {
         var since: Int64
@@ -16,14 +16,14 @@ struct PromiseCourtesy {
 
     private var holders: [Token: Holder] = [:]
     private let nanoseconds: UInt64
-    /// Beyond this many partitions no more courtesy is shown.
+    /// The maximum number of tracked partitions. Further ones get no priority.
     private static let limit = 16_384
 
     init(_ duration: Duration) {
         self.nanoseconds = UInt64(max(0, min(3.6e12, duration / .nanoseconds(1))))
     }
 
-    /// Whether a request that began at `since` has to wait for another one.
+    /// Whether a request that started at `since` must wait for an older one.
     func mustWait(_ token: Token, since: Int64, now: UInt64) -> Bool {
         guard let holder = holders[token], now < holder.untilNanoseconds else { return false }
         return holder.since < since
@@ -37,7 +37,7 @@ struct PromiseCourtesy {
         holders[token] = Holder(since: since, ballot: ballot, untilNanoseconds: now &+ nanoseconds)
     }
 
-    /// What a ballot was for is done.
+    /// Ends the priority of a ballot whose work is done.
     mutating func finished(_ token: Token, _ ballot: Ballot) {
         if let holder = holders[token], holder.ballot <= ballot { holders[token] = nil }
     }

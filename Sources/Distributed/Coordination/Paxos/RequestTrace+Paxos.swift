@@ -1,6 +1,6 @@
 package import Cluster
 
-/// What participants tell of their part in a decision.
+/// Trace events for a replica's part in a Paxos round.
 extension RequestTrace {
     package func add(_ answer: PrepareAnswer, to message: PaxosPrepare) {
         switch answer.promise {

@@ -16,7 +16,7 @@ struct RetrySeniority {
     private var count: Int = 0
     private var nextSweepNanoseconds: UInt64 = 0
 
-    /// Beyond it the half that was kept first is dropped: those have most likely no retry to come.
+    /// At this limit, the half that was added first is dropped, as it is the least likely to be retried.
     private static let limit: Int = 16_384
     /// Long enough for a driver to try many other nodes before it returns to this one.
     private static let lifetimeNanoseconds: UInt64 = 60_000_000_000
@@ -35,7 +35,7 @@ struct RetrySeniority {
         count += 1
     }
 
-    /// The oldest age. Each is given out once, since requests with the same age would overtake each other.
+    /// Removes and returns the oldest age. Each is used once, since requests of equal age would overtake each other.
     mutating func take(for tokens: [Token], now: UInt64) -> Int64? {
         sweep(now: now)
         guard let entry = entries[tokens]?.popLast() else { return nil }

@@ -1,12 +1,12 @@
 package import Cluster
 package import DataModel
 
-/// What a consistency level asks of the replicas of one set: whose answers count, and how many there must be.
+/// What a consistency level requires of one replica set: which replicas' responses count, and how many are needed.
 ///
-/// Answers are remembered as bits by the position of a replica in its set. There is one group of replicas, or, for
-/// EACH_QUORUM, one for each data centre. Made once for a set and a level, and shared by all requests.
+/// Responses are bit masks, indexed by a replica's position in its set. There is one group of replicas, or one per
+/// datacenter for EACH_QUORUM. A rule is created once per set and level, and shared by all requests.
 public final class AnswerRule: Sendable {
-    /// Replicas of which so many must answer.
+    /// A set of replicas, of which `needed` must respond.
     public struct Group: Sendable, Hashable {
         public let members: UInt64
         public let needed: Int
@@ -23,12 +23,12 @@ public final class AnswerRule: Sendable {
     public let first: Group
     public let others: [Group]
 
-    /// How many answers the level waits for in all.
+    /// The total number of responses required.
     public let needed: Int
-    /// Everybody whose answer counts.
+    /// All replicas whose responses count.
     public let members: UInt64
 
-    /// - Parameter needed: for groups that overlap, the fewest answers that can meet them all.
+    /// - Parameter needed: for overlapping groups, the fewest responses that can satisfy them all.
     package init(_ groups: [Group], needed: Int? = nil) {
         self.first = groups.first ?? Group(members: 0, needed: 0)
         self.others = Array(groups.dropFirst())
@@ -36,10 +36,10 @@ public final class AnswerRule: Sendable {
         self.members = groups.reduce(0) { $0 | $1.members }
     }
 
-    /// More replicas than this are not counted one by one; no level needs that.
+    /// Replicas beyond this count are not tracked individually; no consistency level needs that.
     package static let maximumReplicaCount = 64
 
-    /// Whether enough have answered.
+    /// Whether enough replicas have responded.
     @inlinable
     public func isMet(by answered: UInt64) -> Bool {
         guard first.isMet(by: answered) else { return false }
@@ -51,24 +51,24 @@ public final class AnswerRule: Sendable {
         others.allSatisfy { $0.isMet(by: answered) }
     }
 
-    /// How many of the answers count, as errors tell it: in no data centre more than it needs.
+    /// Returns the response count to report in errors. Each datacenter contributes at most as many as it needs.
     package func received(_ answered: UInt64) -> Int {
         if others.isEmpty { return (answered & first.members).nonzeroBitCount }
         let counted: Int = ([first] + others).reduce(0) { $0 + min($1.needed, (answered & $1.members).nonzeroBitCount) }
-        // An answer counts in each group that has it, and groups overlap while the replication changes.
+        // A response counts in each of its groups, and groups overlap while the replication changes.
         return min(counted, (answered & members).nonzeroBitCount, isMet(by: answered) ? needed : needed - 1)
     }
 
-    /// Removes the first spare replica of a group for which the `expected` answers are too few; the first of all if
-    /// they are enough for every group.
+    /// Removes and returns the first spare replica of a group that the `expected` responses do not satisfy, or the
+    /// first spare if they satisfy every group.
     package func takeSpare(from spare: inout [Int], expected: UInt64) -> Int? {
         let short: UInt64 = ([first] + others).reduce(0) { $1.isMet(by: expected) ? $0 : $0 | $1.members }
         guard let index = spare.firstIndex(where: { short == 0 || short & (1 << UInt64($0)) != 0 }) else { return nil }
         return spare.remove(at: index)
     }
 
-    /// What UNAVAILABLE says when those who are alive are too few; nil when they are enough. With several data centres
-    /// it tells the numbers of the first that fails.
+    /// Returns the counts for an UNAVAILABLE error, or nil if enough replicas are alive. With several datacenters, the
+    /// counts are those of the first one that falls short.
     package func shortage(alive: UInt64) -> (required: Int, alive: Int)? {
         if isMet(by: alive) { return nil }
         for group in [first] + others {
@@ -80,16 +80,15 @@ public final class AnswerRule: Sendable {
 }
 
 extension AnswerRule {
-    /// The rule of a level for the reads of a set. Only natural replicas answer, but for a range that has
-    /// just been handed over: those that had it may have shown what those that have it now miss, so levels of more than
-    /// one replica wait for them as writes do.
+    /// Returns the rule for reads. Only natural replicas count, except in a range that has just been handed over. Its
+    /// former owners may have served data that the new ones lack, so levels above ONE wait for both, as writes do.
     package static func reads(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts) -> AnswerRule {
         let isForOne: Bool = [.any, .one, .localOne, .nodeLocal].contains(level)
         return rule(level, set, counts, includingPending: set.isHandedOver && !isForOne)
     }
 
-    /// The rule of a level for the writes of a set: pending replicas answer too, and each makes one more answer
-    /// needed. That includes ANY: without a hint, a write on a leaving replica alone would be lost.
+    /// Returns the rule for writes. Pending replicas count too, and each raises the required count by one. That
+    /// includes ANY: without a hint, a write on a leaving replica alone would be lost.
     package static func writes(_ level: Consistency, of set: ReplicaSet, _ counts: ReplicaCounts) -> AnswerRule {
         rule(level, set, counts, includingPending: true)
     }

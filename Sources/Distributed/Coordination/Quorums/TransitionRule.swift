@@ -1,10 +1,10 @@
 import Cluster
 import DataModel
 
-/// What a consistency level asks while the replication of a keyspace changes.
+/// What a consistency level requires while the replication of a keyspace changes.
 ///
-/// Counting pending replicas on top does not work here, because the size of a quorum changes too. Writes meet the level
-/// under the old and under the new replication, so readers of either see them.
+/// Adding the pending replicas to the count does not work here, because the quorum size changes too. Writes meet the
+/// level under both the old and the new replication, so readers of either see them.
 struct TransitionRule {
     /// The replicas under one of the two replications, as positions in the set.
     private struct Side {
@@ -44,7 +44,7 @@ struct TransitionRule {
         var members: [Int] = side.positions
         if level.isDatacenterLocal, side.counts.knowsDatacenters {
             let local: [Int] = members.filter { set.isLocal[$0] }
-            // In a datacenter that is being added or removed, the side without local replicas answers as a whole.
+            // In a datacenter that is being added or removed, all replicas count on the side that has no local ones.
             if local.isEmpty, set.isLocal.contains(true) {
                 level = level == .localOne ? .one : .quorum
             } else {

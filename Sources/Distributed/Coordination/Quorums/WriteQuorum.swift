@@ -1,27 +1,26 @@
-/// Decides, from the answers of replicas alone, when a write may be acknowledged and who needs a hint.
+/// Decides, from replica responses alone, when a write may be acknowledged and which replicas need a hint.
 ///
-/// A pure value: it sends nothing, waits for nothing and reads no clock. Positions are those of the replicas in their
-/// set.
+/// A pure value: it sends nothing, waits for nothing and reads no clock. A position is a replica's index in its set.
 ///
-///     answers, failures, the deadline ──▶ WriteQuorum ──▶ the outcome, once; who is silent, at the end
+///     responses, failures, the deadline ──▶ WriteQuorum ──▶ the outcome, once; the silent replicas, at the end
 ///
 /// Hot: one for each write to more than one replica.
 public struct WriteQuorum {
     public enum Outcome: Sendable, Equatable {
-        /// Nothing new for whoever waits.
+        /// There is nothing new to report to the caller.
         case undecided
         case succeeded
-        /// So many have failed that the level can not be reached any more.
+        /// So many replicas have failed that the consistency level can no longer be met.
         case failed
     }
 
     public let rule: AnswerRule
-    /// Who was sent the write and has not said anything.
+    /// The replicas that were sent the write and have not responded.
     @usableFromInline var silentReplicas: UInt64
     @usableFromInline var confirmedReplicas: UInt64 = 0
     @usableFromInline var failedReplicas: UInt64 = 0
     @usableFromInline var hasOutcome = false
-    /// Whether a stored hint is an answer, as for the level ANY: then no failure of replicas is the end.
+    /// Whether a stored hint counts as a response, as at ANY. Replica failures then never fail the write.
     @usableFromInline let countsHints: Bool
 
     /// Starts a write that is sent to `replicas`.
@@ -36,10 +35,10 @@ public struct WriteQuorum {
     @inlinable public var confirmed: UInt64 { confirmedReplicas }
     @inlinable public var failed: UInt64 { failedReplicas }
     @inlinable public var isDecided: Bool { hasOutcome }
-    /// Whether there is nobody left to hear from.
+    /// Whether all replicas have responded or failed.
     @inlinable public var isOver: Bool { silentReplicas == 0 }
 
-    /// A replica has the write. Answers that come twice, or from somebody who was not asked, change nothing.
+    /// Records a replica's acknowledgment. Duplicate and unexpected responses are ignored.
     @inlinable
     public mutating func replicaConfirmed(_ position: Int) -> Outcome {
         let bit: UInt64 = 1 << UInt64(position & 63)
@@ -51,7 +50,7 @@ public struct WriteQuorum {
         return .succeeded
     }
 
-    /// A replica could not write, or can not be reached.
+    /// Records that a replica failed to write or is unreachable.
     public mutating func replicaFailed(_ position: Int) -> Outcome {
         let bit: UInt64 = 1 << UInt64(position & 63)
         guard silentReplicas & bit != 0 else { return .undecided }
@@ -62,16 +61,16 @@ public struct WriteQuorum {
         return .failed
     }
 
-    /// A hint has been stored, which is an answer for the level ANY, and for no other.
+    /// Records that a hint was stored. Call only at consistency level ANY, which this satisfies.
     public mutating func hintStored() -> Outcome {
         guard !hasOutcome else { return .undecided }
         hasOutcome = true
         return .succeeded
     }
 
-    /// The time is over. Whoever is silent needs a hint.
+    /// Records that the deadline has passed. Silent replicas need a hint.
     ///
-    /// - Returns: whether the write has failed by that: it was not acknowledged before.
+    /// - Returns: Whether this fails the write, because it had no outcome yet.
     public mutating func deadlinePassed() -> Bool {
         let isLate: Bool = !hasOutcome
         hasOutcome = true

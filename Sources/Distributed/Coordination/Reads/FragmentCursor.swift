@@ -2,11 +2,10 @@ package import DataModel
 import Primitives
 package import Storage
 
-/// Walks the fragments of a page as a source of a read, so that the pages of several replicas are merged by the same
-/// code as memtables and SSTables.
+/// Presents the fragments of a replica's page as a read source, so that pages from several replicas are merged by the
+/// same code as memtables and SSTables.
 ///
-/// The bytes come from a peer, so nothing in them is trusted: what is not a sequence of mutations in ascending order
-/// throws `.decoding`.
+/// The bytes come from a peer and are not trusted. Anything but a sorted sequence of mutations throws `.decoding`.
 package final class FragmentCursor: SourceCursor {
     package private(set) var token: Token = .minimum
     package private(set) var key = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -29,7 +28,7 @@ package final class FragmentCursor: SourceCursor {
     private var nextRowIndex = 0
     private var isStarted = false
 
-    /// - Parameter limit: what is behind it is not shown: other replicas' pages do not reach so far.
+    /// - Parameter limit: data after this mark is hidden, because the other replicas' pages do not cover it.
     package init(_ fragments: [UInt8], limit: ReadMark?, isReversed: Bool) {
         memory = UnsafeMutableRawBufferPointer.allocate(byteCount: max(1, fragments.count), alignment: 8)
         memory.copyBytes(from: fragments)
@@ -77,7 +76,7 @@ package final class FragmentCursor: SourceCursor {
         rows.removeLast(rows.count - kept)
     }
 
-    /// Reads the head of the next fragment and finds its rows.
+    /// Decodes the header of the next fragment and locates its rows.
     private func readFragment() throws(DecodingError) {
         let whole = UnsafeRawBufferPointer(rebasing: memory[offset..<end])
         var outer = ByteReader(unsafe RawSpan(_unsafeBytes: whole))
@@ -111,12 +110,12 @@ package final class FragmentCursor: SourceCursor {
         rangeDeletions = ranges.ranges
     }
 
-    /// What a span of `memory` points to, which lives as long as the cursor.
+    /// Converts a span of `memory` to a pointer, which stays valid as long as the cursor.
     private static func pointer(_ span: RawSpan) -> UnsafeRawBufferPointer {
         span.withUnsafeBytes { $0 }
     }
 
-    /// Never the last one: the next page may have more of it.
+    /// Never adds the last partition, which may continue on the next page.
     package func addPartitions(to batch: RowBatch) throws(StorageError) -> Bool {
         let last: Token = limit?.token ?? .maximum
         while offset < end, token < last, rows.count == 1, hasOnlyRows,

@@ -1,9 +1,9 @@
-/// Guesses from the last few hundred requests how long the slow ones take.
+/// Estimates latency percentiles from the last few hundred requests.
 ///
-/// A pure value. One for all reads of a table on a shard.
+/// A pure value. Each shard has one per table.
 package struct LatencyEstimate: Sendable {
     private static let sampleCount = 256
-    /// How many new samples make the sorted copy worth renewing.
+    /// The number of new samples after which the sorted copy is rebuilt.
     private static let renewal = 32
 
     private var samples: [UInt64] = []
@@ -13,7 +13,6 @@ package struct LatencyEstimate: Sendable {
 
     package init() {}
 
-    /// Takes note of a request that took so long, in nanoseconds.
     package mutating func add(_ nanoseconds: UInt64) {
         if samples.count < LatencyEstimate.sampleCount {
             samples.append(nanoseconds)
@@ -24,7 +23,7 @@ package struct LatencyEstimate: Sendable {
         newCount += 1
     }
 
-    /// What so many in a hundred requests did not exceed, in nanoseconds; nil before enough were seen.
+    /// Returns a latency percentile in nanoseconds, or nil if there are too few samples.
     package mutating func percentile(_ percent: Double) -> UInt64? {
         if newCount >= LatencyEstimate.renewal {
             sorted = samples.sorted()

@@ -3,11 +3,11 @@ import Primitives
 package import Storage
 
 extension MergedPage {
-    /// Splits the page of a request with `further` partitions into one for each. Nil stands for one that it does not cover.
+    /// Splits the page of a request with `further` partitions into one page per partition; nil for those not covered.
     ///
     /// - Parameters:
-    ///   - commands: those of the request, in its order.
-    ///   - graceStart: that of the request.
+    ///   - commands: the request's commands, in order.
+    ///   - graceStart: the request's `graceStart`.
     package func split(among commands: [ReadCommand], graceStart: Int64) throws(StorageError) -> [MergedPage?] {
         var parts: [MergedPage] = commands.map { _ in MergedPage(pages: [], covered: nil) }
         for page in pages {
@@ -36,7 +36,7 @@ extension MergedPage {
             }
             var own: ReadPage = page
             (own.fragments, own.covered) = (Array(fragments[start..<reader.offset]), nil)
-            // No cursor counts it. A read of this partition alone would have left it out.
+            // No cursor counts this tombstone. A read of this partition alone would have omitted it.
             if isDeleted { own.leftOut.tombstoneCount = 1 }
             parts[found].pages.append(own)
             index = found + 1

@@ -2,18 +2,18 @@ import DataModel
 package import Primitives
 import Storage
 
-/// Splits a mutation that is too large for the commit log or for a message into smaller ones with the same combined effect.
+/// Splits a mutation that is too large for the commit log or for a message into smaller ones with the same effect.
 ///
-/// Repairs and imports need it: many writes can add up to a partition or a row that no single write could have made. Partition
-/// and range deletions come first, so that nothing they cover is visible in between. A row is split into cells only if it does
-/// not fit by itself. A single cell is never split, so a piece with one cell can exceed the limit.
+/// Repairs and imports need it: many writes can add up to a partition or a row that no single write could have created.
+/// Partition and range deletions come first, so that nothing they cover is visible in between. A row is split into
+/// cells only if it alone exceeds the limit. A cell is never split, so a piece with one cell can exceed the limit.
 package struct MutationSplitter {
     private struct Piece {
         var deletion: Deletion = .none
         var staticRow: [UInt8] = []
         var rows: [(clustering: [UInt8], body: [UInt8])] = []
         var ranges: [RangeDeletion] = []
-        /// Encoded, without the head of the mutation.
+        /// The encoded size, excluding the mutation header.
         var byteCount = 0
     }
 
@@ -23,7 +23,7 @@ package struct MutationSplitter {
     private let table: UUID
     private let token: Token
     private let key: [UInt8]
-    /// How many bytes a piece has for its contents.
+    /// The bytes available for the contents of a piece.
     private let room: Int
     private var piece = Piece()
     private var pieces: [[UInt8]] = []
@@ -99,7 +99,7 @@ package struct MutationSplitter {
         return bodies + [output.array()]
     }
 
-    /// Makes room in the current piece, by starting another one if necessary.
+    /// Reserves space in the current piece, or starts a new piece if it is full.
     private mutating func reserve(_ byteCount: Int) {
         if piece.byteCount + byteCount > room { endPiece() }
         piece.byteCount += byteCount
@@ -133,6 +133,6 @@ package struct MutationSplitter {
 }
 
 extension NodeReplica {
-    /// The size of the largest mutation that this node's commit log takes.
+    /// The size of the largest mutation that this node's commit log accepts.
     package var mutationLimit: Int { shards[0].store.log.mutationLimit }
 }

@@ -3,36 +3,36 @@ import DataModel
 import Environment
 import Primitives
 
-/// How the reading of one page from several replicas has ended.
+/// The outcome of reading one page from several replicas.
 enum PageEnd: Sendable {
     case met
-    /// So many have failed that too few are left.
+    /// So many replicas have failed that the consistency level cannot be met.
     case failed
     case timedOut
 }
 
-/// Collects what several replicas answer to one page of a read, until the level is met or can not be any more.
+/// Collects the replicas' responses for one page of a read, until the consistency level is met or can no longer be met.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 final class PageGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
     let rule: AnswerRule
     private let plan: ReplicaPlan
-    /// Whether one of the answers must have the data.
+    /// Whether at least one response must contain data rather than a digest.
     private let needsData: Bool
     private(set) var pages: [Int: ReadPage] = [:]
     private(set) var failures: [NodeID: ReplicaFailure] = [:]
     private(set) var answered: UInt64 = 0
     private(set) var asked: UInt64 = 0
     private var failed: UInt64 = 0
-    /// Replicas that have not been asked, best first.
+    /// Replicas that have not been queried, best first.
     var spare: [Int] = []
     private let time: any TimeSource
     private var askedNanoseconds: [Int: UInt64] = [:]
-    /// How long each took that has answered, in nanoseconds.
+    /// The latency of each replica that has responded, in nanoseconds.
     private(set) var durations: [(NodeID, UInt64)] = []
     /// Whether a replica knows of a newer placement.
     private(set) var isStale = false
-    /// Called when a replica has failed and the end is open, so that another one can be asked.
+    /// Called when a replica fails while the outcome is still open, so that a spare can be queried.
     var replicaFailed: () -> Void = {}
 
     init(_ rule: AnswerRule, _ plan: ReplicaPlan, needsData: Bool, _ time: any TimeSource) {
@@ -42,7 +42,7 @@ final class PageGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
         self.needsData = needsData
     }
 
-    /// Replicas that have answered, or still may.
+    /// Replicas that have responded or still may.
     var possible: UInt64 { asked & ~failed }
     var hasData: Bool { pages.values.contains { !$0.isDigest } }
 
@@ -75,7 +75,7 @@ final class PageGather: Awaited<PageEnd>, ReplyReceiver, @unchecked Sendable {
 
     func answer(_ position: Int, _ page: ReadPage) {
         guard end == nil else { return }
-        // Data says more than a digest of the same replica.
+        // Never replace a replica's data with its digest.
         if let known = pages[position], !known.isDigest { return }
         pages[position] = page
         answered |= 1 << UInt64(position)

@@ -2,9 +2,9 @@ import DataModel
 package import Primitives
 package import Storage
 
-/// Finds what each of several replicas is missing of what they have together (read repair, anti-entropy of one page).
+/// Computes what each replica lacks compared with the merge of all their pages (read repair, anti-entropy of one page).
 ///
-/// A row that differs is sent whole: it is one row, and merging it again changes nothing.
+/// A row that differs is sent in full: it is only one row, and merging it is idempotent.
 package struct PageRepair {
     private let table: UUID
     private let isReversed: Bool
@@ -12,10 +12,10 @@ package struct PageRepair {
     private var standing: [Bool]
     private var repairs: [[[UInt8]]]
 
-    /// For each of `pages`, the mutations that bring its replica up to date with all of them, up to `limit`.
+    /// Returns, for each of `pages`, the mutations that bring its replica up to date with the others, up to `limit`.
     ///
-    /// - Parameter byteLimit: what a replica lacks of a partition is split into mutations of at most this size.
-    /// - Throws: `.decoding` when a page is not what pages look like.
+    /// - Parameter byteLimit: the repair of a partition is split into mutations of at most this size.
+    /// - Throws: `.decoding` if a page is malformed.
     package static func repairs(
         of pages: [ReadPage], upTo limit: ReadMark?, table: UUID, isReversed: Bool, byteLimit: Int = .max
     ) throws(StorageError) -> [[[UInt8]]] {
@@ -115,7 +115,7 @@ package struct PageRepair {
         for index in cursors.indices {
             let own: Deletion = active[index] ? cursors[index].partitionDeletion : .none
             if own != deletion { missing[index].deletion = deletion }
-            // Both lists ascend.
+            // Both lists are sorted.
             var known: ArraySlice<RangeDeletion> = active[index] ? cursors[index].rangeDeletions[...] : []
             missing[index].ranges = ranges.ranges.filter { range in
                 known = known.drop { ByteOrder.precedes($0.start, range.start) }
@@ -162,7 +162,7 @@ package struct PageRepair {
         return first
     }
 
-    /// Merges the versions of a row under a deletion, and says which of them, under the same deletion, are less.
+    /// Merges the versions of a row under a deletion. Also returns the indexes of those that differ from the result.
     private func merge(
         _ versions: [[UInt8]], shadow: Deletion
     ) throws(StorageError) -> (merged: [UInt8], differing: [Int]) {
@@ -194,7 +194,7 @@ package struct PageRepair {
         return writer.array()
     }
 
-    /// The bytes that every row with the same contents has.
+    /// Returns the canonical encoding, which is identical for all rows with the same contents.
     private static func canonical(_ row: [UInt8]) throws(DecodingError) -> [UInt8] {
         if row.isEmpty { return row }
         var writer = ByteWriter(capacity: row.count)

@@ -2,19 +2,19 @@ import DataModel
 package import Primitives
 import Storage
 
-/// A page request between nodes:
+/// The wire format of a page request:
 ///
 ///     request := table UUID · now i64 · grace start i64 · row limit u32 · byte limit u32
 ///                · tombstone limit u32 (all ones: none)
 ///                · flags u8 (1 digest, 2 reversed, 4 first slices, 8 columns, 16 one partition,
-///                  32 leaves out what is dead, 64 partition row limit, 128 further partitions) · partitions
+///                  32 omit dead rows, 64 partition row limit, 128 further partitions) · partitions
 ///                · slices · [slices of the first partition] · [u16 count · column u16 *] · [partition row limit u32]
 ///                · [u16 count · (token i64 · key · slices) *]
 ///     partitions := token i64 · key (one partition) | position · position
 ///     position := token i64 · flags u8 (1 after, 2 key) · [key (u16 length · bytes)]
 ///     slices := u16 count · (start (u32 length · bytes) · end (u32 length · bytes)) *
 extension PageRequest {
-    /// More than any statement means: an IN of that many rows is refused long before.
+    /// More than any statement can produce: an IN with that many rows is rejected much earlier.
     static let maximumSliceCount: Int = 65_535
 
     package func write(to writer: inout ByteWriter) {
@@ -53,12 +53,12 @@ extension PageRequest {
 
     private static var flagsOffset: Int { 44 }
 
-    /// Makes a request that was written one for a digest, or for the data.
+    /// Turns an encoded request into a digest request or a data request, in place.
     static func overwrite(isDigest: Bool, in writer: inout ByteWriter) {
         writer.overwrite(writer.unsafeBytes[flagsOffset] & ~1 | (isDigest ? 1 : 0), at: flagsOffset)
     }
 
-    /// The token of a request for a page of one partition; nil for all others.
+    /// Returns the token of an encoded single-partition request, or nil for any other request.
     static func token(ofPartition bytes: RawSpan) -> Token? {
         guard bytes.byteCount >= 53, unsafe bytes.unsafeLoad(fromByteOffset: flagsOffset, as: UInt8.self) & 144 == 16
         else { return nil }
@@ -76,7 +76,7 @@ extension PageRequest {
         let tombstoneLimit = try reader.readUInt32()
         self.tombstoneLimit = tombstoneLimit == .max ? nil : Int(tombstoneLimit)
         let flags = try reader.readUInt8()
-        // Further partitions follow a single one, and are neither reversed nor without their dead rows.
+        // Further partitions require a single-partition read that is not reversed and does not omit dead rows.
         guard flags & 128 == 0 || flags & 50 == 16 else {
             throw .invalid(offset: reader.offset, what: "unknown flags of a read")
         }

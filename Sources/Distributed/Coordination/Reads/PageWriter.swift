@@ -3,42 +3,42 @@ import Environment
 import Primitives
 package import Storage
 
-/// Makes a page out of what a replica's cursors have, until one of the page's limits is reached.
+/// Builds a page from a replica's cursors, until one of the page's limits is reached.
 ///
 ///     cursor of shard 0 ─▶ fill ─▶ cursor of shard 1 ─▶ fill ─▶ … ─▶ page
 ///
-/// It counts rows that are alive. It takes along everything that is not, because the other replicas may not know that it
-/// is dead; or, where that is asked for, leaves such rows out and has the digest say whether they do.
+/// Only live rows are counted. Dead rows are included too, because the other replicas may lack their tombstones. If the
+/// request says so, dead rows are omitted instead, and the digest shows whether the replicas agree on them.
 ///
 /// `Sendable` is unchecked because the one task that reads a page hands it from shard to shard.
 package final class PageWriter: @unchecked Sendable {
     private var request: PageRequest
     private var bytes: ByteWriter
-    /// What rows would have added to `bytes` if more than a digest were wanted.
+    /// In a digest request, the size of the rows that were not written to `bytes`.
     private var unwrittenByteCount = 0
     private var hashed = ByteWriter(capacity: 1_024)
     private var digest = PageDigest()
     private var liveRowCount = 0
-    /// Those that are not past their grace.
+    /// Counts only tombstones within their grace period.
     private var tombstoneCount = 0
     private var covered: ReadMark?
     private var leftOut = ReadPage.LeftOut()
     private var hasLeftOut = false
-    /// What digests see of the rows of the partition that were left out.
+    /// The digest contribution of the current partition's omitted rows.
     private var deadSum = DeadRowSum()
     private var scratch = ByteWriter.unallocated()
     private var batch: RowBatch?
-    /// Rows that are taken one by one before the next batch is tried.
+    /// The number of rows to read individually before trying the next batch.
     private var rowsUntilBatch: Int
     package private(set) var isFull = false
-    /// Of its cursors, so far.
+    /// The total number of cursor steps so far.
     package private(set) var stepCount = 0
-    /// Whether the page was given up, because of all that is dead in it.
+    /// Whether the page was abandoned because it exceeds the tombstone limit.
     package var hasTooManyTombstones: Bool { request.tombstoneLimit.map { tombstoneCount > $0 } ?? false }
 
     // The partition that is being written.
     private var fragment: (start: Int, mutation: MutationWriter, token: Token)?
-    /// Where its key is in `bytes`.
+    /// The range of its key in `bytes`.
     private var keyPlace: Range<Int> = 0..<0
     private var ranges: [RangeDeletion] = []
     /// The row at which a limit has ended the partition, if it has ranges.
@@ -47,14 +47,14 @@ package final class PageWriter: @unchecked Sendable {
     private var hasLiveStatic = false
     /// The live rows of the page that belong to earlier partitions.
     private var earlierRowCount = 0
-    /// How much of `hashed` only says which partition it is.
+    /// The length of the prefix of `hashed` that only identifies the partition.
     private var hashedHeadByteCount = 0
 
-    /// Larger pages are not made, whoever asks for them.
+    /// Caps the page size, regardless of the request's limit.
     private static var maximumByteLimit: Int { internalLimit(16 << 20, small: 400) }
     private var byteLimit: Int
 
-    /// - Parameter batch: used only within calls of `fill`; without one it makes its own.
+    /// - Parameter batch: used only during calls of `fill`. If nil, the writer allocates its own.
     package init(_ request: PageRequest, batch: RowBatch? = nil) {
         self.request = request
         self.batch = batch
@@ -63,7 +63,7 @@ package final class PageWriter: @unchecked Sendable {
         self.byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
     }
 
-    /// Begins another page with the same memory.
+    /// Starts a new page, reusing the buffers.
     package func restart(_ request: PageRequest) {
         self.request = request
         byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit)
@@ -74,10 +74,10 @@ package final class PageWriter: @unchecked Sendable {
         (covered, fragment, isFull, hasLeftOut) = (nil, nil, false, false)
     }
 
-    /// Steps of a cursor before others on the loop have their turn: well below 0.1 ms of work for small rows.
+    /// The cursor steps between two yields to other work on the loop: well below 0.1 ms for small rows.
     static var stepsInATurn: Int { internalLimit(128, small: 5) }
 
-    /// Takes what the cursor has, waiting for the disk where that is needed; ends early when the page is full.
+    /// Reads the cursor until it ends or the page is full, waiting for the disk if necessary.
     package func fill(from cursor: ReadCursor) async throws(StorageError) {
         while true {
             switch try fill(from: cursor, stepCount: PageWriter.stepsInATurn) {
@@ -92,7 +92,7 @@ package final class PageWriter: @unchecked Sendable {
         case finished, blocked, pausing
     }
 
-    /// The same as far as memory has it, in so many steps at most. It may be called again, also once it has finished.
+    /// Reads at most `stepCount` steps without waiting. It may be called again, even after it has finished.
     package func fill(from cursor: ReadCursor, stepCount: Int) throws(StorageError) -> Progress {
         let end: Int = self.stepCount &+ stepCount
         while self.stepCount < end {
@@ -120,10 +120,10 @@ package final class PageWriter: @unchecked Sendable {
         return .pausing
     }
 
-    /// How many more live rows of the open partition are wanted.
+    /// The number of live rows still wanted from the open partition.
     private var roomInPartition: Int { (request.partitionRowLimit ?? .max) &- (liveRowCount &- earlierRowCount) }
 
-    /// Takes the next rows or partitions, as far as they need no merging.
+    /// Adds a batch of the next rows or partitions that need no merging.
     private func addBatch(from cursor: ReadCursor) throws(StorageError) {
         let batch: RowBatch = self.batch ?? RowBatch()
         self.batch = batch
@@ -155,22 +155,21 @@ package final class PageWriter: @unchecked Sendable {
             covered: covered, liveRowCount: liveRowCount, tombstoneCount: tombstoneCount, digest: digest,
             fragments: request.isDigest ? [] : bytes.array(), isDigest: request.isDigest)
         page.leftOut = leftOut
-        // A count of zero tells the coordinator that nothing was left out.
+        // A count of zero tells the coordinator that nothing was omitted.
         if hasLeftOut { page.leftOut.tombstoneCount = max(1, leftOut.tombstoneCount) }
         return page
     }
 
-    /// What has been taken so far.
     package var counts: (rows: Int, tombstones: Int) { (liveRowCount, tombstoneCount) }
 
     private var isAtLimit: Bool { liveRowCount >= request.rowLimit || bytes.count &+ unwrittenByteCount >= byteLimit }
 
-    /// Opens a partition; what is returned has written no more than its key.
+    /// Opens a partition. The returned writer has written only the key.
     private func beginFragment(_ token: Token, _ key: UnsafeRawBufferPointer) -> MutationWriter {
         let start: Int = bytes.count
         bytes.write(UInt32(0))
         let mutation = MutationWriter(table: request.table, token: token, key: key.bytes, to: &bytes)
-        // The flags of the mutation are behind it.
+        // The mutation's flags byte follows the key.
         keyPlace = (bytes.count - 1 - key.count)..<(bytes.count - 1)
         hashed.write(token.value)
         hashed.write(key)
@@ -196,18 +195,18 @@ package final class PageWriter: @unchecked Sendable {
             bytes.write(row)
             mutation.endBody(body, &bytes)
             hasLiveStatic = try take(row)
-            // Each page of a partition repeats its static row, so a large one would leave no room for rows.
+            // Each page of a partition repeats its static row, so a large one would leave no space for rows.
             if fragment?.start == 0 { byteLimit = min(request.byteLimit, PageWriter.maximumByteLimit) + row.byteCount }
         }
         mutation.beginRows(&bytes)
-        // What the partition's deletion covers says nothing, and not every replica still has it.
+        // Drop ranges that the partition deletion covers: they are redundant, and not every replica still has them.
         ranges = cursor.rangeDeletions.filter { !deletion.covers($0.deletion.timestamp) }
         fragment?.mutation = mutation
     }
 
-    /// Hot: once per row of a read at a level of several replicas.
+    /// Hot: once per row of a read from several replicas.
     ///
-    /// - Parameter cursor: the one that stands on the row; nil for a row of a batch.
+    /// - Parameter cursor: the cursor positioned on the row; nil for a row from a batch.
     private func add(
         _ clustering: UnsafeRawBufferPointer, _ row: UnsafeRawBufferPointer, at cursor: ReadCursor?
     ) throws(StorageError) {
@@ -239,7 +238,7 @@ package final class PageWriter: @unchecked Sendable {
         }
     }
 
-    /// Leaves out the current row, and those behind it that are known to be dead too, unless something of it is alive.
+    /// Omits the current row and any following rows known to be dead. Returns false if the row has live data.
     private func leaveOut(
         _ cursor: ReadCursor?, _ row: RawSpan, _ clustering: RawSpan
     ) throws(StorageError) -> Bool {
@@ -264,15 +263,15 @@ package final class PageWriter: @unchecked Sendable {
         }
     }
 
-    /// How others read the partition that a cursor is in.
+    /// Describes how the other replicas read the cursor's current partition.
     private func comparison(_ cursor: ReadCursor) -> DeadComparison {
         DeadComparison(graceStart: request.graceStart, slices: request.command.slices(of: cursor.token, cursor.key))
     }
 
-    /// Most edges of a page.
+    /// The maximum number of edges in a page.
     private static let edgeLimit = 128
 
-    /// Takes note of where a partition with many dead rows can be divided.
+    /// Records points at which a partition with many dead rows can be split.
     private func addEdges(_ edges: [[UInt8]]) {
         guard case .one = request.command.partitions, !request.isDigest else { return }
         leftOut.edges += edges
@@ -280,7 +279,7 @@ package final class PageWriter: @unchecked Sendable {
         leftOut.edges = leftOut.edges.enumerated().filter { $0.offset % 2 == 1 }.map(\.element)
     }
 
-    /// The tombstones of a row of which nothing is alive; nil when something is.
+    /// Returns the tombstone count of a dead row, or nil if the row has live data.
     private func countTombstones(ofDead row: RawSpan) throws(DecodingError) -> Int? {
         let (now, graceStart): (Int64, Int64) = (request.nowSeconds, request.graceStart)
         var reader = try RowReader(row)
@@ -296,7 +295,7 @@ package final class PageWriter: @unchecked Sendable {
         return count == 0 && reader.isTombstone(since: graceStart) ? 1 : count
     }
 
-    /// Ends the partition that is open, and the page when that has filled it.
+    /// Closes the open partition, and marks the page as full if it has reached a limit.
     private func endPartition() {
         guard var open = fragment else { return }
         fragment = nil
@@ -319,7 +318,7 @@ package final class PageWriter: @unchecked Sendable {
         if isLeftOut {
             bytes.truncate(to: open.start)
             hasLeftOut = true
-            // What is past its grace is not hashed either. Dead rows were counted when they were left out.
+            // Tombstones past their grace period are not hashed either. Dead rows were counted when they were omitted.
             if hashed.count > hashedHeadByteCount { leftOut.tombstoneCount += max(1, rangeCount) }
         }
         if !deadSum.isZero {
@@ -329,7 +328,7 @@ package final class PageWriter: @unchecked Sendable {
         }
         if hasLiveStatic, !hasLiveRow { liveRowCount += 1 }
         foldDigest()
-        // Where the partition ended by itself, what follows starts with the next one.
+        // The partition was read completely, so the next page starts with the next partition.
         if !isFull, isAtLimit {
             covered = ReadMark(token: open.token, key: leftOutKey ?? openKey, clustering: nil)
             isFull = true
@@ -342,7 +341,7 @@ package final class PageWriter: @unchecked Sendable {
         return stopClustering?.withUnsafeBytes { range.isReached(at: $0, isReversed: isReversed) } ?? true
     }
 
-    /// Hashes a row, counts its tombstones, and says whether anything of it is alive.
+    /// Hashes a row and counts its tombstones. Returns whether it has live data.
     private func take(_ row: RawSpan, clustering: RawSpan? = nil) throws(StorageError) -> Bool {
         do throws(DecodingError) {
             var reader = try RowReader(row)
@@ -360,8 +359,8 @@ package final class PageWriter: @unchecked Sendable {
                 hashed.write(UInt32(truncatingIfNeeded: clustering.byteCount))
                 hashed.write(clustering)
             }
-            // Purged, because this replica may have compacted away what another still has, and because that writes
-            // equal rows with equal bytes.
+            // Hash the purged row: this replica may have compacted away tombstones that another still has, and purging
+            // gives equal rows equal bytes.
             let isAnythingLeft: Bool = try RowPurge.purge(
                 row, now: request.nowSeconds, graceStart: request.graceStart, purgeableBefore: .max, to: &hashed)
             if !isAnythingLeft { hashed.truncate(to: start) }
@@ -377,7 +376,7 @@ package final class PageWriter: @unchecked Sendable {
     }
 
     private func foldDigest() {
-        // A replica without the partition says nothing of it either.
+        // An empty partition must hash like a missing one.
         guard hashed.count > hashedHeadByteCount else { return hashed.removeAll() }
         hashed.write(digest.low)
         hashed.write(digest.high)

@@ -3,14 +3,14 @@ import DataModel
 import Environment
 import Storage
 
-/// Partitions with many dead rows, as queues have them: replicas agree on nearly all of these. Where they differ is found by
-/// comparing the partition in parts, so that no more tombstones travel than those around a difference.
+/// Resolves digest mismatches in partitions with many dead rows, such as queues. Replicas agree on nearly all of those
+/// rows, so the partition is compared in parts, and only the tombstones near a difference are transferred.
 ///
-///     they differ ─▶ what belongs to all rows ─▶ merged, and brought to who lacks it
-///                    each part ─┬─▶ equal: the live rows of one replica ─┬─▶ page
-///                               └─▶ different: all of it, merged ────────┘
+///     mismatch ─▶ partition-level data ─▶ merge and repair
+///                 each part ─┬─▶ equal: the live rows of one replica ─┬─▶ page
+///                            └─▶ different: all rows, merged ─────────┘
 extension ReadCoordinator {
-    /// Makes a page out of parts; nil when all of it has to be merged.
+    /// Builds a page from parts. Returns nil if the whole page must be merged instead.
     func mergeParts(
         _ answers: [(position: Int, page: ReadPage)], _ rule: AnswerRule, _ round: Round, _ policy: ReadPolicy,
         _ alive: UInt64
@@ -37,7 +37,7 @@ extension ReadCoordinator {
         if !whole.request.command.slices.isEmpty {
             guard let merged = try await merge(unread, rule, whole, policy, alive) else { return nil }
             pages += merged.pages
-            // A page that is full at the end of its slices says that it covers the whole partition.
+            // A page that fills up at the end of its slices claims to cover the whole partition.
             covered = .earliest([merged.covered, covered], isReversed: round.request.command.isReversed)
         }
         if TruncationSpan(pages.map(\.truncation)).isMixed { return nil }
@@ -45,7 +45,7 @@ extension ReadCoordinator {
         return MergedPage(pages: pages.filter { !$0.fragments.isEmpty }, covered: covered)
     }
 
-    /// The live rows of each part, nil of those in which replicas differ; nil when not all of them answer.
+    /// Returns the live rows of each part, or nil for a part that differs. Returns nil if a replica does not respond.
     private func compare(
         _ parts: [[ClusteringSlice]], _ positions: [Int], _ round: Round
     ) async -> [ReadPage?]? {
@@ -71,9 +71,9 @@ extension ReadCoordinator {
 }
 
 extension ReadCommand {
-    /// The slices of a read of one partition, up to where it has come, divided at some places.
+    /// Splits the slices of a single-partition read, up to `covered`, at the given edges.
     ///
-    /// - Parameter edges: in the direction of the read.
+    /// - Parameter edges: ordered in the direction of the read.
     fileprivate func parts(at edges: [[UInt8]], upTo covered: ReadMark?) -> [[ClusteringSlice]] {
         var reached = ClusteringSlice.everything
         if let mark = covered?.clustering {

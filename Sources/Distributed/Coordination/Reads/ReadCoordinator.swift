@@ -4,10 +4,10 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// The pages of the replicas that were read, which together are one page of a read at its level.
+/// The pages of the queried replicas, which together form one page of a read at its consistency level.
 package struct MergedPage: Sendable {
     package var pages: [ReadPage]
-    /// How far all of them reach; nil when they have everything that was asked for.
+    /// The point up to which all pages are complete; nil if they cover the whole request.
     package var covered: ReadMark?
 
     package init(pages: [ReadPage], covered: ReadMark?) {
@@ -15,20 +15,20 @@ package struct MergedPage: Sendable {
         self.covered = covered
     }
 
-    /// Tombstones that a replica has read for the page, and that are not in it.
+    /// The number of tombstones that a replica read for the page but omitted from it.
     package var leftOutTombstoneCount: Int { pages.lazy.map(\.leftOut.tombstoneCount).max() ?? 0 }
 
-    /// What the replicas have together, up to where all of them reach.
+    /// Returns a cursor over the merged pages, up to `covered`.
     package func cursor(isReversed: Bool) -> ReadCursor {
         let sources = pages.map { FragmentCursor($0.fragments, limit: covered, isReversed: isReversed) }
         return ReadCursor(sources: sources, isReversed: isReversed)
     }
 }
 
-/// How a table is read: what its options say.
+/// The table options that affect reads.
 package struct ReadPolicy: Sendable, Hashable {
     package var speculation: SpeculativeRetry
-    /// Whether what replicas are found to miss is brought to them before the client is answered (`read_repair`).
+    /// Whether out-of-date replicas are repaired before the client gets its response (`read_repair`).
     package var repairs: Bool
 
     package init(speculation: SpeculativeRetry, repairs: Bool) {
@@ -37,19 +37,19 @@ package struct ReadPolicy: Sendable, Hashable {
     }
 }
 
-/// Replicas know of a newer placement than the one that a range was read by, and this node does too by now: who has the
-/// range is to be found anew.
+/// A range read used a placement that the replicas, and by now this node, know to be outdated. The caller must look up
+/// the range's replicas again.
 package struct PlacementMoved: Error {
     package init() {}
 }
 
-/// Reads from replicas at the level that a request asks for.
+/// Reads from replicas at the requested consistency level.
 ///
 ///     request ─▶ data from the best replica, digests from others ─▶ all equal ─▶ page
-///                                     └─▶ they differ ─▶ data from all ─▶ merge ─▶ repair ─▶ page
+///                                     └─▶ mismatch ─▶ data from all ─▶ merge ─▶ read repair ─▶ page
 ///
-/// Where replicas differ and some were read before a truncation of the table and some after it, a little later is asked
-/// again; and what one of them has from before is never brought to one that has nothing of it any more (`TruncationSpan`).
+/// If replicas differ because some were read before a truncation and some after it, the read is retried after a delay.
+/// Data from before a truncation is never repaired onto a replica that has already truncated (`TruncationSpan`).
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 package final class ReadCoordinator: @unchecked Sendable {
@@ -59,16 +59,16 @@ package final class ReadCoordinator: @unchecked Sendable {
     let host: Host
     private var latencies: [UUID: LatencyEstimate] = [:]
     private(set) var scores = ReplicaScores()
-    /// Reads whose replicas differed, and those of them after which replicas had to be brought something.
+    /// The number of reads whose replicas differed, and how many of those sent repair mutations.
     package private(set) var repairCounts: (attempted: Int, repaired: Int) = (0, 0)
 
-    /// How often a read of a table asked one replica more because the others were slow.
+    /// The number of speculative retries per table.
     package private(set) var speculationCounts: [UUID: Int] = [:]
 
-    /// Of each table the truncations between which replicas have stayed, so that nothing more is waited for.
+    /// For each table, a truncation mismatch between replicas that has persisted, so that reads no longer wait for it.
     private var unsettled: [UUID: TruncationSpan] = [:]
 
-    /// How often is asked again while a table is truncated, and how long is waited before that at first.
+    /// The number of retries while a table is being truncated, and the first delay in milliseconds.
     private static let truncationPatience = 3
     private static let firstTruncationPause: Int64 = 10
 
@@ -82,9 +82,10 @@ package final class ReadCoordinator: @unchecked Sendable {
     /// Reads one page.
     ///
     /// - Parameters:
-    ///   - excluded: for a range, the positions of replicas that are not to be asked.
-    ///   - trace: told what is done, by this node and by the replicas.
-    /// - Throws: `CoordinationFailure`; `PlacementMoved` for a range or several partitions, whose replicas may differ now.
+    ///   - excluded: for a range read, the positions of replicas not to query.
+    ///   - trace: receives trace events from this node and the replicas.
+    /// - Throws: `CoordinationFailure`; `PlacementMoved` for a range or several partitions, whose replicas may differ
+    ///   now.
     package func page(
         _ request: PageRequest, _ plan: ReplicaPlan, _ level: Consistency, _ policy: ReadPolicy,
         timeoutMilliseconds: UInt32, excluded: UInt64 = 0, trace: RequestTrace? = nil
@@ -106,13 +107,13 @@ package final class ReadCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Replicas know of a newer placement than the one that the read was planned by.
+    /// Replicas know of a newer placement than the one in the read's plan.
     private struct StalePlan: Error {
-        /// What the client hears when that does not change.
+        /// The error for the client if this node does not learn of a newer placement.
         let failure: CoordinationFailure
     }
 
-    /// Waits until this node has heard of a newer placement too.
+    /// Waits until this node knows of a newer placement too. Returns false on timeout.
     func hasMoved(since placement: UInt64, within milliseconds: UInt32) async -> Bool {
         let end: UInt64 = host.time.monotonicNanoseconds &+ UInt64(milliseconds) &* 1_000_000
         while view.placementEpoch <= placement {
@@ -152,9 +153,9 @@ package final class ReadCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Returns nil when replicas differ because they are being truncated.
+    /// Returns nil if the replicas differ because a truncation is in progress.
     ///
-    /// - Parameter refusing: the positions of replicas that did not take what they lacked: others are asked instead.
+    /// - Parameter refusing: the positions of replicas that rejected a read repair. Others are queried instead.
     private func page(_ round: Round, _ policy: ReadPolicy, without refusing: UInt64) async throws -> MergedPage? {
         let (plan, level): (ReplicaPlan, Consistency) = (round.plan, round.level)
         let rule: AnswerRule = plan.readRule(level)
@@ -180,23 +181,23 @@ package final class ReadCoordinator: @unchecked Sendable {
         let end: PageEnd = await self.end(of: gather, round)
         speculation?.cancel()
         let now: UInt64 = host.time.monotonicNanoseconds
-        // What had no answer says nothing of how long answers take.
+        // Failed reads say nothing about response latency.
         if case .met = end { latencies[round.request.table, default: LatencyEstimate()].add(now &- start) }
         for (answerer, nanoseconds) in gather.durations { scores.answered(answerer, after: nanoseconds) }
         try check(end, gather, level)
         return try await settle(gather, round, policy, alive)
     }
 
-    /// Replicas could not take what they lack, as one with a full disk cannot: they do not count for the level.
+    /// Some replicas could not apply a read repair, for example with a full disk. They do not count toward the level.
     private struct RepairRefusal: Error {
         let positions: UInt64
-        /// Whether there are enough others.
+        /// Whether enough other replicas remain.
         let isBearable: Bool
-        /// What the client hears when there are not.
+        /// The error for the client if too few remain.
         let failure: CoordinationFailure
     }
 
-    /// Waits for the answers, no longer than the client does: this node's own disk has no other deadline.
+    /// Waits for the responses until the request times out. A read from the local disk has no other deadline.
     func end(of gather: PageGather, _ round: Round) async -> PageEnd {
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(round.timeoutMilliseconds))) {
             gather.finish(.timedOut)
@@ -205,14 +206,14 @@ package final class ReadCoordinator: @unchecked Sendable {
         return await gather.wait()
     }
 
-    /// What stays the same for all requests of one page. `Sendable` is unchecked because the plan stays on the loop.
+    /// The parameters shared by all requests for one page. `Sendable` is unchecked because the plan stays on the loop.
     struct Round: @unchecked Sendable {
         var request: PageRequest
         let plan: ReplicaPlan
         let level: Consistency
         let timeoutMilliseconds: UInt32
         let trace: RequestTrace?
-        /// Whether this is not asked again, however much the table is truncated meanwhile.
+        /// Whether this is the final attempt, even if a truncation is still in progress.
         let isLast: Bool
         /// No rows are sent after this: they may have been deleted and purged while this node was paused.
         let repairDeadlineSeconds: Int64
@@ -220,7 +221,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         static let repairSlackSeconds: Int64 = 30
     }
 
-    /// The replicas to read from, best first: as many as the level needs, of those that count for it.
+    /// Returns the replicas to read from, best first: as many eligible ones as the consistency level needs.
     static func choose(_ rule: AnswerRule, _ order: [Int]) -> [Int] {
         var chosen: [Int] = []
         var mask: UInt64 = 0
@@ -240,7 +241,7 @@ package final class ReadCoordinator: @unchecked Sendable {
     private func speculate(
         _ policy: ReadPolicy, _ table: UUID, _ level: Consistency, _ body: @escaping @Sendable () -> Void
     ) -> (any LoopTimer)? {
-        // Who asks every data centre for a quorum wants no more than that.
+        // There is no speculative retry at EACH_QUORUM or ALL.
         guard level != .eachQuorum, level != .all,
             let delay = policy.speculation.delay(&latencies[table, default: LatencyEstimate()])
         else { return nil }
@@ -277,7 +278,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             .readRange, for: gather, tag: UInt64(position), timeoutMilliseconds: round.timeoutMilliseconds,
             placement: round.plan.placement, trace: round.trace)
         guard outcome == .ready else {
-            // Not within this call, which the gather's own `fail` may have made.
+            // Defer the failure, because the gather's own `fail` may have made this call.
             loop.execute { gather.fail(position, .nodeDown) }
             return
         }
@@ -316,7 +317,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         }
     }
 
-    // MARK: Differences
+    // MARK: Digest mismatches
 
     private func settle(
         _ gather: PageGather, _ round: Round, _ policy: ReadPolicy, _ alive: UInt64
@@ -343,7 +344,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         return try await merge(answers, gather.rule, round, policy, alive)
     }
 
-    /// Merges all that replicas have of what was asked for, and brings each what it lacks.
+    /// Merges the replicas' full data and repairs those that are out of date.
     func merge(
         _ answers: [(position: Int, page: ReadPage)], _ rule: AnswerRule, _ round: Round, _ policy: ReadPolicy,
         _ alive: UInt64
@@ -357,7 +358,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             } else if !round.isLast, unsettled[round.request.table] != span {
                 return nil
             } else {
-                // One has missed the truncation: what it has counts, and it hears of it.
+                // A replica has missed the truncation. Its data still counts, and it is notified.
                 unsettled[round.request.table] = span
                 if policy.repairs { tell(full, span, round) }
             }
@@ -369,12 +370,12 @@ package final class ReadCoordinator: @unchecked Sendable {
         return MergedPage(pages: pages, covered: covered)
     }
 
-    /// Asks for the data of those who have sent digests.
+    /// Requests full data from the replicas that sent digests.
     private func readFully(
         _ answers: [(position: Int, page: ReadPage)], _ rule: AnswerRule, _ round: Round
     ) async throws -> [(position: Int, page: ReadPage)] {
         let wanted: [Int] = answers.filter(\.page.isDigest).map(\.position)
-        // Whoever was asked because others were slow has sent data.
+        // A replica queried by speculative retry has already sent data.
         if wanted.isEmpty { return answers }
         let everybody: UInt64 = wanted.reduce(0) { $0 | 1 << UInt64($1) }
         let all = AnswerRule([AnswerRule.Group(members: everybody, needed: wanted.count)])
@@ -400,8 +401,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         return (answers.filter { !$0.page.isDigest } + late).sorted { $0.position < $1.position }
     }
 
-    /// Brings every replica that was read up to date with all of them, and waits for it: what a quorum has been seen to
-    /// have, the next quorum sees too.
+    /// Blocking read repair: updates every replica that was read, so that the next quorum read sees what this one saw.
     private func repair(
         _ answers: [(position: Int, page: ReadPage)], upTo covered: ReadMark?, _ round: Round, _ rule: AnswerRule,
         _ alive: UInt64
@@ -435,7 +435,7 @@ package final class ReadCoordinator: @unchecked Sendable {
             }
         }
         let timer: any LoopTimer = loop.schedule(after: .milliseconds(Int64(round.timeoutMilliseconds))) {
-            // This node's own disk has no other deadline.
+            // A write to the local disk has no other deadline.
             gather.finish(false)
         }
         defer { timer.cancel() }
@@ -449,7 +449,7 @@ package final class ReadCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Tells those that have missed a truncation of it. Nobody waits for them.
+    /// Notifies replicas that have missed a truncation, without waiting for them.
     private func tell(_ answers: [(position: Int, page: ReadPage)], _ span: TruncationSpan, _ round: Round) {
         let gather = RepairGather()
         for answer in answers where answer.page.truncation < span.newest {

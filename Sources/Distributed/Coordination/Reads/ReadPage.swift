@@ -2,12 +2,12 @@ package import DataModel
 package import Primitives
 package import Storage
 
-/// How far a read has come: every partition before the mark's, and of that one the rows up to `clustering`, in the
-/// direction of the read and included.
+/// The progress of a read: all partitions before `key`, and that partition's rows up to and including `clustering`, in
+/// the direction of the read.
 package struct ReadMark: Sendable, Hashable {
     package var token: Token
     package var key: [UInt8]
-    /// Nil: the whole partition.
+    /// Nil means the whole partition.
     package var clustering: [UInt8]?
 
     package init(token: Token, key: [UInt8], clustering: [UInt8]?) {
@@ -28,11 +28,11 @@ package struct ReadMark: Sendable, Hashable {
     }
 }
 
-/// One page of a read as a replica is asked for it.
+/// A request to a replica for one page of a read.
 package struct PageRequest: Sendable, Hashable {
     package var table: UUID
     package var command: ReadCommand
-    /// Seconds since 1970: the coordinator's clock, by which all replicas judge what has expired.
+    /// The coordinator's time in seconds since 1970, which all replicas use to evaluate expiry.
     package var nowSeconds: Int64
     /// The page ends once it has this many live rows.
     package var rowLimit: Int
@@ -40,15 +40,15 @@ package struct PageRequest: Sendable, Hashable {
     package var byteLimit: Int
     /// Whether the digest of the page is enough.
     package var isDigest: Bool
-    /// Tombstones made before this second are left out of digests: a replica may have dropped them already.
+    /// Tombstones older than this second are excluded from digests, because a replica may have purged them.
     package var graceStart: Int64
-    /// A page with more tombstones is not made; nil for no limit.
+    /// The read fails if a page has more tombstones; nil for no limit.
     package var tombstoneLimit: Int?
-    /// Whether rows of which nothing is alive are left out, and are in the digest as a sum (formats 3).
+    /// Whether dead rows are omitted from the page and enter the digest only as a sum (format 3).
     package var leavesOutDead = false
-    /// The rest of a partition is skipped after this many live rows. Replicas of release 1.4 refuse such a request.
+    /// The rest of a partition is skipped after this many live rows. Replicas of release 1.4 reject such a request.
     package var partitionRowLimit: Int?
-    /// More single partitions with the same replicas, ascending from that of `command` (formats 13).
+    /// Additional single partitions with the same replicas, sorted and after that of `command` (format 13).
     package var further: [ReadCommand] = []
 
     package static let standardByteLimit = 1 << 20
@@ -72,33 +72,33 @@ package struct PageRequest: Sendable, Hashable {
 /// another row of a partition.
 package struct LimitedPagesDiffer: Error {}
 
-/// What one replica has for a page: a fragment for each partition, in the one encoding of mutations, so that a fragment
-/// can be merged, compared and sent on as a repair.
+/// One replica's response to a page request. Each partition is a fragment encoded as a mutation, so that it can be
+/// merged, compared and sent on as a repair.
 ///
-///     page := flags u8 (1: covers all that was asked for; 2: has no fragments; 4: truncation; 8: rows left out)
-///             · live rows u32 · tombstones u32 · digest (16) · [truncation i64] · [tombstones left out u32
+///     page := flags u8 (1: covers the whole request; 2: has no fragments; 4: truncation; 8: rows omitted)
+///             · live rows u32 · tombstones u32 · digest (16) · [truncation i64] · [tombstones omitted u32
 ///             · edge count u16 · (u32 length · clustering bound)*] · [mark] · fragments
 ///     mark := token i64 · key (u16 length · bytes) · has clustering u8 · [clustering (u32 length · bytes)]
 ///     fragment := u32 length · mutation
 package struct ReadPage: Sendable, Hashable {
-    /// Nil: everything that was asked for.
+    /// Where the page ends; nil if it covers the whole request.
     package var covered: ReadMark?
     package var liveRowCount: Int
     package var tombstoneCount: Int
     package var digest: PageDigest
     package var fragments: [UInt8]
-    /// Whether the fragments were left out, because only the digest was wanted.
+    /// Whether the fragments were omitted because only the digest was requested.
     package var isDigest: Bool
     /// The last truncation of the table that the replica had finished before it read; 0 for none.
     package var truncation: Int64 = 0
     package var leftOut = LeftOut()
 
-    /// What a page says of the rows that were left out because nothing of them is alive.
+    /// A summary of the dead rows that were omitted from a page.
     package struct LeftOut: Sendable, Hashable {
-        /// Tombstones that were read one by one; 0 only when nothing was left out.
+        /// The tombstones that were read individually; 0 only if nothing was omitted.
         package var tombstoneCount = 0
-        /// Places that divide many such rows of one partition into parts of similar size, in the direction of the read. Not
-        /// in digests.
+        /// Clustering bounds that split a partition's omitted rows into parts of similar size, in the direction of the
+        /// read. Not sent in digest responses.
         package var edges: [[UInt8]] = []
     }
 
@@ -114,10 +114,10 @@ package struct ReadPage: Sendable, Hashable {
         self.isDigest = isDigest
     }
 
-    /// Whether it has all that there is, dead or alive.
+    /// Whether the page contains all of its rows, dead or alive.
     package var isWhole: Bool { !isDigest && leftOut.tombstoneCount == 0 }
 
-    /// The same as a digest.
+    /// The same page as a digest response.
     package var withoutData: ReadPage {
         var page: ReadPage = self
         page.fragments = []
@@ -147,7 +147,7 @@ package struct ReadPage: Sendable, Hashable {
         if !isDigest { writer.write(fragments) }
     }
 
-    /// Whether a page in its bytes has this digest, and has all that was asked for or has not.
+    /// Whether an encoded page has the given digest, and matches `isWhole` in covering the whole request.
     static func page(_ bytes: RawSpan, has digest: RowDigest, isWhole: Bool) -> Bool {
         guard bytes.byteCount >= digestOffset + 16, self.isWhole(bytes) == isWhole else { return false }
         return digest.isSaid(by: bytes.extracting(digestOffset..<(digestOffset + 16)))
@@ -155,7 +155,7 @@ package struct ReadPage: Sendable, Hashable {
 
     static var digestOffset: Int { 9 }
 
-    /// - Parameter bytes: not empty.
+    /// - Parameter bytes: must not be empty.
     static func isWhole(_ bytes: RawSpan) -> Bool { unsafe bytes.unsafeLoad(as: UInt8.self) & 1 != 0 }
 
     package init(decoding bytes: RawSpan) throws(DecodingError) {
@@ -179,7 +179,7 @@ package struct ReadPage: Sendable, Hashable {
     }
 }
 
-/// A hash of what a page says, equal on replicas that have the same data, however it came to them.
+/// A hash of a page's contents. It is equal on replicas with the same data, however they received it.
 package struct PageDigest: Sendable, Hashable {
     package var low: UInt64
     package var high: UInt64
@@ -210,7 +210,7 @@ extension ReadMark {
 }
 
 extension ReadMark {
-    /// How far all of several reads have come; nil when all of them have everything.
+    /// Returns the point that all of several reads have reached, or nil if all are complete.
     package static func earliest(_ marks: [ReadMark?], isReversed: Bool) -> ReadMark? {
         var earliest: ReadMark?
         for case let mark? in marks {
@@ -225,7 +225,7 @@ extension ReadMark {
 }
 
 extension ReadCommand {
-    /// What is left of a read that has come to `mark`.
+    /// Returns the remainder of a read that has reached `mark`.
     package func after(_ mark: ReadMark) -> ReadCommand { after(mark, repeatingRow: false) }
 
     /// - Parameter repeatingRow: whether the mark's own row is read again.
@@ -258,7 +258,7 @@ extension ReadCommand {
 }
 
 extension ClusteringSlice {
-    /// What of `slices` lies inside another one.
+    /// Returns the parts of `slices` that are within `bound`.
     static func intersection(_ slices: [ClusteringSlice], _ bound: ClusteringSlice) -> [ClusteringSlice] {
         slices.compactMap { slice in
             let start: [UInt8] = ByteOrder.precedes(slice.start, bound.start) ? bound.start : slice.start

@@ -3,9 +3,9 @@ import Environment
 
 /// Waits for all mutations of a read repair. Confined to its loop; `Sendable` is unchecked for that reason.
 final class RepairGather: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
-    /// One more than there are mutations, until all have been sent.
+    /// The number of outstanding mutations, plus one until all have been sent.
     private var openCount = 1
-    /// Positions of the replicas that have failed, other than by silence.
+    /// The positions of the replicas that failed other than by a timeout.
     private(set) var refusing: UInt64 = 0
 
     func begin() { openCount += 1 }
@@ -25,7 +25,7 @@ final class RepairGather: Awaited<Bool>, ReplyReceiver, @unchecked Sendable {
         end(isDone: false)
     }
 
-    /// Whether all were applied.
+    /// Waits for all mutations, and returns whether all were applied.
     func allEnded() async -> Bool {
         end(isDone: true)
         return await wait()

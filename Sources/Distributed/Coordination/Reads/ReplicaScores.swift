@@ -1,18 +1,18 @@
 package import Cluster
 
-/// Which replica answers fastest: a moving average of how long each took, as this shard has seen it.
+/// Ranks replicas by a moving average of their read latency as seen from this shard.
 ///
 /// A pure value; times come from the caller.
 package struct ReplicaScores: Sendable {
-    /// The weight of the last answer in the average, as one part of so many.
+    /// The newest sample contributes `1 / weight` to the average.
     private static let weight: Int64 = 8
 
-    /// Ascending by node: a read asks for several, and hashing them would cost as much as finding its row.
+    /// Sorted by node. A read looks up several nodes, and hashing them would cost as much as finding its row.
     private var averages: [(node: NodeID, nanoseconds: Int64)] = []
 
     package init() {}
 
-    /// Notes how long a node took to answer, in nanoseconds.
+    /// Records the latency of a response.
     package mutating func answered(_ node: NodeID, after nanoseconds: UInt64) {
         let taken = Int64(clamping: nanoseconds)
         let (index, isKnown): (Int, Bool) = place(of: node)
@@ -20,7 +20,7 @@ package struct ReplicaScores: Sendable {
         averages[index].nanoseconds += (taken - averages[index].nanoseconds) / ReplicaScores.weight
     }
 
-    /// How long a replica takes, in the unit of the scores; 0 when it was not asked yet.
+    /// Returns a replica's average latency in nanoseconds, or 0 if it has no samples.
     package func average(_ node: NodeID) -> Int64 {
         let (index, isKnown): (Int, Bool) = place(of: node)
         return isKnown ? averages[index].nanoseconds : 0
@@ -36,8 +36,8 @@ package struct ReplicaScores: Sendable {
         return (low, false)
     }
 
-    /// Those of `alive` in the order in which to read from them: this node, then those of its data centre, then the
-    /// others, each by how fast they were; last those that are better not asked.
+    /// Returns the positions in `alive` in read order: this node, the local datacenter, remote datacenters, and then
+    /// the nodes for which `last` is true. Each group is sorted by latency.
     package func order(_ plan: ReplicaPlan, _ alive: UInt64, last: (NodeID) -> Bool = { _ in false }) -> [Int] {
         let count: Int = min(plan.set.count, AnswerRule.maximumReplicaCount)
         let positions: [Int] = (0..<count).filter { alive & 1 << UInt64($0) != 0 }

@@ -2,13 +2,13 @@ public import DataModel
 import Environment
 public import Primitives
 
-/// What a replica says of one row in 16 bytes: equal on replicas whose versions of the row can stand in for each other.
+/// A 16-byte digest of one row, equal on replicas whose versions of the row are interchangeable.
 ///
-/// It covers whether the row is alive, its marker, the wanted cells with their timestamps, and the strongest deletion
-/// around the row. Of a row that is alive by other columns alone, it covers which of their cells are alive. Left out is
-/// what replicas may differ in without any harm: tombstones past their grace, which one of them may have purged; other
-/// columns, which one of them may not have looked for; and a deletion that is older than everything that is wanted and
-/// there, which changes nothing and which a read that stops early does not meet.
+/// It covers the row's liveness, its marker, the selected cells with their timestamps, and the newest deletion that
+/// covers the row. If only unselected columns keep the row alive, it covers which of their cells are live. It excludes
+/// harmless differences: tombstones past their grace period, which a replica may have purged; unselected columns, which
+/// a replica may not have read; and a deletion older than all selected data, which has no effect and which a read that
+/// stops early does not see.
 ///
 /// Hot: computed by each replica of a read that needs more than one. Nothing is allocated.
 public struct RowDigest: Hashable, Sendable {
@@ -21,24 +21,24 @@ public struct RowDigest: Hashable, Sendable {
         self.high = high
     }
 
-    /// - Parameter bytes: 16.
+    /// - Parameter bytes: exactly 16 bytes.
     @inline(__always)
     init(_ bytes: RawSpan) {
         let said: (UInt64, UInt64) = unsafe bytes.unsafeLoadUnaligned(as: (UInt64, UInt64).self)
         self.init(low: UInt64(bigEndian: said.0), high: UInt64(bigEndian: said.1))
     }
 
-    /// Whether these are its bytes.
+    /// Whether `bytes` encode this digest.
     @inline(__always)
     func isSaid(by bytes: RawSpan) -> Bool { bytes.byteCount == 16 && RowDigest(bytes) == self }
 
-    /// The columns that a request wants, and by which clock.
+    /// The selected columns and the times that a digest is computed with.
     public struct Frame: Sendable {
-        /// Ids of columns with one cell each, ascending: all that are wanted.
+        /// The sorted IDs of all selected columns. Each must be a single-cell column.
         public let columns: [UInt16]
-        /// Seconds since 1970, by the coordinator.
+        /// The coordinator's time, in seconds since 1970.
         public let nowSeconds: Int64
-        /// Tombstones made before this second do not count.
+        /// Tombstones older than this second are ignored.
         public let graceStart: Int64
 
         @inlinable
@@ -50,8 +50,8 @@ public struct RowDigest: Hashable, Sendable {
     }
 
     /// - Parameters:
-    ///   - row: nil when there is none.
-    ///   - shadow: the strongest deletion around the row.
+    ///   - row: nil if the row does not exist.
+    ///   - shadow: the newest partition or range deletion that covers the row.
     ///   - scratch: overwritten.
     public init(
         _ row: RawSpan?, shadow: Deletion, _ frame: Frame, scratch: inout ByteWriter
@@ -82,7 +82,7 @@ public struct RowDigest: Hashable, Sendable {
         }
     }
 
-    /// As `write`, for a uniform row that was inserted; nil, and nothing is written, for all others.
+    /// The fast path of `write` for a uniform row with a marker. For other rows, writes nothing and returns nil.
     private static func writeUniform(
         _ bytes: UnsafeRawBufferPointer, _ frame: Frame, to scratch: inout ByteWriter
     ) -> Int64? {
@@ -108,8 +108,8 @@ public struct RowDigest: Hashable, Sendable {
         return liveCount == frame.columns.count ? row.timestamp : .min
     }
 
-    /// Writes the marker and the wanted cells. Returns the oldest of their timestamps; `.min` when something that is
-    /// wanted is not there, so that a deletion may be the reason.
+    /// Writes the marker and the selected cells. Returns their oldest timestamp, or `.min` if a selected cell is
+    /// missing, since a deletion may be the cause.
     private static func write(
         _ reader: inout RowReader, _ row: RawSpan, _ frame: Frame, to scratch: inout ByteWriter
     ) throws(DecodingError) -> Int64 {
@@ -129,7 +129,7 @@ public struct RowDigest: Hashable, Sendable {
         var liveCount = 0
         while let cell = try reader.next() {
             let isLive: Bool = cell.isLive(at: frame.nowSeconds)
-            // A row may be alive by columns that nobody wants.
+            // Unselected columns can keep a row alive.
             if isLive { isAlive = true }
             while place < frame.columns.count, frame.columns[place] < cell.column { place &+= 1 }
             guard place < frame.columns.count, frame.columns[place] == cell.column else { continue }
@@ -138,7 +138,7 @@ public struct RowDigest: Hashable, Sendable {
             scratch.write(UInt8(isLive ? 1 : 0))
             scratch.write(cell.timestamp)
             guard isLive else {
-                // A value whose time is up is the tombstone that it becomes.
+                // An expired cell hashes like the tombstone that it becomes.
                 scratch.write(cell.seconds)
                 continue
             }
@@ -170,15 +170,15 @@ public struct RowDigest: Hashable, Sendable {
     }
 }
 
-/// A request for the digest of one row, or for the row too, as it goes to a replica.
+/// The wire format of a request to a replica for the digest of one row, and optionally the row itself.
 ///
 ///     request := table (16) · token i64 · now i64 · grace start i64 · key (u16 length · bytes)
 ///                · clustering (u32 length · bytes) · columns (u16 count · u16 each, ascending) · [flags u8 (1: the row too)]
-///     answer := low u64 · high u64 · [has a row u8 · row]
+///     response := low u64 · high u64 · [has a row u8 · row]
 public enum RowRequest {
     static var wantsRow: UInt8 { 1 }
 
-    /// The keys in a request that is known to be whole.
+    /// Returns the keys of an encoded request, which must be well formed.
     static func keys(of bytes: UnsafeRawBufferPointer) -> (
         key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer
     ) {
@@ -187,7 +187,6 @@ public enum RowRequest {
         return (.init(rebasing: bytes[42..<end]), .init(rebasing: bytes[(end + 4)..<(end + 4 + byteCount)]))
     }
 
-    /// Appends a request.
     public static func write(
         table: UUID, token: Token, key: RawSpan, clustering: RawSpan, _ frame: RowDigest.Frame,
         to writer: inout ByteWriter

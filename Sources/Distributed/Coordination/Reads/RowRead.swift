@@ -5,55 +5,55 @@ public import Primitives
 
 /// How the replicas' versions of a row, or of a page of one partition, compare.
 public enum RowReadEnd: Sendable, Equatable {
-    /// As many as the level needs have the same.
+    /// Enough replicas have the same data to meet the consistency level.
     case agreed
-    /// They differ, or one of them could not say: the row is to be read in the general way.
+    /// The replicas differ, or one of them failed. The read must be repeated on the general path.
     case unsettled
-    /// Too few have answered in time; so many have, this node included, of so many.
+    /// Too few replicas responded in time. `received` includes this node.
     case timedOut(received: Int, required: Int, hasData: Bool)
 }
 
-/// Who waits for a row. On the loop that reads it, once.
+/// Receives the outcome of a `RowRead`. Called once, on the loop of the read.
 public protocol RowReadObserver: AnyObject {
     func rowReadEnded(_ read: RowRead, _ end: RowReadEnd)
 }
 
-/// One read of a row or a page that this node has, or fetches from a replica, while others say whether they have the same.
+/// A fast-path read of a row or a page. The data comes from this node or one replica; other replicas send digests.
 ///
-/// Owned by a `RowReads`, used again and again. Confined to its loop.
+/// Owned and reused by a `RowReads`. Confined to its loop.
 public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private unowned let reads: RowReads
     var place = 0
-    /// What the observer knows it by.
+    /// The observer's identifier for this read.
     public internal(set) var tag: UInt64 = 0
-    /// What the client is told if the others agree.
+    /// The response to send to the client if the replicas agree.
     public var reply = ByteWriter(capacity: 512)
-    /// The client's request, for the general way.
+    /// The client's request, kept for a fallback to the general path.
     public var request = ByteWriter(capacity: 256)
-    /// What goes to the replicas.
+    /// The encoded request to the replicas.
     var question = ByteWriter(capacity: 256)
     var observer: (any RowReadObserver)?
     var plan: ReplicaPlan?
-    /// Whose answers count, and how many there must be.
+    /// The replicas whose responses count, and how many are needed.
     var group = AnswerRule.Group(members: 0, needed: 0)
     var digest = RowDigest(low: 0, high: 0)
-    /// Of a page, whether it has all that was asked for; nil for a row.
+    /// For a page, whether it covers the whole request; nil for a row.
     var isPageWhole: Bool?
-    /// Whether this node is no replica, so that the first answer says what the others are to agree with.
+    /// Whether this node is not a replica. The first response then sets the digest that the others must match.
     var isFetched = false
-    /// Who is asked for more than a digest then, and the first answer that has more.
+    /// In that case, the replicas asked for data rather than a digest, and the first response with data.
     private var askedForData: UInt64 = 0
     var fetched = ByteWriter.unallocated()
     var agreed: UInt64 = 0
     var asked: UInt64 = 0
     var generation: UInt64 = 0
     var table = UUID(high: 0, low: 0)
-    /// Its place among the estimates of latency.
+    /// The index of its latency estimate.
     var kind = 0
     var startedNanoseconds: UInt64 = 0
     var isActive = false
     var speculation: SpeculativeRetry = .never
-    /// When one replica more is asked; 0 when that is still to be found out, `.max` for never.
+    /// When to send a speculative retry; 0 if not yet computed, `.max` for never.
     var speculatesAt: UInt64 = .max
 
     static let keptByteCount = 64 << 10
@@ -83,13 +83,13 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private var timeOut: RowReadEnd { .timedOut(received: agreedCount, required: group.needed, hasData: hasData) }
     private var agreedCount: Int { (agreed & group.members).nonzeroBitCount }
 
-    /// Counts a replica that has the same; true when that is enough.
+    /// Counts a replica that agrees. Returns true once the consistency level is met.
     func agree(_ position: Int) -> Bool {
         agreed |= 1 &<< UInt64(truncatingIfNeeded: position)
         return agreedCount >= group.needed && hasData
     }
 
-    /// What this node has read is durable, or never will be.
+    /// Called when the data that this node read has become durable, or has failed to.
     public func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
         guard let position = position(tag) else { return }
         switch end {
@@ -106,10 +106,10 @@ public final class RowRead: ReplyReceiver, DurabilityWaiter, PooledRequest {
     }
 }
 
-/// What a node fetches that is no replica.
+/// Reads for which the coordinator is not a replica.
 extension RowRead {
-    /// Makes the question one for the data or for a digest. The first replica that is asked sends the data, and so does one that is
-    /// asked because they have not come.
+    /// Marks the request as a data or digest request. The first replica is asked for data, and so is a speculative one
+    /// if no data has arrived.
     func address(_ position: Int, isLate: Bool) {
         if asked == 0 { askedForData = 0 }
         let wantsData: Bool = askedForData == 0 || isLate && !hasData
@@ -121,7 +121,7 @@ extension RowRead {
         }
     }
 
-    /// Whether an answer says what those before it have said. One without the data that were asked for does not.
+    /// Returns whether a response matches the earlier ones. A response that lacks requested data does not.
     private func take(_ body: RawSpan, _ position: Int) -> Bool {
         let start: Int = isPageWhole == nil ? 0 : ReadPage.digestOffset
         guard body.byteCount >= start + 16 else { return false }
@@ -139,7 +139,7 @@ extension RowRead {
         return body.byteCount > 16
     }
 
-    /// Of a row that replicas have agreed on: its keys, and its body if there is one. Valid while the observer is told.
+    /// The keys of the agreed row, and its body if it exists. Valid only during the observer's callback.
     package var fetchedRow:
         (key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer, body: UnsafeRawBufferPointer?)
     {
@@ -147,7 +147,7 @@ extension RowRead {
         return (keys.key, keys.clustering, answer[16] == 0 ? nil : UnsafeRawBufferPointer(rebasing: answer[17...]))
     }
 
-    /// The same of a page.
+    /// Decodes the agreed page. Valid only during the observer's callback.
     package func fetchedPage() throws(DecodingError) -> ReadPage {
         let bytes: UnsafeRawBufferPointer = fetched.unsafeBytes
         return try ReadPage(decoding: bytes.bytes)

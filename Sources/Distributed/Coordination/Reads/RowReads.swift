@@ -4,16 +4,17 @@ import Environment
 public import Primitives
 public import Storage
 
-/// Reads single rows, and pages of one partition, of which this node is a replica: its own version at once, and from as many
-/// others as the level needs a digest that says whether theirs is the same. Its own counts from when it is durable. Where it is no
-/// replica, the version of the best one takes the place of its own (`fetch`).
+/// The fast path for reads of one row, or one page of one partition. If this node is a replica, it reads its own
+/// version immediately and compares it with digests from as many peers as the consistency level needs. The local
+/// version counts once it is durable. If this node is not a replica, it uses the best replica's version instead
+/// (`fetch`).
 ///
-///     own row ─▶ reply, digest ─▶ digests of others, own log ─┬─▶ all equal ─▶ the reply
-///                                                             └─▶ one differs ─▶ the general way: merge and repair
+///     local row ─▶ reply, digest ─▶ peers' digests, commit log ─┬─▶ all equal ─▶ send the reply
+///                                                               └─▶ mismatch ─▶ general path: merge and repair
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
-/// Hot: one for each such read at a level of more than one replica.
+/// Hot: used by each such read at a level of more than one replica.
 public final class RowReads: @unchecked Sendable {
     private let view: ClusterView
     private let replica: ReplicaShard
@@ -21,19 +22,19 @@ public final class RowReads: @unchecked Sendable {
     private let time: any TimeSource
     private var pool = RequestPool<RowRead>()
     private var scores = ReplicaScores()
-    /// Two for each table: of its rows, and of its pages.
+    /// Two estimates per table: one for row reads and one for page reads.
     private var latencies: ContiguousArray<LatencyEstimate> = []
-    /// How often a read of a table asked one replica more because the others were slow.
+    /// The number of speculative retries per table.
     package private(set) var speculationCounts: [UUID: Int] = [:]
     private var scratch = ByteWriter(capacity: 1_024)
     private var isSweeping = false
     private var isTrimming = false
 
-    /// How often reads are looked at that may have waited for too long.
+    /// The interval between checks for reads that need a speculative retry.
     private static let sweep: Duration = .milliseconds(2)
-    /// How often memory is given back after a burst.
+    /// The interval at which the pool shrinks after a burst.
     private static let trimInterval: Duration = .seconds(1)
-    /// Reads that may be under way; further ones go the general way.
+    /// The limit on in-flight reads. Further reads use the general path.
     private static let activeLimit = 65_536
 
     package init(view: ClusterView, replica: ReplicaShard) {
@@ -43,14 +44,14 @@ public final class RowReads: @unchecked Sendable {
         self.time = replica.host.time
     }
 
-    /// The reads that wait for other replicas: when they began, and the clients' requests.
+    /// The start time and client request of each read that is waiting for other replicas.
     package var waiting: [(startedNanoseconds: UInt64, request: [UInt8])] {
         pool.inUse.filter(\.isActive).map { read in
             (read.startedNanoseconds, read.request.withUnsafeBytes { [UInt8]($0) })
         }
     }
 
-    /// Takes a read from the pool; nil when too many are under way. It is to be begun, or given back.
+    /// Takes a read from the pool, or returns nil if too many are in flight. The caller must start it or give it back.
     public func take() -> RowRead? {
         guard pool.usedCount < RowReads.activeLimit else { return nil }
         let read: RowRead = pool.take { RowRead(self) }
@@ -58,7 +59,7 @@ public final class RowReads: @unchecked Sendable {
         return read
     }
 
-    /// Gives a read back that was not begun.
+    /// Returns a read to the pool. Callers use this only for a read that they did not start.
     public func giveBack(_ read: RowRead) {
         read.reply.removeAll(keepingAtMost: RowRead.keptByteCount)
         read.request.removeAll(keepingAtMost: RowRead.keptByteCount)
@@ -67,7 +68,7 @@ public final class RowReads: @unchecked Sendable {
         pool.giveBack(read)
     }
 
-    /// What is asked, and how many have to answer.
+    /// The parameters of a read.
     public struct Question {
         public let table: UUID
         public let token: Token
@@ -76,7 +77,7 @@ public final class RowReads: @unchecked Sendable {
         public let slot: Int
         public let timeoutMilliseconds: UInt32
 
-        /// - Parameter slot: a small number that stands for the table.
+        /// - Parameter slot: a small integer that identifies the table.
         @inlinable
         public init(
             table: UUID, token: Token, group: AnswerRule.Group, speculation: SpeculativeRetry,
@@ -91,10 +92,10 @@ public final class RowReads: @unchecked Sendable {
         }
     }
 
-    /// Asks other replicas whether they have `row` too. The reply has been written already; the observer is told later.
+    /// Requests digests to compare with the local `row`. The reply is already encoded; the observer is notified later.
     ///
     /// - Parameters:
-    ///   - position: where the last of the row is in this node's log, which has not failed before that.
+    ///   - position: the commit log position of the row's last write. The log must not have failed before it.
     ///   - alive: the replicas that are up.
     public func begin(
         _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, row: UnsafeRawBufferPointer?, shadow: Deletion,
@@ -114,9 +115,9 @@ public final class RowReads: @unchecked Sendable {
         compare(read, question, plan, position, alive, observer, tag)
     }
 
-    /// The same for a page of one partition.
+    /// Requests digests to compare with a local page of one partition.
     ///
-    /// - Parameter page: what this node would answer to `request`, which is for a digest.
+    /// - Parameter page: this node's response to `request`, which is a digest request.
     package func begin(
         _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ request: PageRequest, _ page: ReadPage,
         position: LogPosition,
@@ -128,7 +129,7 @@ public final class RowReads: @unchecked Sendable {
         compare(read, question, plan, position, alive, observer, tag)
     }
 
-    /// Asks the best replica for a row, and others for their digests; the observer is told later, and writes the reply.
+    /// Requests a row from the best replica and digests from others. The observer later encodes the reply.
     package func fetch(
         _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, key: RawSpan, clustering: RawSpan,
         _ frame: RowDigest.Frame,
@@ -142,7 +143,7 @@ public final class RowReads: @unchecked Sendable {
         ask(read, question, plan, count: question.group.needed, alive)
     }
 
-    /// The same for a page of one partition.
+    /// Requests a page of one partition from the best replica, and digests from others.
     package func fetch(
         _ read: RowRead, _ question: Question, _ plan: ReplicaPlan, _ request: PageRequest, alive: UInt64,
         observer: any RowReadObserver,
@@ -164,7 +165,7 @@ public final class RowReads: @unchecked Sendable {
         ask(read, question, plan, count: question.group.needed &- 1, alive)
     }
 
-    /// Asks the best other replicas.
+    /// Queries the best `count` peers.
     @inline(__always)
     private func ask(_ read: RowRead, _ question: Question, _ plan: ReplicaPlan, count: Int, _ alive: UInt64) {
         loop.mustBeCurrent()
@@ -181,23 +182,22 @@ public final class RowReads: @unchecked Sendable {
         if !isSweeping, read.isActive, read.speculatesAt == 0 { startSweep() }
     }
 
-    /// Waits until what this node has read is durable, where nobody else is asked. The reply has been written already; the
-    /// observer is told later.
+    /// Waits until a purely local read is durable. The reply is already encoded; the observer is notified later.
     ///
-    /// - Parameter position: where the last of the row is in this node's log, which has not failed before that.
+    /// - Parameter position: the commit log position of the row's last write. The log must not have failed before it.
     public func wait(
         _ read: RowRead, for position: LogPosition, _ plan: ReplicaPlan, observer: any RowReadObserver, tag: UInt64
     ) {
         start(read, plan, AnswerRule.Group(members: plan.localBit, needed: 1), observer, tag)
         if awaitsLog(read, position, at: plan.localPosition) { return }
-        // Not within this call: the observer expects to hear later.
+        // The observer must not be notified during this call.
         endLater(read, .agreed)
     }
 
     private func start(
         _ read: RowRead, _ plan: ReplicaPlan, _ group: AnswerRule.Group, _ observer: any RowReadObserver, _ tag: UInt64
     ) {
-        // It keeps its last plan, which is mostly that of the next read too.
+        // A pooled read keeps its last plan, which the next read usually needs too.
         if read.plan !== plan { read.plan = plan }
         read.group = group
         read.observer = observer
@@ -211,13 +211,13 @@ public final class RowReads: @unchecked Sendable {
         read.speculatesAt = .max
     }
 
-    /// Whether this node's own answer is one only later.
+    /// Returns whether the local result has to wait for the commit log before it counts.
     @inline(__always)
     private func awaitsLog(_ read: RowRead, _ position: LogPosition, at place: Int) -> Bool {
         replica.wait(for: position, read, tag: read.generation << 6 | UInt64(place))
     }
 
-    /// The replica to ask next. Reads that have come together ask the same: nothing new is known in between.
+    /// Returns the replica to query next. Reads that arrived together share the choice, as no scores change in between.
     @inline(__always)
     private func best(_ read: RowRead, _ plan: ReplicaPlan, _ alive: UInt64, now: UInt64) -> Int? {
         let candidates: UInt64 = alive & read.group.members & ~read.asked
@@ -227,7 +227,7 @@ public final class RowReads: @unchecked Sendable {
         return plan.choice.position
     }
 
-    /// One of this data centre if there is one, of these the fastest; last those that are silent.
+    /// Returns the fastest replica, preferring the local datacenter. Unresponsive replicas come last.
     @inline(never)
     private func best(of positions: UInt64, _ plan: ReplicaPlan) -> Int? {
         var best: Int?
@@ -256,7 +256,7 @@ public final class RowReads: @unchecked Sendable {
             read.isPageWhole == nil ? .readRow : .readRange, for: read, tag: read.generation << 6 | UInt64(position),
             timeoutMilliseconds: timeoutMilliseconds, placement: plan.placement)
         guard outcome == .ready else {
-            // Not within this call: the observer expects to hear later.
+            // The observer must not be notified during this call.
             return endLater(read, .unsettled)
         }
         read.question.withUnsafeBytes { link.output.write($0) }
@@ -271,7 +271,7 @@ public final class RowReads: @unchecked Sendable {
         }
     }
 
-    /// The work above runs on the loop to which the read is confined.
+    /// `Sendable` is unchecked because the closure above runs on the loop to which the read is confined.
     private struct ReadBox: @unchecked Sendable {
         let read: RowRead
     }
@@ -285,7 +285,7 @@ public final class RowReads: @unchecked Sendable {
     func end(_ read: RowRead, _ end: RowReadEnd) {
         guard read.isActive else { return }
         read.isActive = false
-        // How long others take is learnt where others were asked, and have answered.
+        // Record the latency only if peers were queried and responded.
         var hasAnswers = true
         if case .timedOut = end { hasAnswers = false }
         if hasAnswers, read.isFetched || read.asked & (read.asked &- 1) != 0 {
@@ -306,15 +306,14 @@ public final class RowReads: @unchecked Sendable {
         }
     }
 
-    /// Asks one replica more for each read that takes longer than nearly all others did. Returns whether some read may
-    /// still come to that.
+    /// Sends a speculative retry for each read that is overdue. Returns whether any read may still need one.
     private func speculate() -> Bool {
         let now: UInt64 = time.monotonicNanoseconds
         var isSomeLeft = false
-        // Asking ends no read within this call, so that none changes its place.
+        // Sending never finishes a read synchronously, so the pool's order is stable during this loop.
         for read in pool.inUse where read.isActive && read.speculatesAt != .max {
             if read.speculatesAt == 0 {
-                // Before enough was seen nothing is slow, and it is asked again.
+                // There is no delay estimate yet; check again at the next sweep.
                 guard let delay = read.speculation.delay(&latencies[read.kind]) else {
                     isSomeLeft = true
                     continue
@@ -343,6 +342,6 @@ public final class RowReads: @unchecked Sendable {
         }
     }
 
-    /// The first question's time-out ends the read; this one only has to be later than that.
+    /// The first request's timeout ends the read, so this one only has to be longer.
     private static let speculationTimeout: UInt32 = 60_000
 }

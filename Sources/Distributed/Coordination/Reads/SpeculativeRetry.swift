@@ -1,15 +1,15 @@
-/// When a read asks one more replica than its level needs (the table option `speculative_retry`).
+/// When a read queries one more replica than its consistency level needs (the table option `speculative_retry`).
 public enum SpeculativeRetry: Sendable, Hashable {
     case never
-    /// At once.
+    /// Immediately.
     case always
     case percentile(Double)
     case milliseconds(Double)
     indirect case earlier(SpeculativeRetry, SpeculativeRetry)
     indirect case later(SpeculativeRetry, SpeculativeRetry)
 
-    /// Reads the option as Cassandra writes it: `99p`, `99PERCENTILE`, `50ms`, `MIN(99p,50ms)`, `ALWAYS`, `NEVER`.
-    /// What is none of these counts as `99p`, the option's default: the schema has checked it.
+    /// Parses Cassandra's syntax: `99p`, `99PERCENTILE`, `50ms`, `MIN(99p,50ms)`, `ALWAYS`, `NEVER`. The schema has
+    /// already validated the text; anything else is treated as the default, `99p`.
     package init(_ text: String) {
         let word: String = text.uppercased().filter { $0 != " " }
         switch word {
@@ -40,10 +40,10 @@ public enum SpeculativeRetry: Sendable, Hashable {
         return word.hasSuffix("MS") ? Double(word.dropLast(2)).map(SpeculativeRetry.milliseconds) : nil
     }
 
-    /// In nanoseconds, while too few reads were seen to know how long they take.
+    /// The delay in nanoseconds until there are enough latency samples.
     private static let firstDelay: UInt64 = 50_000_000
 
-    /// How long to wait before asking one more, in nanoseconds; nil for never.
+    /// Returns the delay before the speculative retry in nanoseconds, or nil for never.
     package func delay(_ latencies: inout LatencyEstimate) -> UInt64? {
         switch self {
         case .never: return nil

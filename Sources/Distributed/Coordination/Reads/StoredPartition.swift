@@ -2,7 +2,7 @@ package import DataModel
 package import Primitives
 package import Storage
 
-/// Some rows of one partition, with the deletions that cover them: a decoded mutation, or what one writes over.
+/// Some rows of one partition, with the deletions that cover them: a decoded mutation, or the data that it overwrites.
 package struct StoredPartition: Sendable {
     package var deletion: Deletion = .none
     package var ranges: [RangeDeletion] = []
@@ -12,7 +12,7 @@ package struct StoredPartition: Sendable {
 
     package init() {}
 
-    /// Decodes a mutation, and merges the rows that it has more than once.
+    /// Decodes a mutation, merging duplicate rows.
     package init(_ mutation: RawSpan) throws(DecodingError) {
         var reader: MutationReader = try MutationReader(mutation)
         deletion = reader.partitionDeletion
@@ -27,7 +27,7 @@ package struct StoredPartition: Sendable {
         }
     }
 
-    /// Takes in what a cursor has; false when it waits for the disk.
+    /// Consumes a cursor. Returns false if it is blocked on the disk, and true at its end.
     package mutating func take(_ cursor: ReadCursor) throws(StorageError) -> Bool {
         while true {
             switch try cursor.step() {
@@ -60,7 +60,7 @@ package struct StoredPartition: Sendable {
         return result
     }
 
-    /// As `merged`, but without a pass over the rows that a change leaves alone.
+    /// Like `merged`, but in place and without visiting the rows that `change` does not touch.
     package mutating func merge(_ change: StoredPartition) throws(DecodingError) {
         guard change.deletion.isNone, change.ranges.isEmpty else {
             self = try merged(with: change)
@@ -73,7 +73,7 @@ package struct StoredPartition: Sendable {
         }
     }
 
-    /// What is left of one row of two versions; empty if nothing is.
+    /// Returns one row merged from both versions; empty if nothing survives.
     package func mergedRow(_ clustering: [UInt8]?, with other: StoredPartition) throws(DecodingError) -> [UInt8] {
         let (own, theirs): ([UInt8], [UInt8]) = (row(clustering), other.row(clustering))
         if own.isEmpty, theirs.isEmpty { return [] }
@@ -86,10 +86,10 @@ package struct StoredPartition: Sendable {
 
     package var sortedRows: [(key: [UInt8], value: [UInt8])] { rows.sorted { ByteOrder.precedes($0.key, $1.key) } }
 
-    /// A row, or for nil the static row; empty if there is none.
+    /// Returns a row, or the static row for nil; empty if it does not exist.
     package func row(_ clustering: [UInt8]?) -> [UInt8] { clustering.map { rows[$0] ?? [] } ?? staticRow }
 
-    /// The strongest deletion that covers a row, or for nil the static row.
+    /// Returns the newest deletion that covers a row, or the static row for nil.
     package func shadow(of clustering: [UInt8]?) -> Deletion {
         guard let clustering else { return deletion }
         return ranges.reduce(deletion) { found, range in
@@ -98,7 +98,7 @@ package struct StoredPartition: Sendable {
         }
     }
 
-    /// Appends it as a mutation of the partition that another mutation writes to.
+    /// Encodes the rows as a mutation with the same table and partition key as `other`.
     package func write(like other: RawSpan, to output: inout ByteWriter) throws(DecodingError) {
         let head: MutationReader = try MutationReader(other)
         var mutation: MutationWriter = MutationWriter(table: head.table, token: head.token, key: head.key, to: &output)
@@ -122,7 +122,7 @@ package struct StoredPartition: Sendable {
         mutation.finish(&output)
     }
 
-    /// A change that has this image, and no ID or time yet.
+    /// Returns a change that consists of `mutation` and this image, without an ID or time yet.
     package func attached(to mutation: [UInt8]) throws(DecodingError) -> [UInt8] {
         var writer: ByteWriter = ByteWriter(capacity: 2 * mutation.count)
         writer.write(mutation)

@@ -2,18 +2,17 @@ import DataModel
 import Primitives
 package import Storage
 
-/// The greatest timestamps of what was read of a partition, dead or alive: what is written later has to be after them to
-/// win over it.
+/// The highest timestamps, live or dead, in what was read from a partition. A later write must exceed them to win.
 package struct StoredTimes: Sendable, Equatable {
     private var partitionDeletion: Int64 = .min
     private var staticRow: Int64 = .min
-    /// Of rows and range deletions.
+    /// Covers rows and range deletions.
     private var rows: Int64 = .min
     private var onlyRows: Set<[UInt8]>?
 
     package init() {}
 
-    /// - Throws: `.decoding` when a page is not what pages look like.
+    /// - Throws: `.decoding` if a page is malformed.
     package init(_ pages: [MergedPage]) throws(StorageError) {
         for page in pages { try add(page) }
     }
@@ -25,7 +24,7 @@ package struct StoredTimes: Sendable, Equatable {
         onlyRows = nil
     }
 
-    /// The first time after all of it; `.min` when nothing was there.
+    /// Returns the lowest timestamp that wins over the stored data; `.min` if there is none.
     ///
     /// - Parameters:
     ///   - static: whether the write changes the static row.
@@ -35,7 +34,7 @@ package struct StoredTimes: Sendable, Equatable {
         return latest == .min || latest == .max ? latest : latest + 1
     }
 
-    /// - Throws: `.decoding` when a page is not what pages look like.
+    /// - Throws: `.decoding` if a page is malformed.
     package mutating func add(_ page: MergedPage) throws(StorageError) {
         for page in page.pages {
             do throws(DecodingError) {

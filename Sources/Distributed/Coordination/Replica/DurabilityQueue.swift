@@ -1,25 +1,24 @@
 public import Storage
 
-/// What became of a write that somebody waited for.
+/// The outcome of waiting for a write to become durable.
 public enum WriteEnd: Sendable {
-    /// It may be acknowledged.
+    /// The write may be acknowledged.
     case durable
     case failed(StorageError)
-    /// The log has not got it to the disk in time; it may still do so.
+    /// The commit log did not persist the write in time. It may still do so.
     case timedOut
 }
 
-/// Somebody who waits until a write is as durable as the commit log's mode wants it.
+/// Waits until a write is as durable as the commit log's sync mode requires.
 public protocol DurabilityWaiter: AnyObject {
-    /// The write that was registered with `tag` has ended.
+    /// Called with the outcome of the write that was registered with `tag`.
     func writeEnded(_ tag: UInt64, _ end: WriteEnd)
 }
 
-/// Who waits until something of one shard that is in the log is as durable as it has to be: those who have written it, and
-/// those who have read it. In the order of positions.
+/// The writers and readers of one shard that wait for a commit log position to become durable, sorted by position.
 ///
-/// Hot: one entry for each write in the synced modes of the commit log. Time is counted in ticks, so that no write reads
-/// the clock. It is a class because a waiter may join the queue again while it is being notified.
+/// Hot: one entry for each write in the synced modes of the commit log. Time is counted in ticks, so that no write
+/// reads the clock. It is a class because a waiter may join the queue again while it is being notified.
 public final class DurabilityQueue {
     private struct Entry {
         let position: LogPosition
@@ -30,17 +29,17 @@ public final class DurabilityQueue {
 
     private var entries: [Entry] = []
     private var first = 0
-    /// How many ticks there have been.
+    /// The number of ticks so far.
     package private(set) var tick: UInt64 = 0
 
-    /// So many ticks that they never pass.
+    /// A timeout in ticks that never expires.
     ///
-    /// Computed, because the optimiser of Swift 6.3.1 crashes on a stored one that another module uses.
+    /// Computed, because the optimizer of Swift 6.3.1 crashes on a stored one that another module uses.
     public static var forever: UInt64 { .max / 2 }
 
     package init() {}
 
-    /// - Parameter ticks: how many ticks there are to wait; one more may pass.
+    /// - Parameter ticks: the timeout, which may expire one tick late.
     public func add(
         _ position: LogPosition, _ waiter: any DurabilityWaiter, tag: UInt64, ticks: UInt64 = DurabilityQueue.forever
     ) {
@@ -49,7 +48,7 @@ public final class DurabilityQueue {
         entries.append(entry)
     }
 
-    /// Puts in somebody who waits for less than others do, as readers may.
+    /// Inserts an entry before the end of the queue. Readers may wait for an earlier position than the last writer.
     private func insert(_ entry: Entry) {
         var low: Int = first
         var high: Int = entries.count
@@ -62,10 +61,10 @@ public final class DurabilityQueue {
 
     package var isEmpty: Bool { first == entries.count }
 
-    /// Tells everyone whose write is covered by `position`.
+    /// Notifies all waiters up to `position`.
     package func advance(to position: LogPosition) {
         while first < entries.count, entries[first].position <= position {
-            // Those that follow each other are mostly of one connection.
+            // Consecutive entries usually belong to the same connection.
             let waiter: any DurabilityWaiter = entries[first].waiter
             repeat {
                 first &+= 1
@@ -76,7 +75,7 @@ public final class DurabilityQueue {
         compact()
     }
 
-    /// Tells everyone that the log has failed.
+    /// Notifies all waiters that the commit log has failed.
     package func fail(_ failure: StorageError) {
         let failed = entries[first...]
         entries = []
@@ -84,7 +83,7 @@ public final class DurabilityQueue {
         for entry in failed { entry.waiter.writeEnded(entry.tag, .failed(failure)) }
     }
 
-    /// Lets time pass, and tells those that have waited too long.
+    /// Advances time by one tick, and notifies the waiters that have timed out.
     package func passTick() {
         tick &+= 1
         var late: [Entry] = []

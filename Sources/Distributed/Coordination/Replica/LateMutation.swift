@@ -100,7 +100,7 @@ struct LateMutation {
         return isEmpty ? nil : output.array()
     }
 
-    /// The same for one row. `deletion` is that of its partition or range.
+    /// Returns the unshadowed part of one row. `deletion` is the partition or range deletion that covers it.
     private func unshadowed(_ row: [UInt8], by local: [UInt8], _ deletion: Deletion) throws -> [UInt8]? {
         if row.isEmpty { return nil }
         var source: RowReader = try RowReader(row.span.bytes)

@@ -4,14 +4,14 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// This node as a replica, over all its shards: what it does for requests that are not hot.
+/// This node as a replica, across all of its shards. It serves the requests that are not on a hot path.
 package final class NodeReplica: Sendable {
     package let shards: [ReplicaShard]
     package let slices: ShardSlices
     let host: Host
-    /// Which truncations this node has carried out; nil where tables are not truncated.
+    /// The truncations that this node has performed; nil if tables are never truncated.
     package let truncations: TruncationTimes?
-    /// By shard; empty where the owners of partitions do not change.
+    /// Indexed by shard; empty if partition ownership never changes.
     private let handover: [HandoverWrites]
 
     package init(
@@ -30,7 +30,7 @@ package final class NodeReplica: Sendable {
         self.host = host
     }
 
-    /// Runs `body` on the loop of a shard: at once when the caller is there.
+    /// Runs `body` on a shard's loop, directly if the caller is already there.
     package func run<Value: Sendable>(
         on shard: Int, _ body: @escaping @Sendable (ReplicaShard) async throws -> Value
     ) async throws -> Value {
@@ -53,10 +53,10 @@ package final class NodeReplica: Sendable {
         try await run(on: slices.shard(of: token)) { shard in try await shard.apply(bytes, ticket, trace) }
     }
 
-    /// Applies a hint, as durably as a write; one of a partition that this node does not own any more goes on to its
-    /// owners. A hint that can never be applied is discarded, so that it does not block those behind it.
+    /// Applies a hint as durably as a write, or forwards it if this node no longer owns the partition. A hint that can
+    /// never be applied is discarded, so that it does not block later ones.
     ///
-    /// - Throws: `ReplicaError`, when the hint is to be sent again later.
+    /// - Throws: `ReplicaError` if the hint should be resent later.
     package func apply(_ hint: Hint) async throws {
         guard let token = Token(ofMutation: hint.mutation.span.bytes) else { return }
         let index: Int = slices.shard(of: token)
@@ -89,19 +89,19 @@ package final class NodeReplica: Sendable {
         }
     }
 
-    /// What this node knows of a table when it sends hints for it; nil while the cluster's formats have no tickets. On loop 0.
+    /// Returns the ticket for outgoing hints of a table; nil until the cluster's format has tickets. On loop 0.
     package func hintTicket(for table: UUID) -> WriteTicket? {
         let admission: WriteAdmission = shards[0].admission
         guard admission.view?.messages.checksWrites == true else { return nil }
         return WriteTicket(.hint, schemaEpoch: admission.schemaEpoch, truncation: truncations?.begun(table) ?? 0)
     }
 
-    /// Has those who are about to own a partition get the rows that a repair has applied here. On the loop of the shard.
+    /// Forwards rows that a repair applied here to the partition's pending owners. On the shard's loop.
     package func passOn(_ mutation: [UInt8], on shard: Int, madeAt: Int64? = nil) {
         if !handover.isEmpty { handover[shard].passOn(mutation, madeAt: madeAt) }
     }
 
-    /// Searches an index, over as many shards as it takes.
+    /// Searches an index on all relevant shards.
     ///
     /// - Throws: `ReplicaError`.
     package func places(_ request: PlaceRequest) async throws -> IndexAnswer {
@@ -126,7 +126,7 @@ package final class NodeReplica: Sendable {
         return .places(found, isComplete: true)
     }
 
-    /// Searches all shards at once, for what any of them may have.
+    /// Searches all shards concurrently, for queries whose best matches may be on any shard.
     private func searchAllShards(_ request: PlaceRequest) async throws -> IndexAnswer {
         let (id, command): (UUID, IndexCommand) = (request.table, request.command)
         let works: [LoopWork<IndexAnswer, any Error>] = command.partitions.shards(slices).map { shard in
@@ -144,11 +144,11 @@ package final class NodeReplica: Sendable {
         return .ranked(RankedPlace.best(places, limit: command.placeLimit))
     }
 
-    /// Reads a page, over as many shards as it takes.
+    /// Reads a page from all relevant shards.
     ///
     /// - Throws: `ReplicaError`.
     package func page(_ request: PageRequest, _ trace: RequestTrace? = nil) async throws -> ReadPage {
-        // Known before anything is read: what is read is of after it.
+        // Get the stamp first, so that all rows are read after that truncation.
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
         let writer = PageWriter(request)
         var part: PageRequest = request

@@ -1,13 +1,13 @@
 package import DataModel
 package import Environment
 
-/// Lets one request at a time read a partition and write what follows from it; others wait, the oldest first.
+/// Per-partition locks for read-modify-write requests. Waiters are admitted oldest first.
 ///
-/// Confined to one shard's loop. Plain writes take no lock: they depend on nothing that they read.
+/// Confined to one shard's loop. Plain writes take no lock, because they do not depend on a read.
 package final class PartitionLocks {
-    /// A request that waits for its turn, or for the end of its patience.
+    /// A request that waits for the lock or for its timeout.
     ///
-    /// `Sendable` is unchecked because it is used on the loop of its locks only.
+    /// `Sendable` is unchecked because it is used only on the loop of its locks.
     private final class Turn: @unchecked Sendable {
         var since: Int64 = .max
         var continuation: UnsafeContinuation<Bool, Never>?
@@ -26,9 +26,10 @@ package final class PartitionLocks {
 
     package init() {}
 
-    /// Waits for the partition, at most for `limit`; false when time was up first.
+    /// Acquires the lock, waiting at most `limit`. Returns false on timeout.
     ///
-    /// - Parameter since: when the request began. A transaction then does not go to the back of each of its queues.
+    /// - Parameter since: when the request started. It keeps a transaction from going to the back of each of its
+    ///   queues.
     package func enter(_ token: Token, since: Int64 = .max, within limit: Duration, on loop: any Loop) async -> Bool {
         if enterIfFree(token) { return true }
         let turn = Turn()
@@ -41,7 +42,7 @@ package final class PartitionLocks {
         }
     }
 
-    /// Takes the lock if nobody holds it.
+    /// Acquires the lock only if it is free.
     func enterIfFree(_ token: Token) -> Bool {
         guard waiting[token] == nil else { return false }
         waiting[token] = []
@@ -50,7 +51,7 @@ package final class PartitionLocks {
 
     func isHeld(_ token: Token) -> Bool { waiting[token] != nil }
 
-    /// Lets the next one in that is still waiting.
+    /// Releases the lock and passes it to the next waiter that has not timed out.
     package func leave(_ token: Token) {
         guard var queue = waiting.removeValue(forKey: token) else { return }
         while !queue.isEmpty {

@@ -4,8 +4,8 @@ import Environment
 import Primitives
 import Storage
 
-/// Tells other nodes pages of one partition or their digests, on the shard that has it: at once where the rows are few, in memory
-/// and durable and what has come together has not taken long yet, and else from a task that goes on where that has stopped.
+/// Serves single-partition page and digest requests on the owning shard. It responds synchronously if the rows are few,
+/// in memory and durable, and the current batch of requests has not taken long. Otherwise a task continues the read.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
@@ -23,10 +23,10 @@ final class PartitionPages: @unchecked Sendable {
     private let replica: ReplicaShard
     private let truncations: TruncationTimes?
     private let batch = RowBatch()
-    /// That of the last page that was answered at once.
+    /// The writer of the last synchronous response, kept for reuse.
     private var spare: PageWriter?
     private var answer = ByteWriter(capacity: 256)
-    /// When the requests came that are being answered, and the steps of cursors that they have taken.
+    /// The arrival time of the current batch of requests, and the cursor steps that it has used.
     private var turn: (nanoseconds: UInt64, stepCount: Int) = (0, 0)
 
     init(_ messages: ShardMessages, _ replica: ReplicaShard, _ truncations: TruncationTimes?) {
@@ -35,10 +35,10 @@ final class PartitionPages: @unchecked Sendable {
         self.truncations = truncations
     }
 
-    /// - Parameter reply: of any loop.
+    /// - Parameter reply: may belong to any loop.
     func read(_ request: PageRequest, _ reply: ReplyPlace) {
         guard let table = replica.store.table(request.table) else { return fail(reply, .unknownTable(request.table)) }
-        // Known before anything is read: what is read is of after it.
+        // Get the stamp first, so that all rows are read after that truncation.
         let truncation: Int64 = truncations?.finished(request.table) ?? 0
         spare?.restart(request)
         let reading = Reading(

@@ -5,26 +5,26 @@ public import Primitives
 public import Storage
 import Synchronization
 
-/// Why this node could not do its part as a replica.
+/// Why this node failed a request as a replica.
 public enum ReplicaError: Error, Equatable, Sendable {
-    /// Its schema has no such table: it has to catch up first.
+    /// The table is not in this node's schema, which has to catch up first.
     case unknownTable(UUID)
-    /// A read has passed more of them than it may.
+    /// A read exceeded the tombstone limit.
     case tooManyTombstones
-    /// Its metadata places the partition elsewhere than the coordinator's.
+    /// This node's placement of the partition differs from the coordinator's.
     case otherPlacement
     /// The mutation was encoded for the schema of this epoch, which this node has not reached.
     case schemaBehind(UInt64)
     /// The mutation was encoded for a table or a column that has been dropped since.
     case staleSchema
-    /// The table was truncated, with this stamp, and whoever made the mutation did not know.
+    /// The table was truncated with this stamp, which the mutation's author did not know.
     case truncated(Int64)
     /// The mutation was stored for so long that it could undo a deletion. It must never be applied.
     case obsolete
     /// The table has or is a materialized view, so the write needs `applyWithPatience`.
     case needsRead
-    /// The change has missed its place in the table's feed: a reader has passed its time, and no quorum has it under a later
-    /// one, or it is a Paxos decision that a truncation has overtaken.
+    /// The change has missed its position in the table's feed. Either a reader has passed its time and no quorum has it
+    /// under a later one, or it is a Paxos decision that a truncation has overtaken.
     case lateChange
     case storage(StorageError)
 }
@@ -38,7 +38,7 @@ extension ReplicaError {
         }
     }
 
-    /// What the coordinator is told.
+    /// Returns the failure reason to send to the coordinator.
     package static func reason(_ error: any Error) -> ReplicaFailure {
         switch error {
         case ReplicaError.unknownTable, ReplicaError.staleSchema: .incompatibleSchema
@@ -50,17 +50,17 @@ extension ReplicaError {
     }
 }
 
-/// This node as a replica, on one shard: what it writes and reads for itself and for others.
+/// This node as a replica on one shard. It performs the writes and reads of local and remote coordinators.
 ///
 ///     mutation ─▶ admission ─▶ store ─▶ commit log ─▶ durable ─▶ waiter
 ///     page request ─▶ cursor ─▶ page
 ///
-/// `Sendable` is unchecked because everything in it is used on its loop only.
+/// `Sendable` is unchecked because all of its state is used only on its loop.
 public final class ReplicaShard: @unchecked Sendable {
     package let store: ShardStore
     package let host: Host
     let admission: WriteAdmission
-    /// Told of mutations that are discarded, so that repair brings their rows if these are still alive. Set at start.
+    /// Notified of discarded mutations, so that repair restores their rows if they are still live. Set at start.
     var missed: MissedWrites?
     /// The second before which all writes to a token of a table are known to be on all replicas. Set at start.
     package var repairWatermark: (@Sendable (UUID, Token) -> Int64)?
@@ -68,17 +68,17 @@ public final class ReplicaShard: @unchecked Sendable {
     package var views: (any ViewMaintenance)?
     /// Set at start.
     package var changes: ChangeCapture?
-    /// Told the table of each hint once it has been applied or found to be shadowed. Set at start.
+    /// Called with the table ID of each hint once it has been applied or found to be shadowed. Set at start.
     package var onHintApplied: ((UUID) -> Void)?
     /// Wakes the writes that wait for a schema.
     private let schema = AppliedEpoch()
     private let durability = DurabilityQueue()
-    /// How long writes wait for the log, in ticks of the queue.
+    /// The timeout for commit log waits, in ticks of the durability queue.
     private var writeTicks: UInt64
     private var counterWriteTicks: UInt64
     private var isTicking = false
 
-    /// How often late writes are looked for.
+    /// The interval between checks for writes that have timed out.
     private static var tickMilliseconds: UInt32 { 250 }
     private static let tick: Duration = .milliseconds(tickMilliseconds)
 
@@ -104,7 +104,7 @@ public final class ReplicaShard: @unchecked Sendable {
         schema.reached(epoch)
     }
 
-    /// Whether requests have to ask `MetadataLag` before they write or are authorized. Hot: once per request.
+    /// Whether requests must check `MetadataLag` before they write or are authorized. Hot: once per request.
     ///
     /// - Parameter nanoseconds: when the request was read, on the monotonic clock.
     public func mayBeStale(at nanoseconds: UInt64) -> Bool {
@@ -116,9 +116,9 @@ public final class ReplicaShard: @unchecked Sendable {
         UInt64(max(1, min(1e15, duration / tick)))
     }
 
-    /// Connects it to the shard's part of the commit log. Called once, at start, on the loop.
+    /// Subscribes to the shard's part of the commit log. Called once, at start, on the loop.
     ///
-    /// - Parameter noteFailure: told when the log takes no more writes, besides those who wait for it.
+    /// - Parameter noteFailure: called after the waiters are notified that the commit log accepts no more writes.
     package func watchLog(noteFailure: @escaping @Sendable (StorageError) -> Void = { _ in }) {
         store.log.onAdvance = { [unowned self] position in durability.advance(to: position) }
         store.log.onFailure = { [unowned self] failure in
@@ -129,15 +129,17 @@ public final class ReplicaShard: @unchecked Sendable {
 
     // MARK: Writes
 
-    /// How long a write waits for memory and for the log before it counts as failed.
+    /// How long a write waits for memtable and commit log space before it fails.
     package static var patienceNanoseconds: UInt64 { 2_000_000_000 }
 
-    /// Tells `waiter` once the write at `position` may be acknowledged, or shown; false, and it is not told, when it may
-    /// be now. Where the log has failed already nobody is told before time is up.
+    /// Notifies `waiter` once the write at `position` may be acknowledged or shown to a reader. Returns false, without
+    /// a notification, if it already may. If the commit log has already failed, the waiter is notified only at its
+    /// timeout.
     ///
     /// Hot: once per write in the synced modes of the commit log.
     ///
-    /// - Parameter timeoutMilliseconds: the request's own timeout; it counts where it is longer than the configured one.
+    /// - Parameter timeoutMilliseconds: the request's own timeout, which applies if it is longer than the configured
+    ///   one.
     public func wait(
         for position: LogPosition, _ waiter: any DurabilityWaiter, tag: UInt64, isCounter: Bool = false,
         timeoutMilliseconds: UInt32 = 0
@@ -150,7 +152,7 @@ public final class ReplicaShard: @unchecked Sendable {
         return true
     }
 
-    /// Time passes only while somebody waits, so that an idle shard sleeps.
+    /// The timer runs only while there are waiters, so that an idle shard sleeps.
     private func startTicking() {
         isTicking = true
         _ = store.loop.schedule(after: ReplicaShard.tick) { [self] in
@@ -161,7 +163,7 @@ public final class ReplicaShard: @unchecked Sendable {
         }
     }
 
-    /// Returns once the write at `position` may be acknowledged, or is too late for its client.
+    /// Waits until the write at `position` is durable, fails or times out.
     package func end(of position: LogPosition, isCounter: Bool = false, timeoutMilliseconds: UInt32 = 0) async
         -> WriteEnd
     {
@@ -174,8 +176,8 @@ public final class ReplicaShard: @unchecked Sendable {
         return await waiter.wait()
     }
 
-    /// Returns once the write at `position` may be acknowledged, or shown, however long that takes: whoever sent it has a
-    /// deadline of its own.
+    /// Waits until the write at `position` may be acknowledged or shown to a reader. There is no timeout: the sender of
+    /// the request has its own deadline.
     package func waitUntilDurable(_ position: LogPosition) async throws(StorageError) {
         if store.log.acknowledgeable >= position { return }
         if let failure = store.log.failure { throw failure }
@@ -184,14 +186,14 @@ public final class ReplicaShard: @unchecked Sendable {
         if case .failed(let failure) = await waiter.wait() { throw failure }
     }
 
-    /// Applies a mutation, waiting where `write` asks for it, and returns once it may be acknowledged.
+    /// Applies a mutation, waiting for admission if necessary, and returns once it may be acknowledged.
     package func apply(
         _ mutation: [UInt8], _ ticket: WriteTicket, _ trace: RequestTrace? = nil
     ) async throws(ReplicaError) {
         guard let id = UUID(mutation.span.bytes) else {
             throw .storage(.decoding(.truncated(offset: mutation.count, missing: 16 - mutation.count)))
         }
-        // Only then is a table that is missing known to be dropped.
+        // A missing table is known to be dropped only once this shard has the sender's schema.
         if let epoch = ticket.schemaEpoch { try await waitForSchema(epoch) }
         guard let table = store.table(id) else { throw .unknownTable(id) }
         var mutation: [UInt8] = mutation
@@ -215,11 +217,11 @@ public final class ReplicaShard: @unchecked Sendable {
         if ticket.origin == .hint { onHintApplied?(table) }
     }
 
-    /// What is to be stored of a hint or a replayed batch; nil if nothing is.
+    /// Returns the part of a hint or replayed batch that must be stored, or nil if there is none.
     private func unshadowedPart(of mutation: [UInt8], in table: TableStore) async -> [UInt8]? {
         do {
             var late: LateMutation = try LateMutation(mutation)
-            // The watermark alone would miss a repair that is running, or whose end this node has not heard of.
+            // The watermark alone would miss a repair that is running, or whose completion this node does not know of.
             let delay: Int64 = PropagationDelay.seconds(in: table.definition.options.tombstoneGC)
             let watermark: Int64 = repairWatermark?(table.id, late.token) ?? TokenSeconds.never
             guard late.minTimestamp / 1_000_000 < max(watermark, trustedSeconds - delay) else { return mutation }
@@ -231,10 +233,11 @@ public final class ReplicaShard: @unchecked Sendable {
         }
     }
 
-    /// Applies a mutation once there is room for it and this shard has its schema. It is checked again after each wait.
+    /// Applies a mutation once there is space for it and this shard has its schema. It is checked again after each
+    /// wait.
     ///
-    /// - Parameter derived: from `ViewMaintenance`, the mutations to log in the same record; called at each attempt.
-    /// - Throws: `.storage(.overloaded)` or `.schemaBehind` when the wait was too long, and whatever `write` throws.
+    /// - Parameter derived: returns the view updates to write in the same commit log record; called on each attempt.
+    /// - Throws: `.storage(.overloaded)` or `.schemaBehind` on timeout, and whatever `write` throws.
     package func applyWithPatience(
         _ mutation: [UInt8], to table: TableStore, _ ticket: WriteTicket,
         with derived: (() throws(ReplicaError) -> [(mutation: [UInt8], table: TableStore)])? = nil
@@ -268,10 +271,10 @@ public final class ReplicaShard: @unchecked Sendable {
         }
     }
 
-    /// The epoch of the schema that this shard writes by.
+    /// The epoch of the schema that this shard uses for writes.
     package var schemaEpoch: UInt64 { admission.schemaEpoch }
 
-    /// The wall clock, or the time of most nodes while they outvote it. Stored data is dated and expired by this.
+    /// The wall clock, or the cluster majority's time while that overrules it. Stored data is dated and expired by it.
     package var trustedMicroseconds: Int64 { admission.trustedMicroseconds }
     package var trustedSeconds: Int64 { trustedMicroseconds / 1_000_000 }
 
@@ -296,8 +299,8 @@ public final class ReplicaShard: @unchecked Sendable {
     ///
     /// Hot: once per write.
     ///
-    /// - Returns: its position in the commit log, which must be durable before it is acknowledged.
-    /// - Throws: what `WriteAdmission` or storage refuses; nothing was applied then.
+    /// - Returns: Its position in the commit log, which must be durable before it is acknowledged.
+    /// - Throws: if `WriteAdmission` or storage rejects the mutation, in which case nothing was applied.
     public func write(
         _ mutation: RawSpan, to table: TableStore, _ ticket: WriteTicket
     ) throws(ReplicaError) -> LogPosition {
@@ -332,8 +335,8 @@ public final class ReplicaShard: @unchecked Sendable {
         } catch { return false }
     }
 
-    /// The time for hints of a mutation that is made of a table's stored rows; to be taken before it is applied. Nil where
-    /// the replica runs without a cluster.
+    /// Returns the hint creation time for a mutation built from a table's stored rows. Call it before applying the
+    /// mutation. Returns nil if the replica runs without a cluster.
     package func dateOfStoredRows(in table: UUID) -> Int64? {
         guard let now = admission.view?.clock.date else { return nil }
         return admission.truncations?.dateOfStoredRows(in: table, now: now) ?? now
@@ -341,8 +344,8 @@ public final class ReplicaShard: @unchecked Sendable {
 
     // MARK: Reads
 
-    /// Adds this shard's part to a page, and returns once what is in it is durable: a write that is shown to somebody and
-    /// is gone after a loss of power has never been.
+    /// Adds this shard's part to a page, and returns once that data is durable. A reader must never see a write that a
+    /// power failure could still lose.
     package func fill(
         _ page: PageWriter, _ request: PageRequest, _ trace: RequestTrace? = nil
     ) async throws(ReplicaError) {

@@ -4,15 +4,15 @@ package import Environment
 import Primitives
 import Storage
 
-/// What other nodes ask of this node as a replica, on one loop.
+/// Handles replica requests from other nodes on one loop.
 ///
-///     forwarded mutation ─▶ the other replicas here, and as a mutation
-///     mutation ─▶ owner shard ─▶ log and memtable ─▶ durable ─▶ empty answer
-///     read repair ─▶ owner shard, if the table was not truncated meanwhile ─▶ empty answer
+///     forwarded mutation ─▶ relayed to the other local replicas, then handled as a mutation
+///     mutation ─▶ owner shard ─▶ commit log and memtable ─▶ durable ─▶ empty response
+///     read repair ─▶ owner shard, if the table was not truncated meanwhile ─▶ empty response
 ///     page request ─▶ owner shards ─▶ page
 ///
-/// A connection lives on some loop and the partition on some shard: where they differ the bytes go there and the answer
-/// comes back.
+/// If the connection's loop does not own the partition, the request hops to the owning shard and the response hops
+/// back.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
@@ -25,7 +25,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     private let host: Host
     private let relay: MutationRelay
     private let pages: PartitionPages
-    /// Answers that wait for the log, by tag.
+    /// Responses that wait for the commit log, indexed by tag.
     private var waiting: ContiguousArray<(reply: ReplyPlace, position: LogPosition)?> = []
     private var free: ContiguousArray<Int> = []
 
@@ -39,7 +39,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         self.pages = PartitionPages(messages, node.shards[index], node.truncations)
     }
 
-    /// Has the loops of a node answer what replicas are asked. Called once, before messages come.
+    /// Registers a handler on each loop. Call once, before any message arrives.
     package static func register(on messages: [ShardMessages], _ node: NodeReplica, _ host: Host) -> [ReplicaVerbs] {
         let all: [ReplicaVerbs] = messages.enumerated().map { ReplicaVerbs($0.offset, $0.element, node, host) }
         for verbs in all {
@@ -84,7 +84,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         #else
         let shard: Int = node.slices.shard(of: token)
         #endif
-        // A trace is kept by the loop of the connection.
+        // A traced request stays on the connection's loop, which owns its trace.
         if shard != index, !reply.isTraced {
             return messages.pass(verb, from: sender, body: whole, reply: reply, to: shard)
         }
@@ -108,9 +108,9 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
     }
 
-    /// Passes a mutation on to other replicas of this data centre, and writes it here.
+    /// Relays a mutation to other replicas in this datacenter, and applies it locally.
     ///
-    /// - Parameter verb: that of the message inside.
+    /// - Parameter verb: the verb of the enclosed message.
     private func forward(_ verb: Verb, _ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
         do throws(DecodingError) {
             let offset: Int = try ForwardedMutation.validate(body)
@@ -160,13 +160,13 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
         }
     }
 
-    /// There is no room, the table is not known here, a trace has to follow the write to another shard, or a replayed
-    /// batch may need a read (`LateMutation`).
+    /// The asynchronous path, for when there is no space, the table is unknown, a trace has to follow the write to
+    /// another shard, or a replayed batch may need a read (`LateMutation`).
     @inline(never)
     private func writeLater(_ bytes: [UInt8], _ ticket: WriteTicket, _ sender: NodeID, _ reply: ReplyPlace) {
         let node: NodeReplica = self.node
         let trace: RequestTrace? = messages.trace(of: reply)
-        // The header of a mutation has the epoch of its placement only.
+        // The message header carries only the placement epoch, so record the sender's schema epoch here.
         if let epoch = ticket.schemaEpoch { messages.saw(epoch, of: sender) }
         host.background.run("write as a replica", on: replica.store.loop) { [self] in
             do {
@@ -228,7 +228,7 @@ public final class ReplicaVerbs: RequestHandler, DurabilityWaiter, @unchecked Se
     }
 
     private func read(_ body: RawSpan, _ sender: NodeID, _ reply: ReplyPlace) {
-        // A trace is kept by the loop of the connection.
+        // A traced request stays on the connection's loop, which owns its trace.
         let token: Token? = reply.isTraced ? nil : PageRequest.token(ofPartition: body)
         if let token, case let owner = node.slices.shard(of: token), owner != index {
             return messages.pass(.readRange, from: sender, body: body, reply: reply, to: owner)

@@ -1,29 +1,28 @@
-/// An object for a request that is used again and again.
+/// A reusable object that holds the state of a request.
 protocol PooledRequest: AnyObject {
-    /// Where its pool has it while it is in use. The pool's own.
+    /// Its index in the pool while it is in use. Only the pool may use this.
     var place: Int { get set }
 }
 
-/// The objects of requests: those in use, and those that wait to be used again.
+/// A pool of reusable request objects.
 ///
-/// Looking at all that are in use costs as much as there are of them, whatever there was before; after a burst the others go
-/// little by little (`trim`). Taking and giving back allocates nothing but what was never there.
+/// Iterating over the objects in use costs time proportional to their number, regardless of earlier peaks. After a
+/// burst, `trim` gradually frees the idle ones. The pool allocates only when it has to grow.
 ///
 /// Hot: once per request.
 struct RequestPool<Request: PooledRequest> {
-    /// Those in use first, in no order.
+    /// The objects in use come first, in no particular order.
     private var all: ContiguousArray<Request> = []
     private(set) var usedCount = 0
-    /// The most that were in use since the last `trim`.
+    /// The peak number in use since the last `trim`.
     private var peakCount = 0
 
-    /// So many are always kept.
+    /// The size below which the pool is never trimmed.
     static var keptCount: Int { 256 }
 
-    /// All objects there are.
     var count: Int { all.count }
     var inUse: ArraySlice<Request> { all[..<usedCount] }
-    /// Whether there are more than are always kept.
+    /// Whether the pool has grown beyond `keptCount`.
     var isLarge: Bool { count > Self.keptCount }
 
     mutating func take(orMake make: () -> Request) -> Request {
@@ -43,7 +42,7 @@ struct RequestPool<Request: PooledRequest> {
         all.swapAt(place, usedCount)
     }
 
-    /// Lets go of half of what nobody has needed since the last call. To be called now and then.
+    /// Frees half of the objects that were not needed since the last call. Call it periodically.
     mutating func trim() {
         let needed: Int = max(Self.keptCount, peakCount)
         peakCount = usedCount

@@ -2,15 +2,15 @@ package import Cluster
 import DataModel
 package import Storage
 
-/// What replicas tell of their part.
+/// Trace events for a replica's reads and writes.
 extension RequestTrace {
-    /// A mutation was applied on this node.
+    /// Traces a local write.
     package func addWrite(to table: TableStore) {
         add("Appending to commitlog")
         add("Adding to \(table.definition.name) memtable")
     }
 
-    /// A read of this node begins.
+    /// Traces the start of a local read.
     package func addRead(_ command: ReadCommand, of table: TableStore) {
         let name: String = table.definition.name
         if case .one = command.partitions {
@@ -21,7 +21,7 @@ extension RequestTrace {
         addFiles([command], of: table)
     }
 
-    /// Says into which files reads of this node look, and why not into the others.
+    /// Traces which SSTables a local read uses, and why it skips the others.
     package func addFiles(_ commands: [ReadCommand], of table: TableStore) {
         let files = table.files(for: commands)
         if !files.read.isEmpty { add("Reading \(RequestTrace.list(files.read))") }
@@ -37,19 +37,18 @@ extension RequestTrace {
         }
     }
 
-    /// Names some of many files.
+    /// Lists the first few names, and counts the rest.
     private static func list(_ names: [String]) -> String {
         let shown = 8
         let rest: Int = names.count - shown
         return names.prefix(shown).joined(separator: ", ") + (rest > 0 ? " and \(rest) more" : "")
     }
 
-    /// A read of this node has taken all that it needs.
+    /// Traces the end of a local read.
     package func addMerge(of cursor: ReadCursor, memtableCount: Int) {
         add("Merged data from memtables and \(max(0, cursor.sourceCount - memtableCount)) sstables")
     }
 
-    /// What a read of this node has found.
     package func addRows(live: Int, tombstones: Int) {
         add("Read \(live) live rows and \(tombstones) tombstone cells")
     }

@@ -4,9 +4,9 @@ import Environment
 import Primitives
 import Storage
 
-/// Tells other nodes the digests of this node's rows, and the rows if they ask, on one loop, once the rows are durable.
+/// Serves single-row digest and data requests on one loop. It responds once the row is durable.
 ///
-///     request ─▶ owner shard ─▶ (blocks from the disk) ─▶ digest ─▶ durable ─▶ loop of the connection ─▶ answer
+///     request ─▶ owner shard ─▶ (load blocks) ─▶ digest ─▶ durable ─▶ loop of the connection ─▶ response
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 ///
@@ -20,9 +20,9 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     private var row = ByteWriter(capacity: 1_024)
     private var hashed = ByteWriter(capacity: 1_024)
     private var columns: [UInt16] = []
-    /// The answer to the request at hand where that wants the row; else empty.
+    /// The response to the current request if it asks for the row; otherwise empty.
     private var fetched = ByteWriter.unallocated()
-    /// Answers that wait for the log, by tag.
+    /// Responses that wait for the commit log, indexed by tag.
     private var waiting: ContiguousArray<Waiting?> = []
     private var free: ContiguousArray<Int> = []
 
@@ -33,7 +33,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         let reply: ReplyPlace
     }
 
-    /// Says that the row needs a cursor: the coordinator is to read it in the general way.
+    /// The failure code for a row that needs a cursor. The coordinator falls back to the general read path.
     package static let needsPage: UInt16 = 100
 
     private init(_ index: Int, _ messages: ShardMessages, _ node: NodeReplica) {
@@ -43,7 +43,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         self.slices = node.slices
     }
 
-    /// Has the loops of a node answer. Called once, before messages come.
+    /// Registers a handler on each loop. Call once, before any message arrives.
     package static func register(on messages: [ShardMessages], _ node: NodeReplica) -> [RowReadVerb] {
         let all: [RowReadVerb] = messages.enumerated().map { RowReadVerb($0.offset, $0.element, node) }
         for verb in all { verb.messages.handle(.readRow, by: verb) }
@@ -51,7 +51,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
     }
 
     public func received(_ verb: Verb, from sender: NodeID, body: RawSpan, reply: ReplyPlace) {
-        // A request begins as a mutation does.
+        // A request starts with a table ID and a token, like a mutation.
         guard let token = Token(ofMutation: body) else { return refuse(reply, "The request is truncated") }
         let shard: Int = slices.shard(of: token)
         guard shard == index else { return messages.pass(verb, from: sender, body: body, reply: reply, to: shard) }
@@ -72,9 +72,9 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         fetched.removeAll(keepingAtMost: RowRead.keptByteCount)
     }
 
-    /// Brings the blocks of a row into memory and tries once more, which spares the coordinator a second round.
+    /// Loads the blocks of a row and tries once more, which saves the coordinator a second round trip.
     ///
-    /// - Parameter request: one that has been read to its end.
+    /// - Parameter request: must already have been validated.
     private func load(_ request: [UInt8], _ reply: ReplyPlace) {
         replica.host.background.run("read as a replica", on: replica.store.loop) { [self] in
             guard let id = UUID(request.span.bytes), let token = Token(ofMutation: request.span.bytes),
@@ -91,7 +91,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
                     if step == .blocked { try await cursor.load() }
                 }
             } catch {
-                // What the disk does not give is told by the general way.
+                // The general read path reports disk errors.
                 return answer(.needsPage, reply)
             }
             respond(request.span.bytes, reply, mayLoad: false)
@@ -123,15 +123,15 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         if case .durable = end {
             answer(entry)
         } else {
-            // What is wrong with the log is told by the general way.
+            // The general read path reports commit log failures.
             answer(.needsPage, entry.reply)
         }
     }
 
     private enum Outcome: Sendable {
-        /// And the last place in the log of what was read.
+        /// The digest, and the last commit log position of the data read.
         case digest(RowDigest, LogPosition)
-        /// Its blocks may only have to be loaded.
+        /// The row cannot be read from memory; loading its blocks may be enough.
         case notAtHand
         case needsPage
         case unknownTable
@@ -199,7 +199,7 @@ public final class RowReadVerb: RequestHandler, DurabilityWaiter, @unchecked Sen
         } catch is DecodingError {
             return .malformed
         } catch {
-            // What the disk does not give is told by the general way.
+            // The general read path reports disk errors.
             return .needsPage
         }
     }

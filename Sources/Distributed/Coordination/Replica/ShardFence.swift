@@ -12,6 +12,6 @@ final class ShardFence: Sendable {
     let truncationVersion = Atomic<Int>(0)
     /// After this moment of the monotonic clock the node may have been paused, and may have unread metadata changes.
     let awakeUntilNanoseconds = Atomic<UInt64>(.max)
-    /// Whether the node knows of newer cluster metadata than it acts on (`MetadataLag`).
+    /// Whether the node knows that its cluster metadata is out of date (`MetadataLag`).
     let isStale = Atomic<Bool>(false)
 }

@@ -25,7 +25,7 @@ final class WriteAdmission {
     var truncations: TruncationTimes?
     private let time: any TimeSource
     let byteLimit: Int
-    /// The truncation stamps of tables, as far as they were needed since the fence had this version.
+    /// A cache of the tables' truncation stamps, valid while the fence has the version `stampsVersion`.
     private var stamps: [UUID: Int64] = [:]
     private var stampsVersion = 0
 
@@ -64,8 +64,8 @@ final class WriteAdmission {
         }
     }
 
-    /// The ring barrier waits for writes that have several replicas, and then has older ones refused. It does not see
-    /// a write to a sole replica, which therefore needs the present placement.
+    /// Whether a placement epoch is still valid. The ring barrier waits for writes with several replicas and then
+    /// rejects older epochs. It does not see writes to a sole replica, which therefore need the current placement.
     func isInForce(_ epoch: UInt64, _ isSoleReplica: Bool) -> Bool {
         guard let view else { return true }
         return isSoleReplica ? epoch == view.placementEpoch : epoch >= view.messages.requiredEpoch
@@ -83,7 +83,7 @@ final class WriteAdmission {
         guard epoch >= table.incarnation else { throw .staleSchema }
         if epoch == schemaEpoch { return }
         let definition: TableDefinition = table.definition
-        // A stored mutation has been acknowledged or given up already; its other columns still matter.
+        // A stored mutation has already been acknowledged or has timed out, so its other columns must still be applied.
         guard ticket.madeAt == nil, !definition.droppedColumns.isEmpty else { return }
         var columns: Set<UInt16> = Set((definition.statics + definition.regulars).map(\.id))
         columns.insert(HiddenColumn.writtenValues)
@@ -119,7 +119,7 @@ final class WriteAdmission {
         if stamp > known { throw .truncated(stamp) }
     }
 
-    /// The stamp of the last truncation of a table that has begun here; 0 for none.
+    /// Returns the stamp of the table's last truncation that has started on this node; 0 for none.
     func truncationStamp(of table: UUID) -> Int64 {
         // A node that has restarted may stay behind the newest stamp for long, so this must not take the shared lock.
         let version: Int = fence.truncationVersion.load(ordering: .relaxed)
@@ -130,22 +130,22 @@ final class WriteAdmission {
         return stamp
     }
 
-    /// Whether a truncation has just begun here that the sender of a Paxos value or a hint did not know of.
+    /// Whether a truncation has just started here that the sender of a Paxos value or a hint did not know of.
     private func isOvertaken(_ known: Int64?, in table: UUID) -> Bool {
         guard let known, let truncations else { return false }
         return truncations.isOvertaken(known, in: table, now: view?.clock.current ?? time.wallMicroseconds)
     }
 
-    /// Whether a Paxos value may be made of truncated rows, or of those of a dropped table that had this ID. The commit of
-    /// such a value is discarded, so its proposal must be refused too.
+    /// Whether a Paxos value may derive from truncated rows, or from those of a dropped table that had this ID. The
+    /// commit of such a value is discarded, so its proposal must be rejected too.
     func isPaxosValueOvertaken(_ known: Int64?, in table: TableStore) -> Bool {
-        // No replica misses a recreation for good, so this needs no time limit.
+        // No replica misses a recreation permanently, so this needs no time limit.
         if let known, known < table.definition.recreatedAtMicroseconds { return true }
         return isOvertaken(known, in: table.id)
     }
 
-    /// Refuses a hint for now if only its sender's clock can tell whether it is older than a truncation in progress.
-    /// A hint that is passed on gets this node's truncation stamp, so its replica could not tell.
+    /// Temporarily rejects a hint if only its sender's clock can tell whether it is older than a truncation in
+    /// progress. A forwarded hint gets this node's truncation stamp, so its replica could not tell.
     func checkBeforePassingOn(_ hint: Hint) throws(ReplicaError) {
         guard let table = hint.table, isOvertaken(hint.sent?.truncation, in: table),
             let stamp = truncations?.announced(table), hint.createdMicroseconds > stamp
@@ -166,7 +166,7 @@ final class WriteAdmission {
         #if PLANTS
         if Plant.isOn(.hintOutlivesTruncation) { return }
         #endif
-        // A sender that has begun the truncation has left out older hints, by its own clock.
+        // A sender that has started the truncation has already dropped older hints, by its own clock.
         guard let truncations, case let stamp = truncations.begun(table.id), stamp > ticket.truncation ?? 0 else {
             return
         }
@@ -179,8 +179,8 @@ final class WriteAdmission {
         }
     }
 
-    /// Tombstones from before this time may have outlived their grace period, the present one or a former one. In
-    /// microseconds since 1970.
+    /// Returns the time before which tombstones may have outlived the current or a former grace period, in microseconds
+    /// since 1970.
     private func graceStart(of table: TableStore) -> Int64 {
         let (options, now): (TableOptions, Int64) = (table.definition.options, trustedMicroseconds)
         let floor: Int64 = options.graceFloorMicroseconds

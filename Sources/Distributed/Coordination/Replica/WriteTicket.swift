@@ -15,11 +15,11 @@ public enum WriteOrigin: UInt8, Sendable, CaseIterable {
     case `import` = 7
 }
 
-/// The origin of a mutation and what was known when it was made: what `WriteAdmission` checks it against.
+/// The origin of a mutation and what its author knew, which `WriteAdmission` checks it against.
 ///
 ///     ticket := origin u8 · schema epoch u64 · placement epoch u64 · truncation i64
 ///
-/// A field is nil where it does not apply, or where the sender writes formats older than `Formats.checkedWrites`.
+/// A field is nil if it does not apply, or if the sender uses a format older than `Formats.checkedWrites`.
 public struct WriteTicket: Hashable, Sendable {
     public var origin: WriteOrigin
     /// The epoch of the schema that the mutation was encoded for.
@@ -28,11 +28,11 @@ public struct WriteTicket: Hashable, Sendable {
     public var placementEpoch: UInt64?
     /// The mutation was made after the start of every truncation up to this stamp (`TruncationTimes`).
     public var truncation: Int64?
-    /// When a mutation was made that has been stored since, in microseconds since 1970.
+    /// The creation time of a mutation that was stored before delivery, in microseconds since 1970.
     public var madeAt: Int64?
-    /// Whether this node is taken to be the only replica, so that no other node gets the mutation.
+    /// Whether the coordinator assumed that this node is the only replica, so that no other node gets the mutation.
     public var isSoleReplica = false
-    /// Whether it restores the rows of an earlier write, so that it is no change for a feed.
+    /// Whether the mutation restores the rows of an earlier write, so that change feeds must not record it.
     package var isReapplied: Bool = false
     /// Whether it is a Paxos decision that another replica has committed already. No client waits for this copy.
     var isCatchUp: Bool = false

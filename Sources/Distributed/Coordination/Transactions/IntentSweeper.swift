@@ -15,12 +15,12 @@ package final class IntentSweeper: Sendable {
     private let resolver: TransactionResolver
     private let state: Mutex<State> = Mutex(State())
 
-    /// How long an intent is left to its coordinator.
+    /// How long to leave an intent to its coordinator before resolving it.
     private static let patienceNanoseconds: UInt64 = 5_000_000_000
     /// Well within the shortest lifetime of Paxos state, three hours.
     private static let scanIntervalNanoseconds: UInt64 = 3_600_000_000_000
     private static let scanRetryNanoseconds: UInt64 = 60_000_000_000
-    /// How many intents a shard resolves at once.
+    /// How many intents a shard resolves concurrently.
     private static let concurrency: Int = 16
 
     init(_ resolver: TransactionResolver) {
@@ -30,7 +30,7 @@ package final class IntentSweeper: Sendable {
     /// How many intents on this node could not be resolved at the last attempt.
     package var unresolvedCount: Int { state.withLock { $0.unresolvedCounts.values.reduce(0, +) } }
 
-    /// Takes the configured timeouts. No client waits, so those below the defaults do not apply.
+    /// Sets the configured timeouts. No client is waiting, so values below the defaults are ignored.
     package func take(_ timeouts: PaxosTimeouts) {
         let least: PaxosTimeouts = PaxosTimeouts()
         let own: PaxosTimeouts = PaxosTimeouts(
@@ -38,7 +38,7 @@ package final class IntentSweeper: Sendable {
         state.withLock { $0.timeouts = own }
     }
 
-    /// - Parameter report: is told when a shard begins to have unresolved transactions, or cannot look for them.
+    /// - Parameter report: called when a shard first has unresolved transactions, or cannot scan for them.
     package func start(report: @escaping @Sendable (any Error) -> Void) {
         let background: any Background = resolver.host.background
         let works: [any BackgroundWork] = resolver.shards.enumerated().flatMap {
@@ -95,7 +95,7 @@ package final class IntentSweeper: Sendable {
             paxos.replica.openIntents.seen(before: now - min(now, IntentSweeper.patienceNanoseconds))[...]
         var failures: [any Error] = []
         while !left.isEmpty, !Task.isCancelled {
-            // Those of one transaction share their resolution.
+            // Intents of the same transaction share one resolution.
             let since: Int64 = paxos.view.clock.next()
             let works: [LoopWork<Void, any Error>] = left.prefix(IntentSweeper.concurrency).map { entry in
                 LoopWork("resolve an intent", on: paxos.loop, of: resolver.host) { [self] in

@@ -2,14 +2,14 @@ import Cluster
 import DataModel
 import Environment
 
-/// What a ballot has found out about one intent.
+/// The result of inspecting one intent with a ballot.
 enum IntentFinding: Sendable, Equatable {
-    /// A quorum has accepted it, and has not recorded it.
+    /// A quorum has accepted it, but has not committed it.
     case chosen(PaxosProposal)
     /// Its transaction has committed, and a quorum has recorded it here.
     case recorded
-    /// It is not there, and can no longer be chosen. If that is not certain to mean an abort, the partition may also have
-    /// had too many decisions since, or have been dropped.
+    /// It is absent and can no longer be chosen. Unless `isCertain`, that need not mean an abort: the partition may
+    /// have had too many decisions since, or its table may have been dropped.
     case absent(isCertain: Bool)
     /// It was chosen, and has been overwritten because its transaction has aborted.
     case discarded
@@ -19,9 +19,9 @@ enum IntentFinding: Sendable, Equatable {
     }
 }
 
-/// The ballots of one partition that concern transactions (docs/decisions/transactions.md).
+/// The Paxos rounds that resolve transaction intents in one partition (docs/decisions/transactions.md).
 extension PaxosCoordinator {
-    /// Ends the transaction of an intent that a request has met. The request then needs another ballot.
+    /// Resolves the transaction of an intent that a request has encountered. The request then needs a new ballot.
     func resolve(_ record: TransactionRecord, of intent: PaxosProposal, _ run: PaxosRun) async throws {
         guard let resolver else { throw run.failure }
         run.trace?.add("Resolving the transaction of ballot \(intent.origin.uuid)")
@@ -33,14 +33,14 @@ extension PaxosCoordinator {
         } catch CoordinationFailure.unavailable(let level, let required, let alive) where run.attempts.isEmpty {
             throw CoordinationFailure.unavailable(level, required: required, alive: alive)
         } catch {
-            // The error is about another request's writes. This one goes on until its own deadline.
+            // The error concerns another request's writes. This request continues until its own deadline.
             try await pause(run)
         }
     }
 
-    /// Has all participants of the last decision's transaction record it, since the next decision replaces it here.
+    /// Makes all participants of the last decision's transaction record it, because the next decision replaces it here.
     ///
-    /// - Returns: whether another ballot is needed.
+    /// - Returns: Whether a new ballot is needed.
     func settleLastDecision(_ round: PrepareRound, _ run: PaxosRun) async throws -> Bool {
         #if PLANTS
         if Plant.isOn(.forgetOutcomeEarly) { return false }
@@ -81,7 +81,7 @@ extension PaxosCoordinator {
                 (isOwn && isAborted ? nil : round.unfinished?.proposed(with: round.ballot))
                 ?? PaxosProposal(ballot: round.ballot, ancestors: round.lineage, mutation: [])
             guard try await propose(value, round, run).isChosen else { continue }
-            // The last decision has come along with the proposal.
+            // The last decision was attached to the proposal, so a quorum has recorded it.
             if fate == .decided { return .recorded }
             if isOwn { return isAborted ? .discarded : .chosen(value) }
             return .absent(isCertain: fate == .undecided)

@@ -26,7 +26,7 @@ struct OpenIntents {
 
     mutating func remove(_ origin: Ballot) { entries[origin] = nil }
 
-    /// The oldest first.
+    /// Returns the intents first seen before a time, oldest first.
     func seen(before nanoseconds: UInt64) -> [Entry] {
         entries.values.filter { $0.seenNanoseconds < nanoseconds }.sorted { $0.origin < $1.origin }
     }
@@ -49,7 +49,7 @@ extension PaxosReplica {
         let mutation: [UInt8] = table.mutation(in: clustering, key: message.key, settling: origin, lifetime)
         if (try? shard.write(mutation.span.bytes, to: store, WriteTicket(.paxos))) != nil { return }
         shard.host.background.run("note a settlement", on: shard.store.loop) { [self] in
-            // Without the note, the transaction is settled once more.
+            // If the write fails, the transaction is simply settled again.
             _ = try? await shard.applyWithPatience(mutation, to: store, WriteTicket(.paxos))
         }
     }
@@ -65,7 +65,7 @@ extension PaxosReplica {
         return [state.accepted, state.committed].contains { $0?.origin == entry.origin && $0?.transaction != nil }
     }
 
-    /// Finds the intents that an earlier process has stored, or that streams have brought.
+    /// Finds the intents that were stored before the last restart or received by streaming.
     func scanForIntents() async throws {
         guard let store = shard.store.table(table.id) else { return }
         let cursor: ReadCursor = store.cursor(ReadCommand(partitions: .all))

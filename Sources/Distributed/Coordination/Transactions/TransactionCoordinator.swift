@@ -4,10 +4,11 @@ import Environment
 import Primitives
 import Synchronization
 
-/// Commits a transaction in several partitions at once, with one Paxos decision in each (docs/decisions/transactions.md).
+/// Commits a transaction atomically across partitions, with one Paxos decision in each
+/// (docs/decisions/transactions.md).
 ///
 ///     promises and reads ─▶ the caller's effects ─▶ an intent in each partition ─┬─▶ all chosen ─▶ commit ─▶ settle
-///                                                                                └─▶ resolve ─▶ aborted ─▶ again
+///                                                                                └─▶ resolve ─▶ aborted ─▶ retry
 package final class TransactionCoordinator: Sendable {
     private enum Verdict {
         case committed, aborted
@@ -24,12 +25,13 @@ package final class TransactionCoordinator: Sendable {
         sweeper = IntentSweeper(resolver)
     }
 
-    /// Reads the partitions and stores the effects that `body` makes of them, as one step for all serial requests.
+    /// Reads the partitions and stores the effects that `body` derives from them, atomically for all serial requests.
     ///
     /// `body` returns an effect for each partition. It may be called several times, and only its last call counts.
     ///
-    /// - Throws: `CoordinationFailure.outcomeUnknown`; a write timeout or failure of the kind `.simple` if the transaction
-    ///   has committed and has not reached its commit level yet. After any other error it is not applied, and never will be.
+    /// - Throws: `CoordinationFailure.outcomeUnknown`; a write timeout or failure of the kind `.simple` if the
+    ///   transaction has committed and has not reached its commit level yet. After any other error it is not applied,
+    ///   and never will be.
     package func run<Value>(
         _ request: TransactionRequest, _ body: ([PartitionSnapshot]) throws -> (effects: [PartitionEffect], Value)
     ) async throws -> Value {
@@ -147,7 +149,7 @@ package final class TransactionCoordinator: Sendable {
                 findings = try await resolver.resolve(
                     record, since: since, deadline: deadline, request.timeouts, request.trace)
             } catch {
-                // The replicas resolve it, and log what prevents that. Only a refusal now tells its outcome.
+                // The replicas will resolve it, and log any failure. Only a rejected intent now determines the outcome.
                 request.trace?.add("The transaction could not be resolved: \(error)")
             }
         }

@@ -8,7 +8,7 @@ import Storage
 ///
 /// Confined to the partition's loop; `Sendable` is unchecked for that reason.
 final class TransactionPart: @unchecked Sendable {
-    /// What has become of a proposed intent.
+    /// The outcome of proposing an intent.
     enum Vote: Sendable {
         case chosen
         /// No replica has accepted it, and none will. The error, if any, ends the transaction.
@@ -16,7 +16,7 @@ final class TransactionPart: @unchecked Sendable {
         case unknown
     }
 
-    /// What has to stay the same for the partition's decisions to tell what became of an intent.
+    /// What must remain unchanged for the partition's decision history to show the outcome of an intent.
     private struct Footing: Equatable {
         let replicas: UInt64?
         let incarnation: UInt64
@@ -38,7 +38,7 @@ final class TransactionPart: @unchecked Sendable {
     private var intent: PaxosProposal?
     private var change: PendingChange?
 
-    /// Half the time for which a replica keeps a turn.
+    /// Half the time for which a replica gives a promised ballot priority.
     private static let renewalInterval: Duration = .milliseconds(100)
     /// What the Paxos state adds to a proposal in the commit log, besides its key.
     private static let overheadByteCount: Int = 1_024
@@ -68,7 +68,7 @@ final class TransactionPart: @unchecked Sendable {
 
     var hasGivenWay: Bool { run.hasGivenWay }
 
-    /// Gets promises, ends whatever is unfinished in the partition, and reads it.
+    /// Gets promises, finishes any unfinished proposal in the partition, and reads it.
     func prepare() async throws -> PartitionSnapshot {
         change.take()?.end()
         round = nil
@@ -176,7 +176,7 @@ final class TransactionPart: @unchecked Sendable {
         guard byteCount <= limit else { throw .tooLarge(byteCount: byteCount, limit: limit) }
     }
 
-    /// Whether the partition has had no truncation, drop or other replicas since it was read.
+    /// Whether the partition has not been truncated, dropped or moved since it was read.
     var isUndisturbed: Bool {
         let present: Footing = Footing(
             replicas: paxos.replica.placement?.plan(of: partition.table, token)?.set.fingerprint,
@@ -185,12 +185,12 @@ final class TransactionPart: @unchecked Sendable {
         return footing == present
     }
 
-    /// Only once the transaction has committed.
+    /// Call only after the transaction has committed.
     func commit() async throws {
         if let intent { try await paxos.commit(intent, run) }
     }
 
-    /// Only once all parts have been committed.
+    /// Call only after all parts have been committed.
     func announceSettlement() {
         if let intent { paxos.announceSettlement(of: intent.origin, releasing: intent.ballot, run) }
     }

@@ -2,11 +2,11 @@ import DataModel
 import Environment
 import Synchronization
 
-/// Admits the transactions of one node to all their partitions at once, the oldest first.
+/// Admits each of this node's transactions to all of its partitions atomically, oldest first.
 ///
-/// A transaction that took its locks one by one would wait anew for each of them, behind younger ones too. Here a waiter that is
-/// the oldest in all its partitions reserves them, and waits only for those that run. The others reserve nothing, so the
-/// waiters behind other transactions do not block their other partitions.
+/// A transaction that took its locks one by one would queue again for each, even behind younger ones. Instead, a waiter
+/// that is the oldest in all of its partitions reserves them, and waits only for running transactions. Other waiters
+/// reserve nothing, so waiting for one partition does not block their other partitions.
 final class TransactionQueue: Sendable {
     /// `Sendable` is unchecked because it changes under the queue's mutex only.
     private final class Waiter: @unchecked Sendable {
@@ -40,7 +40,7 @@ final class TransactionQueue: Sendable {
             return continuation
         }
 
-        /// Admits for each of some tokens the oldest waiter that can run.
+        /// For each of `tokens`, admits the oldest waiter that can run.
         mutating func admit(at tokens: [Token]) -> [UnsafeContinuation<Bool, Never>] {
             tokens.compactMap { (token: Token) in
                 guard let first = waiting[token]?.first, isOpen(token, to: first),
@@ -63,9 +63,9 @@ final class TransactionQueue: Sendable {
 
     private let state: Mutex<State> = Mutex(State())
 
-    /// Waits for the partitions, at most for `limit`; false when time was up first. Otherwise `leave` must follow.
+    /// Acquires the partitions, waiting at most `limit`. Returns false on timeout; otherwise the caller must `leave`.
     ///
-    /// - Parameter tokens: none occurs twice.
+    /// - Parameter tokens: must not contain duplicates.
     func enter(_ tokens: [Token], since: Int64, within limit: Duration, on loop: any Loop) async -> Bool {
         if enterIfFree(tokens) { return true }
         let waiter: Waiter = Waiter(tokens, since: since)
@@ -94,7 +94,7 @@ final class TransactionQueue: Sendable {
         }
     }
 
-    /// Makes a change that concerns some tokens, and admits those that can then go on.
+    /// Changes the state for `tokens`, and admits the waiters that can then run.
     private func change<Value: Sendable>(at tokens: [Token], _ body: (inout State) -> Value) -> Value {
         let (value, admitted): (Value, [UnsafeContinuation<Bool, Never>]) = state.withLock { state in
             (body(&state), state.admit(at: tokens))

@@ -1,7 +1,7 @@
 import DataModel
 package import Primitives
 
-/// What each intent of a transaction says about the others, so that any node can find the outcome.
+/// The list of participants that each intent of a transaction carries, so that any node can determine the outcome.
 package struct TransactionRecord: Hashable, Sendable {
     /// A partition, and the ballot with which its intent is first proposed.
     package struct Participant: Hashable, Sendable {
@@ -20,7 +20,7 @@ package struct TransactionRecord: Hashable, Sendable {
     package let participants: [Participant]
     /// A node that has this schema and lacks a participant's table knows that it was dropped.
     package let schemaEpoch: UInt64
-    /// Whose replicas decide at LOCAL_SERIAL; nil at SERIAL.
+    /// The datacenter whose replicas decide at LOCAL_SERIAL; nil at SERIAL.
     package let datacenter: String?
 
     package init(participants: [Participant], schemaEpoch: UInt64, datacenter: String?) {

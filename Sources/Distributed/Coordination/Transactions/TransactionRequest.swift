@@ -7,7 +7,7 @@ package struct TransactionRequest: Sendable {
     package struct Partition: Sendable {
         package let table: UUID
         package let key: [UInt8]
-        /// The first one travels with the ballot. Each further one takes a round trip.
+        /// The first read is sent with the prepare. Each further one takes a round trip.
         package let reads: [PartitionRead]
 
         package init(table: UUID, key: [UInt8], reads: [PartitionRead]) {
@@ -36,7 +36,7 @@ package struct TransactionRequest: Sendable {
     }
 }
 
-/// One partition as a transaction has found it.
+/// One partition as a transaction has read it.
 package struct PartitionSnapshot: Sendable {
     /// The pages of each read.
     package let pages: [[MergedPage]]

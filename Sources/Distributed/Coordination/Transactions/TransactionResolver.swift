@@ -5,13 +5,13 @@ import Primitives
 import Storage
 import Synchronization
 
-/// Finishes or aborts a transaction from its record alone. Any number of nodes may do so at once, also while its
-/// coordinator is still at work.
+/// Finishes or aborts a transaction from its record alone. Any number of nodes may do so concurrently, even while its
+/// coordinator is still running.
 ///
 ///     inspect all ─┬─▶ all chosen, or one recorded ─▶ commit the rest ─┬─▶ announce the settlement
 ///                  └─▶ one absent ─▶ inspect the chosen again, and discard them
 ///
-/// It takes no locks, and never resolves a second transaction on the way, so resolvers cannot wait for each other.
+/// It takes no locks and never resolves a second transaction recursively, so resolvers cannot deadlock.
 final class TransactionResolver: Sendable {
     /// The ballots in one participant. `Sendable` is unchecked because it is used on its partition's loop only.
     private final class Inspection: @unchecked Sendable {
@@ -43,7 +43,7 @@ final class TransactionResolver: Sendable {
 
     func shard(of token: Token) -> PaxosCoordinator { shards[slices.shard(of: token)] }
 
-    /// Runs `body` for all elements at once, each on the loop of its token. It waits for all, also if one throws.
+    /// Runs `body` for all elements concurrently, each on the loop of its token. It waits for all, even if one throws.
     ///
     /// One element of the caller's loop runs in the caller's task.
     ///
@@ -75,10 +75,10 @@ final class TransactionResolver: Sendable {
         return values.compactMap(\.self)
     }
 
-    /// Returns what was found in each participant, once no intent of the transaction is pending any more.
+    /// Returns what was found in each participant, once no intent of the transaction is still pending.
     ///
     /// - Parameters:
-    ///   - since: when the request began that needs this, which decides who goes first.
+    ///   - since: the start time of the request that needs the resolution, which determines its priority.
     ///   - deadline: on the monotonic clock.
     func resolve(
         _ record: TransactionRecord, since: Int64, deadline: UInt64, _ timeouts: PaxosTimeouts, _ trace: RequestTrace?
@@ -116,7 +116,7 @@ final class TransactionResolver: Sendable {
         do { try await finish(all) } catch { failure = error }
         try await each(all) { [isSettled = failure == nil] inspection, paxos in
             guard let run = inspection.run else { return }
-            // The note of an abort would replace that of the partition's last decision.
+            // A settlement record for an abort would overwrite that of the partition's last decision.
             guard isSettled, inspection.finding == .recorded else { return paxos.release(run.highest, run) }
             paxos.announceSettlement(of: inspection.participant.origin, releasing: run.highest, run)
         }

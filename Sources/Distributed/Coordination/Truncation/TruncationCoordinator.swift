@@ -4,16 +4,16 @@ package import Primitives
 package import Storage
 import Synchronization
 
-/// Why a table was not truncated on all nodes. What it was on stays so; truncating again is harmless.
+/// Why a table was not truncated on all nodes. Nodes that did truncate it stay truncated; a retry is harmless.
 package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConvertible {
     /// Nothing was done: every member must be up.
     case unavailable(required: Int, alive: Int)
     case timedOut(received: Int)
     case failed(at: SocketAddress, reason: String)
-    /// This node's own storage could not.
+    /// This node's own storage failed.
     case storage(StorageError)
 
-    /// Begins with Cassandra's words.
+    /// Starts with Cassandra's message.
     package var description: String {
         switch self {
         case .unavailable: "Cannot achieve consistency level ALL"
@@ -24,26 +24,27 @@ package enum TruncationFailure: Error, Sendable, Equatable, CustomStringConverti
     }
 }
 
-/// Empties a table on all nodes.
+/// Truncates a table on all nodes.
 ///
-///     every member up? ─▶ each: note time and stamp, durably ─▶ empty the table ─▶ answer ─▶ all have answered
+///     all members up? ─▶ each: record time and stamp durably ─▶ empty the table ─▶ respond ─▶ all have responded
 ///
-/// The time is noted first: a node that stops in between has its rows still, and the operator an error; but no hint that is
-/// older can come back to a node that is empty already.
+/// The time is recorded first. If a node crashes in between, it still has its rows and the operator gets an error, but
+/// an older hint can never resurrect rows on a node that is already empty.
 ///
-/// The stamp is newer than that of each former truncation of the table: a node that knows one that is not older says so,
-/// and all are asked again with another. By it replicas tell rows that were read before from rows that were read after.
+/// The stamp must be newer than that of every earlier truncation of the table. A node that knows an equal or newer one
+/// returns it, and the coordinator retries with a higher stamp. Replicas use the stamp to distinguish rows read before
+/// the truncation from rows read after it.
 ///
-///     request := table (16) · stamp i64        answer := nothing | stamp i64, not older and known
+///     request := table (16) · stamp i64        response := nothing | stamp i64, the known stamp that is not older
 package final class TruncationCoordinator: Sendable {
-    /// Stops the writes to a table if they must not overlap its truncation, and returns what lets them go on before the
-    /// deadline. It throws if they have not ended by then.
+    /// Pauses the writes to a table if they must not overlap its truncation, and returns a closure that resumes them
+    /// before the deadline. Throws if the writes in progress have not finished by then.
     package typealias WritePause =
         @Sendable (UUID, _ deadlineNanoseconds: UInt64) async throws -> (@Sendable () async -> Void)?
 
     package static let refusesMalformed: UInt16 = 1
     package static let refusesFailure: UInt16 = 2
-    /// How often a stamp may turn out to be older than one of another truncation under way.
+    /// How many times to retry when a concurrent truncation has a newer stamp.
     private static let attemptLimit = 16
 
     private let local: NodeID
@@ -74,7 +75,7 @@ package final class TruncationCoordinator: Sendable {
         self.host = host
     }
 
-    /// Has this node do its part for others. Called once, before messages come.
+    /// Registers the handler for truncation requests. Call once, before any message arrives.
     package func register() {
         messenger.handle(.truncate) { [self] incoming in
             let (table, stamp): (UUID, Int64) = try TruncationCoordinator.request(incoming.body)
@@ -99,8 +100,8 @@ package final class TruncationCoordinator: Sendable {
         } catch { throw Refusal(code: refusesMalformed, reason: "\(error)") }
     }
 
-    /// Names who is told of each table that was emptied here, before that is acknowledged: those who have taken rows of it
-    /// elsewhere. Called once, at start.
+    /// Sets the callback that runs after a table is emptied here and before that is acknowledged. It notifies the nodes
+    /// that have streamed the table's rows from this one. Called once, at start.
     package func whenEmptied(_ body: @escaping @Sendable (UUID) async throws -> Void) {
         emptied.set(body)
     }
@@ -111,8 +112,8 @@ package final class TruncationCoordinator: Sendable {
     /// Sets what runs before each truncation that this node coordinates. Called once, at start.
     package func pauseWrites(with body: @escaping WritePause) { pausing.set(body) }
 
-    /// Empties a table of this node alone, for a node that has given rows of it to this one and has emptied it. A table
-    /// that is not here is empty.
+    /// Empties a table on this node only, because a node that streamed rows to this one has truncated it. Does nothing
+    /// if the table does not exist here.
     package func truncateForSource(_ table: UUID) async throws {
         do throws(LocalFailure) {
             _ = try await emptyHere(table, nil)
@@ -142,7 +143,7 @@ package final class TruncationCoordinator: Sendable {
         let members: [Member] = members.filter { $0.state != .left }
         let aliveCount: Int = members.count { liveness.isAlive($0.id) }
         guard aliveCount == members.count else { throw .unavailable(required: members.count, alive: aliveCount) }
-        // Hints and Paxos values up to the stamp are discarded, and one in the future would take later ones too.
+        // Hints and Paxos values up to the stamp are discarded, so a stamp in the future would discard later ones too.
         if members.count > 1, let fault = clock.futureFault, let own = members.first(where: { $0.id == local }) {
             throw .failed(at: own.internode, reason: fault)
         }
@@ -193,7 +194,7 @@ package final class TruncationCoordinator: Sendable {
         return min(max(now, times.newest), .max - 1) + 1
     }
 
-    /// Asks all members once. Returns the newest stamp that a member knew; 0 when none did, and all have done their part.
+    /// Sends one round of requests. Returns the newest conflicting stamp, or 0 if all members truncated the table.
     private func truncate(
         _ table: UUID, stamp: Int64, members: [Member], timeout: Duration
     ) async throws(TruncationFailure) -> Int64 {
@@ -224,7 +225,7 @@ package final class TruncationCoordinator: Sendable {
         return newest
     }
 
-    /// Has one member do its part; returns a stamp that it knows and that is not older, when it has not. On loop 0.
+    /// Truncates the table on one member. Returns the member's stamp instead if that is not older. On loop 0.
     private func truncate(
         _ table: UUID, _ stamp: Int64, at member: Member, timeout: Duration
     ) async throws(TruncationFailure) -> Int64? {
@@ -248,7 +249,7 @@ package final class TruncationCoordinator: Sendable {
             throw .failed(at: member.internode, reason: reason)
         }
         if answer.isEmpty { return nil }
-        // Only nothing at all means that the table is empty there.
+        // Only an empty response means that the member truncated the table.
         do throws(DecodingError) {
             var reader = ByteReader(answer.span.bytes)
             let known: Int64 = try reader.readInt64()
@@ -273,7 +274,7 @@ package final class TruncationCoordinator: Sendable {
         }
     }
 
-    /// This node's part. On loop 0.
+    /// Performs this node's part of a truncation. On loop 0.
     private func truncateHere(_ table: UUID, _ stamp: Int64) async throws(LocalFailure) -> Int64? {
         await beginning.function?(table)
         if let known = try await emptyHere(table, stamp) { return known }
@@ -284,8 +285,8 @@ package final class TruncationCoordinator: Sendable {
         return nil
     }
 
-    /// - Parameter stamp: nil when this is no truncation of all nodes.
-    /// - Returns: a stamp that this node knows and that is not older, when nothing was done.
+    /// - Parameter stamp: nil unless this is part of a cluster-wide truncation.
+    /// - Returns: This node's stamp if it is not older than `stamp`, in which case nothing was done.
     private func emptyHere(_ table: UUID, _ stamp: Int64?) async throws(LocalFailure) -> Int64? {
         // A truncation that timed out may still be taking its snapshot, and must not end after its retry is acknowledged.
         await enterGate(of: table)
@@ -293,7 +294,7 @@ package final class TruncationCoordinator: Sendable {
         guard engine.shards[0].table(table) != nil else { throw .unknownTable(table) }
         // A slow source would otherwise remove the writes that this node has acknowledged since its own part.
         if stamp == nil, !times.mayHaveStreamedRows(table) { return nil }
-        // On a full disk this is what makes room, so it must need none.
+        // Truncation is a way to free space on a full disk, so it must work without any.
         await engine.reserve.release()
         do throws(MetadataError) {
             if let stamp {

@@ -4,8 +4,8 @@ import Environment
 package import Primitives
 import Storage
 
-/// The oldest and the newest of the truncations that replicas had finished before they were read: of what time the rows are
-/// that one of them is to be brought.
+/// The oldest and newest truncation stamps that replicas had finished before they were read. It dates the rows that a
+/// repair sends to one of them.
 ///
 ///     span := oldest i64 · newest i64
 package struct TruncationSpan: Sendable, Hashable {
@@ -17,12 +17,12 @@ package struct TruncationSpan: Sendable, Hashable {
         self.newest = newest
     }
 
-    /// Nothing was read yet, or of a table that was never truncated.
+    /// An empty `stamps` means that nothing was read yet, or that the table was never truncated.
     package init(_ stamps: [Int64] = []) {
         self.init(oldest: stamps.min() ?? 0, newest: stamps.max() ?? 0)
     }
 
-    /// Whether rows from before a truncation and rows from after it may be among what was read.
+    /// Whether the rows read may include some from before a truncation and some from after it.
     package var isMixed: Bool { oldest < newest }
 
     package func write(to writer: inout ByteWriter) {
@@ -36,14 +36,14 @@ package struct TruncationSpan: Sendable, Hashable {
     }
 }
 
-/// What a read repair brings to a replica.
+/// A read repair message to a replica.
 ///
 ///     readRepair := span · (mutation | table (16))
 ///
-/// A table alone tells the replica which truncation others have finished.
+/// A message with only a table ID tells the replica which truncation its peers have finished.
 package struct ReadRepair: Sendable, Hashable {
     package var span: TruncationSpan
-    /// Starts with the table, as each does.
+    /// A mutation or a bare table ID. Every mutation starts with its table ID.
     package var mutation: [UInt8]
 
     private static let tableByteCount = 16
@@ -68,10 +68,9 @@ package struct ReadRepair: Sendable, Hashable {
     var hasRows: Bool { mutation.count > ReadRepair.tableByteCount }
 }
 
-/// Rows that other replicas have, and that must not come back after a truncation here.
+/// Applies rows from other replicas without resurrecting data that was truncated here.
 extension NodeReplica {
-    /// Applies what a read repair brings, unless the table was truncated here since the rows were read: there is nothing to
-    /// repair then.
+    /// Applies a read repair, unless the table was truncated here after the rows were read.
     ///
     /// - Throws: `ReplicaError`.
     package func repair(_ repair: ReadRepair, _ trace: RequestTrace? = nil) async throws {
@@ -80,8 +79,8 @@ extension NodeReplica {
         if repair.hasRows { _ = try await bring(repair.mutation, of: table, repair.span, trace) }
     }
 
-    /// Applies a mutation made of what replicas have; returns false, and leaves it, when the table was truncated here since
-    /// one of them was read.
+    /// Applies a mutation built from other replicas' rows. Returns false, and applies nothing, if the table was
+    /// truncated here after one of them was read.
     ///
     /// - Throws: `ReplicaError`.
     package func bring(
@@ -105,7 +104,7 @@ extension NodeReplica {
         }
     }
 
-    /// Hears which truncation others have finished.
+    /// Records the truncation that other replicas have finished, and adopts it if this node has missed it.
     package func hear(_ span: TruncationSpan, of table: UUID) async {
         guard let truncations, span.newest > truncations.finished(table),
             truncations.hasMissed(span.newest, of: table, at: host.time.monotonicNanoseconds)
@@ -116,7 +115,7 @@ extension NodeReplica {
         do {
             try await work.value()
         } catch {
-            // It is heard of again, and what cannot be noted harms repairs only.
+            // A later message will report it again, and until then only repairs are affected.
         }
     }
 }

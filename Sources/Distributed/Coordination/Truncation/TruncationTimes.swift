@@ -5,18 +5,18 @@ package import Primitives
 import Storage
 import Synchronization
 
-/// When each table was last truncated on this node, by this node's clock: what was set aside before (hints, batches) must
-/// not bring rows back after it. And which truncation that was, by a stamp that is the same on all nodes: what was read
-/// before it on one node must not be written after it on another.
+/// Records the last truncation of each table on this node. Its local time prevents older hints and batches from
+/// resurrecting rows. Its stamp, which is the same on all nodes, prevents rows read before the truncation on one node
+/// from being written after it on another.
 ///
 ///     payload of the record := format u8 (1) · (table (16) · microseconds i64 · stamp i64)*
 ///
-/// Each node compares times only with what it set aside itself, so clocks that differ do no harm. Stamps grow with each
-/// truncation of a table, whoever coordinates it. A node has *begun* one before it removes anything, and has *finished* it
-/// when all is gone. A record without the format byte is of a release that knew no stamps.
+/// A node compares its times only with hints and batches that it stored itself, so clock skew is harmless. Stamps
+/// increase with each truncation of a table, whichever node coordinates it. A node has *begun* a truncation before it
+/// removes anything, and has *finished* it once all data is gone. A record without the format byte predates stamps.
 package final class TruncationTimes: Sendable {
     private struct Entry {
-        /// `.min`: this node has not truncated the table itself.
+        /// `.min` if this node has not truncated the table itself.
         var microseconds: Int64 = .min
         var begun: Int64 = 0
         var finished: Int64 = 0
@@ -26,16 +26,16 @@ package final class TruncationTimes: Sendable {
 
     private struct State {
         var entries: [UUID: Entry]
-        /// Truncations that others have finished and this node has not, and since when it knows.
+        /// Truncations that peers have finished and this node has not, with the time at which it learned of them.
         var heard: [UUID: (stamp: Int64, sinceNanoseconds: UInt64)] = [:]
-        /// The newest stamp of any table, whether this node has taken part or only heard of it.
+        /// The newest stamp of any table, whether this node took part in the truncation or only learned of it.
         var newest: Int64 = 0
         /// The truncations that this node is recording right now.
         var announced: [(table: UUID, stamp: Int64, microseconds: Int64)] = []
         var fences: [ShardFence] = []
         /// For each table, the last stamp whose adoption failed.
         var unrecorded: [UUID: Int64] = [:]
-        /// For each table, the last truncation that this process has carried out as a member.
+        /// For each table, the last truncation that this process has performed as a member.
         var emptied: [UUID: Int64] = [:]
         /// For each table, the last truncation that had begun when a stream of it was opened.
         var streamed: [UUID: Int64] = [:]
@@ -48,7 +48,8 @@ package final class TruncationTimes: Sendable {
 
     private static let magic: UInt32 = 0x4D4C_5452
     private static let format: UInt8 = 1
-    /// After that a truncation is over on all nodes or has failed: far more than any `truncate_request_timeout`.
+    /// After this time a truncation has finished on all nodes or failed: far longer than any
+    /// `truncate_request_timeout`.
     private static let longestTruncation: Duration = .seconds(600)
 
     private init(_ record: DurableRecord, _ entries: [UUID: Entry]) {
@@ -56,7 +57,7 @@ package final class TruncationTimes: Sendable {
         self.state = Mutex(State(entries: entries, newest: entries.values.map(\.begun).max() ?? 0))
     }
 
-    /// Reads what former processes have noted. On loop 0.
+    /// Loads the stored record. On loop 0.
     package static func open(directory: String, disk: any Disk) async throws(MetadataError) -> TruncationTimes {
         let record = DurableRecord(disk: disk, directory: directory, name: "truncations", magic: magic)
         guard let payload = try await record.load() else { return TruncationTimes(record, [:]) }
@@ -75,7 +76,7 @@ package final class TruncationTimes: Sendable {
             let table = UUID(high: high, low: try reader.readUInt64())
             var entry = Entry(microseconds: try reader.readInt64())
             if hasStamps { entry.begun = try reader.readInt64() }
-            // Who has stopped before the end has not answered, so that nobody was promised anything.
+            // A node that crashed midway never acknowledged the truncation, so it is safe to treat as finished.
             entry.finished = entry.begun
             entries[table] = entry
         }
@@ -87,17 +88,18 @@ package final class TruncationTimes: Sendable {
         state.withLock { state in state.entries[table].flatMap { $0.microseconds == .min ? nil : $0.microseconds } }
     }
 
-    /// All of them.
+    /// The local truncation times of all tables.
     package var all: [UUID: Int64] {
         state.withLock { state in
             state.entries.compactMapValues { $0.microseconds == .min ? nil : $0.microseconds }
         }
     }
 
-    /// Paxos values of a table that were first proposed up to this time are gone; nil when none is.
+    /// Returns the time up to which a table's Paxos values are discarded, by their first proposal; nil if never
+    /// truncated.
     ///
-    /// A node that joined after a truncation knows its stamp only. The local time of a recreation does not count: a node
-    /// that was down learns of it late, when values have been decided for the new table.
+    /// A node that joined after a truncation knows only its stamp. The local time of a recreation is ignored: a node
+    /// that was down learns of it late, after values have been decided for the new table.
     func paxosCutoff(of table: TableDefinition) -> Int64? {
         guard let entry = state.withLock({ $0.entries[table.id] }) else { return nil }
         return entry.begun == table.recreatedAtMicroseconds ? entry.begun : max(entry.microseconds, entry.begun)
@@ -115,18 +117,18 @@ package final class TruncationTimes: Sendable {
 
     // MARK: Stamps
 
-    /// The newest stamp that this node knows, of any table: a write that begins now begins after that truncation did.
+    /// The newest known stamp of any table. A write that starts now is ordered after the start of that truncation.
     package var newest: Int64 { state.withLock { $0.newest } }
 
-    /// Notes that a truncation has begun somewhere.
+    /// Records that a truncation has begun on some node.
     func hear(_ stamp: Int64) {
         state.withLock { TruncationTimes.raise(&$0, to: stamp) }
     }
 
-    /// The truncation that a counter total is from, if it is read from now on.
+    /// Returns the truncation stamp for a counter total that is read from now on.
     ///
-    /// A truncation that this node has known of for a minute without finishing it has failed or passed the node by, and
-    /// must not stop its counters for good.
+    /// A truncation that this node has known of for a minute without finishing it has failed or was missed, and must
+    /// not block its counters permanently.
     func stampOfTotals(in table: UUID, at nanoseconds: UInt64) -> Int64 {
         state.withLock { state in
             let entry: Entry = state.entries[table] ?? Entry()
@@ -154,7 +156,7 @@ package final class TruncationTimes: Sendable {
         for fence in state.fences { fence.truncation.store(stamp, ordering: .relaxed) }
     }
 
-    /// The last truncation of a table that this node has finished; 0 for none. What is read after asking is of after it.
+    /// Returns the table's last truncation finished here, or 0. Rows read after this call are newer than it.
     package func finished(_ table: UUID) -> Int64 { state.withLock { $0.entries[table]?.finished ?? 0 } }
 
     /// The last truncation of a table that this node knows of; 0 for none.
@@ -167,16 +169,16 @@ package final class TruncationTimes: Sendable {
         }
     }
 
-    /// The time to give a mutation that is made of the rows which a table has now. While a truncation is being recorded,
-    /// those rows are from before it.
+    /// Returns the creation time for a mutation built from the table's current rows. While a truncation is being
+    /// recorded, those rows predate it.
     ///
-    /// - Parameter now: taken before the call.
+    /// - Parameter now: must be read before the call.
     func dateOfStoredRows(in table: UUID, now: Int64) -> Int64 {
         state.withLock { state in state.announced.reduce(now) { $1.table == table ? min($0, $1.microseconds) : $0 } }
     }
 
-    /// Whether rows that were read when a truncation was the last finished one may be gone here. That holds for a minute,
-    /// so that a replica which has missed a truncation does not stop the others for good.
+    /// Whether rows read when `known` was the last finished truncation may have been truncated here. This holds for
+    /// only a minute, so that a replica that has missed a truncation does not block its peers permanently.
     func isOvertaken(_ known: Int64, in table: UUID, now: Int64) -> Bool {
         state.withLock { state in
             if state.announced.contains(where: { $0.table == table && $0.stamp > known }) { return true }
@@ -185,7 +187,7 @@ package final class TruncationTimes: Sendable {
         }
     }
 
-    /// As `begin`, at the present time, which counts from this call on and not only once it is durable. On loop 0.
+    /// Begins a truncation at the current time. It takes effect immediately, before it is durable. On loop 0.
     func begin(_ table: UUID, stamp: Int64, clock: HybridClock) async throws(MetadataError) -> Int64? {
         let microseconds: Int64 = state.withLock { state in
             let now: Int64 = clock.nextCutoff()
@@ -196,9 +198,10 @@ package final class TruncationTimes: Sendable {
         return try await begin(table, stamp: stamp, at: microseconds)
     }
 
-    /// Notes that a table is about to be emptied; durable when this returns. On loop 0.
+    /// Records durably that a table is about to be truncated. On loop 0.
     ///
-    /// - Returns: nil; or the stamp of another truncation that is not older than this one, which is not noted then.
+    /// - Returns: Nil on success, or the stamp of another truncation that is not older, in which case nothing is
+    ///   recorded.
     package func begin(
         _ table: UUID, stamp: Int64, at microseconds: Int64
     ) async throws(MetadataError) -> Int64? {
@@ -212,7 +215,7 @@ package final class TruncationTimes: Sendable {
         }
     }
 
-    /// To be called when everything from before a truncation is gone.
+    /// Call once all data from before a truncation is gone.
     package func finish(_ table: UUID, stamp: Int64) {
         state.withLock { state in
             guard var entry = state.entries[table], entry.begun >= stamp else { return }
@@ -221,7 +224,7 @@ package final class TruncationTimes: Sendable {
         }
     }
 
-    /// Notes that a table is emptied by itself, as part of no truncation; durable when this returns. On loop 0.
+    /// Records durably that a table is emptied on this node only, outside any cluster-wide truncation. On loop 0.
     package func note(_ table: UUID, at microseconds: Int64) async throws(MetadataError) {
         _ = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
@@ -248,10 +251,11 @@ package final class TruncationTimes: Sendable {
         state.withLock { ($0.streamed[table] ?? 0) >= ($0.emptied[table] ?? 0) }
     }
 
-    // MARK: Truncations that passed this node by
+    // MARK: Missed truncations
 
-    /// Whether a truncation that others have finished has passed this node by: it was no member then, or could not do its
-    /// part and nobody was told that the table is empty. It is known for so long that no answer is waited for any more.
+    /// Whether this node has missed a truncation that its peers have finished: it was not a member then, or its part
+    /// failed and the client got an error. True only after the stamp has been known for so long that no coordinator
+    /// still waits.
     package func hasMissed(_ stamp: Int64, of table: UUID, at nanoseconds: UInt64) -> Bool {
         state.withLock { state in
             guard stamp > state.entries[table]?.finished ?? 0 else {
@@ -267,12 +271,12 @@ package final class TruncationTimes: Sendable {
         }
     }
 
-    /// Notes a truncation that has passed this node by as one of its own, without removing anything: from now on it
-    /// exchanges rows with those that have carried it out. On loop 0.
+    /// Records a missed truncation as finished without removing any data, so that this node can again exchange rows
+    /// with the peers that performed it. On loop 0.
     package func adopt(_ stamp: Int64, of table: UUID) async throws(MetadataError) {
         _ = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
-            // A new node notes a recreated table when it joins, which is later than what the stamp stands for.
+            // A new node records a recreated table when it joins, which is later than the stamped event.
             if stamp > entry.begun { entry.microseconds = min(entry.microseconds, stamp) }
             entry.begun = max(entry.begun, stamp)
             entries[table] = entry
@@ -282,12 +286,12 @@ package final class TruncationTimes: Sendable {
         state.withLock { $0.heard[table] = nil }
     }
 
-    /// Adopts a truncation that another replica has begun and this node has not been asked for. On loop 0.
+    /// Adopts a truncation that another replica has begun, but that was not requested from this node. On loop 0.
     ///
-    /// If it is still in progress, this node answers its coordinator with the stamp, and the coordinator repeats it with a
-    /// newer one.
+    /// If it is still in progress, this node responds to its coordinator with the stamp, and the coordinator retries
+    /// with a newer one.
     ///
-    /// - Returns: whether the stamp is an adopted one; false when this node takes part in that truncation.
+    /// - Returns: Whether the stamp is an adopted one; false if this node takes part in that truncation.
     func adoptUnlessBegun(_ stamp: Int64, of table: UUID) async throws(MetadataError) -> Bool {
         let known: Int64? = try await change { entries in
             var entry: Entry = entries[table] ?? Entry()
@@ -301,7 +305,7 @@ package final class TruncationTimes: Sendable {
             || state.withLock { $0.entries[table].map { $0.adopted == stamp && $0.begun == stamp } } == true
     }
 
-    /// Names who is told the table and the reason when a counter write cannot adopt a truncation, once for each truncation.
+    /// Sets the callback for a counter write that cannot adopt a truncation. It runs once per truncation.
     package func whenAdoptionFails(_ body: @escaping @Sendable (UUID, String) -> Void) {
         adoptionFailed.set(body)
     }
@@ -311,7 +315,7 @@ package final class TruncationTimes: Sendable {
         if isNew { adoptionFailed.function?(table, "\(error)") }
     }
 
-    /// Forgets tables that are gone. On loop 0.
+    /// Removes the entries of dropped tables. On loop 0.
     package func forget(_ tables: [UUID]) async throws(MetadataError) {
         let isKnown: Bool = state.withLock { state in
             for table in tables { (state.heard[table], state.unrecorded[table]) = (nil, nil) }
@@ -325,9 +329,9 @@ package final class TruncationTimes: Sendable {
         }
     }
 
-    /// One change at a time: each is written over the one before.
+    /// Changes and stores the entries. Changes are serialized, because each rewrites the whole record.
     ///
-    /// - Parameter body: returns something when it has changed nothing.
+    /// - Parameter body: returns a non-nil value if it has changed nothing.
     private func change(_ body: (inout [UUID: Entry]) -> Int64?) async throws(MetadataError) -> Int64? {
         await gate.enter()
         defer { gate.leave() }
@@ -345,7 +349,7 @@ package final class TruncationTimes: Sendable {
         let kept: [UUID: Entry] = changed
         state.withLock { state in
             var next: [UUID: Entry] = kept
-            // What was finished meanwhile stays so.
+            // Preserve the truncations that finished during the write.
             for (table, entry) in state.entries {
                 if let known = next[table]?.finished { next[table]?.finished = max(known, entry.finished) }
             }

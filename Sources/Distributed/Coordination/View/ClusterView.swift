@@ -2,7 +2,7 @@ public import Cluster
 package import DataModel
 import Environment
 
-/// The cluster as one shard sees it: where data is, who is up, how to reach them.
+/// One shard's view of the cluster: data placement, node liveness and connections.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 public final class ClusterView: @unchecked Sendable {
@@ -11,15 +11,15 @@ public final class ClusterView: @unchecked Sendable {
     public let messages: ShardMessages
     package let clock: HybridClock
     package private(set) var topology: Topology
-    /// Changes with every change of the members: what was planned with another number is to be planned again.
+    /// Increases with each topology change. Anything planned with another version must be planned again.
     public private(set) var version: UInt64 = 1
-    /// The epoch of the placement that plans are made by.
+    /// The epoch of the placement that new plans use.
     public private(set) var placementEpoch: UInt64
     private var plans: [ObjectIdentifier: ReplicaPlan] = [:]
     private var rings: [ObjectIdentifier: RingPlans] = [:]
-    /// Of the options that were asked for last: a batch or a conditional write asks many times.
+    /// Caches the last placement lookup, which a batch or a lightweight transaction repeats many times.
     private var lastPlacement: (keyspace: String, replication: [String: String], placement: Placement)?
-    /// Plans that were asked for last, by bits of where their sets are: most requests are about a few sets.
+    /// A small cache of plans, indexed by address bits of their replica sets. Most requests use only a few sets.
     private var recent = InlineArray<8, ReplicaPlan?>(repeating: nil)
 
     package init(
@@ -33,15 +33,15 @@ public final class ClusterView: @unchecked Sendable {
         self.clock = clock
     }
 
-    /// Whether a replica is to be read from only where there is no other: it does not answer this node, or says that it
-    /// cannot store anything, as a disk that is full or failing makes it.
+    /// Whether to read from a replica only as a last resort: it is unresponsive, or it reports that it cannot store
+    /// data, as with a full or failing disk.
     ///
-    /// Hot: once for each replica that a read may ask.
+    /// Hot: once for each replica that a read may query.
     func isBetterAskedLast(_ node: NodeID) -> Bool {
         node != local && (messages.isSilent(node) || liveness.isAlive(node) && !liveness.takesWrites(node))
     }
 
-    /// Sees another set of members from now on.
+    /// Switches to a new topology and clears the cached plans.
     package func take(_ topology: Topology) {
         self.topology = topology
         placementEpoch = topology.epoch
@@ -52,7 +52,7 @@ public final class ClusterView: @unchecked Sendable {
         version &+= 1
     }
 
-    /// The plan for a set of replicas of the present topology.
+    /// Returns the plan for a replica set of the current topology.
     ///
     /// Hot: once per request of a table with several replicas.
     package func plan(for set: ReplicaSet, _ counts: ReplicaCounts) -> ReplicaPlan {
@@ -65,7 +65,7 @@ public final class ClusterView: @unchecked Sendable {
         return plan
     }
 
-    /// Where a table has its data, in the present topology.
+    /// Returns a table's placement in the current topology.
     package func placement(of table: TableReplication) throws(ReplicationError) -> Placement {
         if let last = lastPlacement, last.keyspace == table.keyspace, last.replication == table.replication {
             return last.placement
@@ -75,14 +75,14 @@ public final class ClusterView: @unchecked Sendable {
         return placement
     }
 
-    /// The plans for all of a placement of the present topology.
+    /// Returns the plans for all ranges of a placement of the current topology.
     package func plans(for placement: Placement, _ counts: ReplicaCounts) -> RingPlans {
         let ring: RingPlans = rings[ObjectIdentifier(placement)] ?? RingPlans(placement, counts, self)
         rings[ObjectIdentifier(placement)] = ring
         return ring
     }
 
-    /// The same plan by the present placement, for a request that has waited since it was planned.
+    /// Returns the equivalent plan in the current placement, for a request that has waited since it was planned.
     package func renewed(_ plan: ReplicaPlan, _ token: Token) -> ReplicaPlan {
         self.plan(for: topology.placement(succeeding: plan.set).replicas(of: token), plan.counts)
     }

@@ -1,6 +1,6 @@
 import Environment
 
-/// The host's randomness, for the shuffles of the standard library.
+/// Adapts the host's entropy source to the standard library's shuffles.
 struct EntropyGenerator: RandomNumberGenerator {
     private let entropy: any Entropy
 

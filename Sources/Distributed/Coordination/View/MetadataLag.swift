@@ -2,13 +2,13 @@ import Cluster
 package import Environment
 import Synchronization
 
-/// Knows whether this node acts on older cluster metadata than another member has, and lets requests wait for it.
+/// Detects that this node's cluster metadata is older than another member's, and lets requests wait for it to catch up.
 ///
-///     a member's message has a higher epoch ─▶ requests wait ─┬─▶ caught up: they go on
-///                                                             └─▶ no progress for 2 s: they are refused
+///     a member's message has a higher epoch ─▶ requests wait ─┬─▶ caught up: they proceed
+///                                                             └─▶ no progress for 2 s: they are rejected
 ///
-/// It depends on evidence, not on a majority: a node that hears of nothing newer keeps serving. The evidence expires, so
-/// an epoch that only dead nodes had does not stop the survivors. Used on any loop.
+/// It relies on evidence, not on a majority: a node that sees nothing newer keeps serving. The evidence expires, so an
+/// epoch that only dead nodes had does not block the survivors. Used on any loop.
 package final class MetadataLag: Sendable {
     private enum Standing: Equatable {
         case current
@@ -25,7 +25,7 @@ package final class MetadataLag: Sendable {
         /// The epoch that the node had learned when it last made progress or fell behind, and when that was.
         var learned: UInt64 = 0
         var sinceNanoseconds: UInt64 = 0
-        /// When the next heartbeat is overdue, and until when messages are being read after one was.
+        /// When the next heartbeat becomes overdue, and when the resume period after a missed one ends.
         var awakeUntilNanoseconds: UInt64 = .max
         var resumingUntilNanoseconds: UInt64 = 0
     }
@@ -37,15 +37,15 @@ package final class MetadataLag: Sendable {
     private let state = Mutex(State())
 
     private static let patienceNanoseconds: UInt64 = 2_000_000_000
-    /// How long requests wait for a change that has been learned and is being applied. Replicas check what is later.
+    /// How long requests wait while a learned change is being applied. After that, replicas do the check.
     private static let applyingNanoseconds: UInt64 = 250_000_000
-    /// A member that is ahead repeats its epoch with every message, gossip included.
+    /// How long an observed epoch counts. A member that is ahead repeats its epoch in every message, including gossip.
     private static let evidenceNanoseconds: UInt64 = 10_000_000_000
     /// A metadata change does not wait for a silent node for longer than 300 ms, and it takes two to replace a column.
     private static let pauseNanoseconds: UInt64 = 500_000_000
     /// How long a node that was paused reads what other nodes have sent meanwhile before it serves clients.
     private static let resumingNanoseconds: UInt64 = 100_000_000
-    /// How often `beat` is to be called.
+    /// The interval at which to call `beat`.
     package static let heartbeat: Duration = .milliseconds(200)
     private static let step: Duration = .milliseconds(50)
 
@@ -59,7 +59,7 @@ package final class MetadataLag: Sendable {
         self.fences = fences
     }
 
-    /// Notes that a member has an epoch.
+    /// Records an epoch observed from another member.
     func hear(_ epoch: UInt64) {
         #if PLANTS
         if Plant.isOn(.acknowledgeWhenStale) { return }
@@ -76,9 +76,9 @@ package final class MetadataLag: Sendable {
         }
     }
 
-    /// Notes that the process is running. A heartbeat that is overdue shows a pause.
+    /// Records that the process is running. An overdue heartbeat indicates a pause.
     ///
-    /// - Parameter goesOn: false when no further heartbeat follows, or the node has nobody to hear from.
+    /// - Parameter goesOn: false if no further heartbeat follows, or the node has no peers.
     package func beat(goesOn: Bool) {
         state.withLock { state in
             let now: UInt64 = time.monotonicNanoseconds
@@ -100,9 +100,9 @@ package final class MetadataLag: Sendable {
         return staleness
     }
 
-    /// Waits until the node has what it had heard of before the call. On `loop`.
+    /// Waits until the node has applied the newest epoch that it observed before the call. On `loop`.
     ///
-    /// - Returns: why it has not; nil when it has.
+    /// - Returns: Nil on success, or the reason why the node cannot catch up.
     package func catchUp(on loop: any Loop) async -> StaleMetadata? {
         var target: UInt64?
         while true {
@@ -130,7 +130,7 @@ package final class MetadataLag: Sendable {
         do { return try await work.value() } catch { return staleness }
     }
 
-    /// Also tells the shards whether their hot paths may run.
+    /// Computes the status, and publishes to the shards whether their hot paths may run.
     private func standing() -> Standing {
         let (acted, failure): (UInt64, String?) = (applied.epoch, applied.failure)
         return state.withLock { state in
@@ -166,7 +166,7 @@ package final class MetadataLag: Sendable {
     }
 }
 
-/// Why a node refuses writes: its cluster metadata is out of date.
+/// Why a node rejects writes: its cluster metadata is out of date.
 package struct StaleMetadata: Equatable, Sendable {
     /// Continues a sentence that begins with the name of the node.
     package let reason: String

@@ -4,7 +4,7 @@ package import Environment
 package import Primitives
 package import Storage
 
-/// The coordinators of one shard: what statements of the hot and of the general way are carried out by.
+/// The coordinators of one shard, which execute statements on both the fast and the general path.
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 public final class ShardCoordination: @unchecked Sendable {
@@ -41,7 +41,7 @@ public final class ShardCoordination: @unchecked Sendable {
 ///     statements ─▶ ShardCoordination ─┬─▶ ReplicaShard of this node
 ///                                      └─▶ messages ─▶ ReplicaVerbs of other nodes
 package final class NodeCoordination: Sendable {
-    /// What coordination stands on.
+    /// The services that coordination depends on.
     package struct Parts: Sendable {
         package var host: Host
         package var local: NodeID
@@ -50,13 +50,13 @@ package final class NodeCoordination: Sendable {
         package var clock: HybridClock
         package var hints: HintStore
         package var truncations: TruncationTimes
-        /// Where batches are kept.
+        /// The batchlog table.
         package var batches: BatchTable
-        /// Told of hints that are given up.
+        /// Notified of dropped hints.
         package var missed: MissedWrites?
-        /// By which value of the metadata this node acts.
+        /// The cluster metadata epoch that this node has applied.
         package var applied: AppliedEpoch
-        /// Greater than at any start of this node before.
+        /// Greater than at any earlier start of this node.
         package var generation: Int32
 
         package init(
@@ -77,7 +77,7 @@ package final class NodeCoordination: Sendable {
             self.generation = generation
         }
 
-        /// What keeps the hints of a shard.
+        /// Creates the hint sink of a shard.
         func keeper(_ replica: ReplicaShard) -> HintKeeper {
             HintKeeper(store: hints, replica: replica, missed: missed)
         }
@@ -86,7 +86,7 @@ package final class NodeCoordination: Sendable {
     package let parts: Parts
     package let replica: NodeReplica
     package let shards: [ShardCoordination]
-    /// What other nodes' messages and kept batches find their tables in.
+    /// Resolves table IDs for messages from other nodes and for batchlog replay.
     package let tables: TableDirectory
     package let batchLog: BatchLog
     package let truncation: TruncationCoordinator
@@ -96,9 +96,9 @@ package final class NodeCoordination: Sendable {
     private let rowVerbs: [RowReadVerb]
 
     /// - Parameters:
-    ///   - paxos: where this node keeps its part of decisions.
-    ///   - writeTimeout: how long a write waits for this node's log, and one of counters.
-    ///   - batchLog: how this node replays batches, but for the time after which they are stale.
+    ///   - paxos: the table that stores this node's Paxos state.
+    ///   - writeTimeout: how long a write waits for the local commit log; counters use `counterWriteTimeout`.
+    ///   - batchLog: the batchlog replay options, except for the age at which batches become stale.
     package init(
         _ parts: Parts, engine: StorageEngine, topology: Topology, paxos: PaxosTable,
         writeTimeout: Duration = .seconds(2),
@@ -159,7 +159,7 @@ package final class NodeCoordination: Sendable {
         register()
     }
 
-    /// Has this node do its part of what others coordinate, beside plain reads and writes.
+    /// Registers the replica-side handlers for everything except plain reads and writes.
     private func register() {
         let replica: NodeReplica = self.replica
         let tables: TableDirectory = self.tables
@@ -178,7 +178,7 @@ package final class NodeCoordination: Sendable {
         parts.messages.whenBehind { [lag] in lag.hear($0) }
     }
 
-    /// Stops finishing the batches and transactions that other coordinators have left.
+    /// Stops finishing the batches and transactions that other coordinators have abandoned.
     package func stopReplays() async {
         await batchLog.stop()
         await transactions.sweeper.stop()
@@ -193,14 +193,14 @@ package final class NodeCoordination: Sendable {
         }.value()
     }
 
-    /// Sees another set of members on all shards; returns when all do.
+    /// Switches all shards to a new topology, and returns once they have.
     package func take(_ topology: Topology) async throws {
         for (index, shard) in shards.enumerated() {
             try await replica.run(on: index) { _ in shard.view.take(topology) }
         }
     }
 
-    /// Forgets what was noted of tables that are gone.
+    /// Discards the truncation records of dropped tables.
     package func forget(_ tables: [UUID]) async {
         let truncations: TruncationTimes = parts.truncations
         let gone: [UUID] = tables.filter { self.tables.find($0) == nil }
@@ -210,7 +210,7 @@ package final class NodeCoordination: Sendable {
         do {
             try await work.value()
         } catch {
-            // The time of a table that is gone does no harm: a table that gets its id has a later one.
+            // A leftover entry is harmless: a table that reuses the ID gets a later time.
         }
     }
 }

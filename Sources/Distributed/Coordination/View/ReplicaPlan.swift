@@ -2,37 +2,37 @@ public import Cluster
 public import DataModel
 import Environment
 
-/// The replicas of one set as a shard sees them: who of them is this node, and what each level asks of them.
+/// One shard's view of a replica set: this node's position in it, and what each consistency level requires.
 ///
-/// Made once for a set and kept by the shard; rules are made when they are first asked for. Confined to its loop.
+/// The shard creates it once per set and caches it. Rules are created on first use. Confined to its loop.
 public final class ReplicaPlan {
     public let set: ReplicaSet
-    /// Where this node stands among the replicas; −1 when it is none.
+    /// This node's index among the replicas; −1 if it is not a replica.
     public let localPosition: Int
-    /// All positions, and those that own the data.
+    /// Bit masks of all replicas, and of the natural replicas, which serve reads.
     public let everybody: UInt64
     public let readers: UInt64
-    /// For each other data centre with several replicas, their positions: one of them is sent what is for all.
+    /// The positions in each remote datacenter with several replicas. One of them relays mutations to the others.
     let remoteGroups: [UInt64]
-    /// The epoch of the placement that it was made by.
+    /// The epoch of the placement that the plan was made from.
     public let placement: UInt64
     let counts: ReplicaCounts
     private var readRules: [AnswerRule?]
     private var writeRules: [AnswerRule?]
-    /// The last level that `readGroup` was asked for, and its answer.
+    /// Caches the last result of `readGroup`.
     private var lastRead: (level: Consistency, group: AnswerRule.Group)?
-    /// To the replicas, by position, as far as they were needed.
+    /// The links to the replicas, indexed by position and created on first use.
     private var links: [PeerLink?]
-    /// The levels, as bits, of which it is known that they need no other node.
+    /// Bit masks of the consistency levels that are known to need no other node.
     private var levelsReadHere: UInt16 = 0
     private var levelsWrittenHere: UInt16 = 0
-    /// Those of which it is known that reads do need others.
+    /// The levels at which reads are known to need other nodes.
     private var levelsReadElsewhere: UInt16 = 0
-    /// Those of which it is known that digests of others are enough.
+    /// The levels at which local data plus digests from peers are known to suffice.
     private var levelsComparedHere: UInt16 = 0
-    /// Who is up, as the node's `Liveness` had it at a version.
+    /// The live and writable positions, cached for one version of `Liveness`.
     private var up: (version: UInt64, alive: UInt64, writable: UInt64) = (0, 0, 0)
-    /// Whom `RowReads` has chosen last, of which positions and in which turn of the loop.
+    /// The last choice of `RowReads`, with its candidates and the time of its loop iteration.
     var choice: (nanoseconds: UInt64, candidates: UInt64, position: Int?) = (0, 0, nil)
 
     package init(_ set: ReplicaSet, _ counts: ReplicaCounts, local: NodeID, placement: UInt64 = 0) {
@@ -61,7 +61,7 @@ public final class ReplicaPlan {
         count >= 64 ? .max : (1 << UInt64(count)) &- 1
     }
 
-    /// The position of this node among those that own the data, as a bit; 0 when it is not among them.
+    /// This node's position as a bit mask; 0 if it is not a natural replica.
     @inlinable public var localBit: UInt64 {
         localPosition < 0 ? 0 : (1 << UInt64(localPosition & 63)) & readers
     }
@@ -71,18 +71,18 @@ public final class ReplicaPlan {
         (0..<min(set.natural.count, AnswerRule.maximumReplicaCount)).reduce(0) { isIncluded($1) ? $0 | 1 << $1 : $0 }
     }
 
-    /// Whether this node is the only replica there is to be.
+    /// Whether this node is the only replica, including pending ones.
     @inlinable public var isLocalOnly: Bool { self.set.count == 1 && localPosition == 0 }
 
-    /// Whether this node owns the data, and may answer for it.
+    /// Whether this node is a natural replica and may serve reads.
     package var isLocalReader: Bool { localPosition >= 0 && localPosition < self.set.natural.count }
 
-    /// Whether this node's own answer is all that a read at a level needs. Hot: once per request.
+    /// Whether a local read alone meets a consistency level. Hot: once per request.
     public func isReadHere(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
         if levelsReadHere & bit != 0 { return true }
         if levelsReadElsewhere & bit != 0 { return false }
-        // What was only proposed may have to be decided first, also where there is one replica.
+        // A serial read may have to finish a proposal first, even with a single replica.
         guard !level.isSerial, localBit != 0, readRule(level).isMet(by: localBit) else {
             levelsReadElsewhere |= bit
             return false
@@ -91,7 +91,7 @@ public final class ReplicaPlan {
         return true
     }
 
-    /// Whether a read at a level may take this node's own answer and ask others whether they have the same. Hot: once per request.
+    /// Whether a read at a level may use the local data and compare it with digests from peers. Hot: once per request.
     public func isComparedHere(at level: Consistency) -> Bool {
         let bit: UInt16 = 1 &<< level.rawValue
         if levelsComparedHere & bit != 0 { return true }
@@ -102,8 +102,8 @@ public final class ReplicaPlan {
         return true
     }
 
-    /// Whether a read at a level may take the answer of one replica and ask others whether they have the same, this node being
-    /// none. Hot: once per request.
+    /// Whether this node is not a replica, and a read at a level may fetch data from one replica and digests from the
+    /// others. Hot: once per request.
     public func isFetched(at level: Consistency) -> Bool {
         guard localPosition < 0, !level.isSerial, level != .nodeLocal, case let rule = readRule(level) else {
             return false
@@ -120,7 +120,7 @@ public final class ReplicaPlan {
         return true
     }
 
-    /// What a level asks of reads. Hot: once per request.
+    /// Returns what a consistency level requires of reads. Hot: once per request.
     public func readRule(_ level: Consistency) -> AnswerRule {
         if let known = readRules[Int(level.rawValue)] { return known }
         let made: AnswerRule = .reads(level, of: set, counts)
@@ -128,7 +128,7 @@ public final class ReplicaPlan {
         return made
     }
 
-    /// The same where it is one group, without a reference. Hot: once per request.
+    /// Returns the group of a single-group read rule, without reference counting. Hot: once per request.
     public func readGroup(_ level: Consistency) -> AnswerRule.Group {
         if let lastRead, lastRead.level == level { return lastRead.group }
         let group: AnswerRule.Group = readRule(level).first
@@ -136,7 +136,7 @@ public final class ReplicaPlan {
         return group
     }
 
-    /// What a level asks of writes. Hot: once per request.
+    /// Returns what a consistency level requires of writes. Hot: once per request.
     public func writeRule(_ level: Consistency) -> AnswerRule {
         if let known = writeRules[Int(level.rawValue)] { return known }
         #if PLANTS
@@ -147,7 +147,7 @@ public final class ReplicaPlan {
         return made
     }
 
-    /// The way to a replica for requests of clients. Hot: once per message.
+    /// Returns the data-lane link to a replica. Hot: once per message.
     func link(at position: Int, of messages: ShardMessages) -> PeerLink {
         if let known = links[position] { return known }
         let link: PeerLink = messages.link(to: set.node(at: position), lane: .data)
@@ -155,7 +155,7 @@ public final class ReplicaPlan {
         return link
     }
 
-    /// The positions of the replicas that are up and store what they are sent. Hot: once per write.
+    /// Returns the positions of the replicas that are up and accept writes. Hot: once per write.
     public func writable(_ liveness: Liveness) -> UInt64 {
         if up.version != liveness.version { look(at: liveness) }
         return up.writable

@@ -1,14 +1,14 @@
 import Cluster
 public import DataModel
 
-/// The plans for all ranges of one placement, as one shard has them. Holds as long as the version of its view.
+/// One shard's plans for all ranges of a placement. Valid until the version of its view changes.
 ///
-/// Hot: asked once per request. Finding a plan touches no count of references that shards share.
+/// Hot: used once per request. A lookup touches no reference count that shards share.
 public final class RingPlans {
     private let placement: Placement
     private let counts: ReplicaCounts
     private unowned let view: ClusterView
-    /// Where ranges end; none where all have the same replicas.
+    /// The end tokens of the ranges; empty if all ranges have the same replicas.
     private let ends: [Token]
     private var plans: [ReplicaPlan?]
 

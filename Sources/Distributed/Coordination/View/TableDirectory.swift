@@ -1,16 +1,15 @@
 package import Primitives
 import Synchronization
 
-/// How each table of the schema is replicated, by its id: for what comes from other nodes or from this node's disk, and so
-/// without a statement that knows its table.
+/// Maps table IDs to their replication, for mutations that come from other nodes or from disk without a statement.
 ///
-/// Asked on any loop; told of each new schema.
+/// Read on any loop, and updated with each new schema.
 package final class TableDirectory: Sendable {
     private let tables = Mutex<[UUID: TableReplication]>([:])
 
     package init() {}
 
-    /// Knows these tables from now on, and no others.
+    /// Replaces all entries.
     package func take(_ tables: [UUID: TableReplication]) {
         self.tables.withLock { $0 = tables }
     }

@@ -2,10 +2,10 @@ package import Cluster
 package import DataModel
 package import Primitives
 
-/// How one table is replicated: what is needed to write to it without a statement at hand.
+/// The replication settings of one table: what is needed to write to it without a statement.
 package struct TableReplication: Sendable {
     package let keyspace: String
-    /// The replication map of the table's keyspace, and what its levels ask for.
+    /// The replication map of the table's keyspace, and the replica counts derived from it.
     package let replication: [String: String]
     package let counts: ReplicaCounts
     /// `gc_grace_seconds` of the table.

@@ -3,13 +3,13 @@ import DataModel
 import Environment
 import Primitives
 
-/// A mutation for several replicas of one data centre, sent to one of them.
+/// A mutation for several replicas in one datacenter, sent to only one of them.
 ///
 ///     body := count u8 · (node (16) · request u64)* · [ticket] · mutation
 ///
-/// Whoever gets it writes the mutation, as the answer to the message's own request, and passes it on to the nodes that it
-/// names; what each of them says is the answer to the request beside it. So every replica counts for itself, as if it had
-/// been sent the mutation by the coordinator.
+/// The receiver applies the mutation and responds to the message's own request ID. It also relays the mutation to the
+/// listed nodes, and returns each of their responses under the listed request ID. Every replica thus counts
+/// individually, as if the coordinator had sent it the mutation directly.
 struct ForwardedMutation {
     static let entryByteCount = 24
 
@@ -33,7 +33,7 @@ struct ForwardedMutation {
         writer.write(mutation)
     }
 
-    /// Where the mutation begins.
+    /// Validates the header and returns the offset at which it ends.
     static func validate(_ body: RawSpan) throws(DecodingError) -> Int {
         var reader = ByteReader(body)
         let count = Int(try reader.readUInt8())
@@ -45,13 +45,13 @@ struct ForwardedMutation {
     }
 }
 
-/// Passes mutations on for coordinators of other data centres, on one loop, and hands back the answers.
+/// Relays mutations for coordinators in other datacenters, on one loop, and passes the responses back.
 ///
-/// Hot: for each mutation from another data centre of which this node is the first to hear.
+/// Hot: once for each mutation that enters this datacenter through this node.
 final class MutationRelay: ReplyReceiver {
     private let messages: ShardMessages
     private let time: any TimeSource
-    /// Where answers go, by tag.
+    /// The destinations of the responses, indexed by tag.
     private var waiting: ContiguousArray<ReplyPlace?> = []
     private var free: ContiguousArray<Int> = []
 
@@ -60,7 +60,7 @@ final class MutationRelay: ReplyReceiver {
         self.time = time
     }
 
-    /// Passes a mutation on to those that the message names.
+    /// Relays a mutation to the nodes listed in the message.
     func pass(_ verb: Verb, _ body: RawSpan, _ mutation: RawSpan, _ reply: ReplyPlace) throws(DecodingError) {
         let now: UInt64 = time.monotonicNanoseconds
         guard now < reply.deadlineNanoseconds else { return }
@@ -78,7 +78,7 @@ final class MutationRelay: ReplyReceiver {
         _ verb: Verb, _ mutation: RawSpan, to node: NodeID, _ reply: ReplyPlace, _ trace: RequestTrace?,
         _ milliseconds: UInt32
     ) {
-        // The answer for the other node has a story of its own: this node's may have gone back before.
+        // The relayed response needs its own trace, because this node's may already have been returned.
         let trace: RequestTrace? = trace.map { RequestTrace(branchOf: $0) }
         let reply: ReplyPlace = trace.map { messages.place(reply, with: $0) } ?? reply
         guard messages.knows(node) else {
@@ -115,7 +115,7 @@ final class MutationRelay: ReplyReceiver {
         if let reply = take(tag) { messages.reply(reply, body) }
     }
 
-    /// The coordinator's own deadline has passed with the one here, so that nobody waits to hear of it.
+    /// A timeout is not reported, because the coordinator's own deadline has passed too.
     func failed(_ tag: UInt64, from node: NodeID, _ failure: MessageFailure) {
         guard let reply = take(tag) else { return }
         switch failure {

@@ -3,18 +3,18 @@ import DataModel
 import Environment
 import Primitives
 
-/// Keeps those who come to own a partition from missing what comes to its owners past the coordinators of writes: hints, and
-/// the rows of repairs.
+/// Forwards writes that bypass the write coordinator (hints and repaired rows) to a partition's new owners during a
+/// ring change.
 ///
-///     rows ─▶ an owner ─▶ applied, and a hint for each node that is about to own them
-///     rows ─▶ who has handed them over just now ─▶ applied, and a hint for each owner
-///     hint ─▶ a node that is no owner any more ─▶ a hint for each owner
+///     rows ─▶ an owner ─▶ applied, and a hint for each pending owner
+///     rows ─▶ a node that has just handed them over ─▶ applied, and a hint for each owner
+///     hint ─▶ a former owner ─▶ a hint for each owner
 ///
-/// What was applied before this node has heard of a change is in what the change streams, and a change does not end before
-/// the hints for those who gain by it are delivered (`RingArrivals`). Those who gain pass nothing on: two of them would bring
+/// Data applied before this node learned of a change is included in its streams. A change does not finish until the
+/// hints for the gaining nodes are delivered (`RingArrivals`). Gaining nodes forward nothing: two of them would send
 /// each other the same hint for as long as the change lasts.
 ///
-/// On one shard, confined to its loop; `Sendable` is unchecked for that reason.
+/// There is one per shard, confined to its loop; `Sendable` is unchecked for that reason.
 package final class HandoverWrites: @unchecked Sendable {
     private let view: ClusterView
     private let tables: TableLookup
@@ -26,9 +26,9 @@ package final class HandoverWrites: @unchecked Sendable {
         self.hints = hints
     }
 
-    /// Gives a hint to the owners of its partition when this node is none of them.
+    /// Forwards a hint to the owners of its partition if this node is not a replica.
     ///
-    /// - Returns: whether it is for this node.
+    /// - Returns: Whether the hint is for this node.
     func isForThisNode(_ hint: Hint) -> Bool {
         guard let set = replicas(of: hint.mutation), set.position(of: view.local) == nil else { return true }
         for node in set.natural {
@@ -39,8 +39,8 @@ package final class HandoverWrites: @unchecked Sendable {
         return false
     }
 
-    /// Has those who come to own a partition get a hint that was applied here just now. It may be the only copy of a write
-    /// at ANY, so it is kept even if hinted handoff is disabled here.
+    /// Forwards a hint that was just applied here to the nodes that are gaining its partition. It may be the only copy
+    /// of a write at ANY, so it is stored even if hinted handoff is disabled here.
     func passOn(_ hint: Hint) {
         for node in gainers(of: hint.mutation) {
             hints.forward(
@@ -49,7 +49,7 @@ package final class HandoverWrites: @unchecked Sendable {
         }
     }
 
-    /// The same for the rows of a repair.
+    /// Forwards repaired rows, as hints, to the nodes that are gaining their partition.
     func passOn(_ mutation: [UInt8], madeAt: Int64? = nil) {
         for node in gainers(of: mutation) {
             hints.keep(
@@ -57,7 +57,7 @@ package final class HandoverWrites: @unchecked Sendable {
         }
     }
 
-    /// Whether a hint carries rows that were repaired during a ring change that is over.
+    /// Whether a hint carries rows that were repaired during a ring change that has finished.
     func hasOutlivedItsChange(_ hint: Hint) -> Bool {
         guard hint.hasRepairedRows, let set = replicas(of: hint.mutation) else { return false }
         return hint.isExpired(atMicroseconds: view.clock.date) || set.pending.isEmpty && !set.isHandedOver
@@ -70,7 +70,7 @@ package final class HandoverWrites: @unchecked Sendable {
         return losing.contains(view.local) ? gaining : []
     }
 
-    /// Nil where nobody owns it: its table is gone.
+    /// Returns nil if the mutation's table no longer exists.
     private func replicas(of mutation: [UInt8]) -> ReplicaSet? {
         guard let table = UUID(mutation.span.bytes), let token = Token(ofMutation: mutation.span.bytes),
             let replication = tables(table)

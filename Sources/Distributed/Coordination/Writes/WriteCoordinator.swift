@@ -4,41 +4,41 @@ import Environment
 import Primitives
 public import Storage
 
-/// Where the mutations go that a replica has missed.
+/// Receives the mutations that a replica has missed.
 public protocol HintSink: AnyObject {
-    /// Keeps a mutation for a node. Never waits; what can not be kept is counted there.
+    /// Stores a hint for a node. Never waits; the sink counts the hints that it cannot store.
     ///
-    /// - Parameter madeAt: when the write began, in microseconds of this node's clock: what was truncated since then is
-    ///   not to come back.
+    /// - Parameter madeAt: when the write started, in microseconds of this node's clock. It keeps the hint from undoing
+    ///   a later truncation.
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64)
-    /// As `keep`; `stored` is called on the loop once the hint is as durable as an acknowledged write.
+    /// Like `keep`, but calls `stored` on the loop once the hint is as durable as an acknowledged write.
     func keepDurably(
         _ mutation: RawSpan, for node: NodeID, madeAt: Int64, _ stored: @escaping @Sendable () -> Void)
-    /// This node itself, as a replica, could not take a mutation that others may have: it has to get it from them.
+    /// Records that this node, as a replica, failed to apply a mutation. It must get the data from its peers.
     func missedHere(_ mutation: RawSpan)
-    /// As `keep`, for a hint from another node that this node passes on: its sender has to learn of a failure.
+    /// Like `keep`, for a hint received from another node, whose sender must be notified of a failure.
     func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?)
-    /// As `keep`, for a hint that must expire sooner than its table's grace period suggests.
+    /// Like `keep`, for a hint that must expire before its table's grace period.
     func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32)
 }
 
 extension HintSink {
-    /// Keeps the hint like any other.
+    /// By default, stores an ordinary hint.
     public func keep(_ mutation: RawSpan, for node: NodeID, madeAt: Int64, graceSeconds: UInt32) {
         keep(mutation, for: node, madeAt: madeAt)
     }
 
-    /// Keeps the hint like any other.
+    /// By default, stores an ordinary hint.
     public func forward(_ mutation: RawSpan, to node: NodeID, madeAt: Int64, graceSeconds: UInt32, sent: WriteTicket?) {
         keep(mutation, for: node, madeAt: madeAt)
     }
 }
 
-/// Brings the writes of one shard to their replicas, at the level that each asks for.
+/// Sends the writes of one shard to their replicas, at the requested consistency level.
 ///
-///     mutation ─┬─▶ this node's log and memtable
-///               ├─▶ replicas that are up, one message each; one for each other data centre, where it is passed on
-///               └─▶ hints for those that are down, silent, or fail
+///     mutation ─┬─▶ this node's commit log and memtable
+///               ├─▶ live replicas, one message each; one per remote datacenter, where it is relayed
+///               └─▶ hints for replicas that are down, time out or fail
 ///
 /// Confined to its loop; `Sendable` is unchecked for that reason.
 public final class WriteCoordinator: @unchecked Sendable {
@@ -48,14 +48,14 @@ public final class WriteCoordinator: @unchecked Sendable {
     private var operations = RequestPool<WriteOperation>()
     private var isSweeping = false
     private var sweepCount = 0
-    /// Counts what is passed on in other data centres, so that their replicas take turns.
+    /// Counts relayed writes, to rotate the relay among the replicas of a remote datacenter.
     private var relayCount = 0
 
-    /// Writes that may be under way; further ones are refused with OVERLOADED.
+    /// The limit on in-flight writes. Further ones are rejected with OVERLOADED.
     private static let activeLimit = 65_536
-    /// How often writes are looked at whose deadline nobody else watches: those that wait for this node's own disk.
+    /// The interval between deadline checks. They catch writes that wait for the local disk, which has no other timer.
     private static let sweep: Duration = .milliseconds(250)
-    /// After how many of these looks memory is given back that a burst has left.
+    /// The number of sweeps between two trims of the operation pool.
     private static let sweepsPerTrim = 4
 
     package init(view: ClusterView, replica: ReplicaShard, hints: any HintSink) {
@@ -65,21 +65,21 @@ public final class WriteCoordinator: @unchecked Sendable {
         replica.admission.view = view
     }
 
-    /// Starts a write. `observer` is told how it ends, perhaps before this returns.
+    /// Starts a write. `observer` is notified of the outcome, possibly before this returns.
     ///
     /// Hot: once per write to more than one replica.
     ///
     /// - Parameters:
-    ///   - ticket: what it leaves open is taken from this node's present state.
-    ///   - trace: told what is done, by this node and by the replicas.
-    /// - Throws: `CoordinationFailure` and `StorageError.tooLarge`, before anything is done.
+    ///   - ticket: its nil fields are filled in from this node's current state.
+    ///   - trace: receives trace events from this node and the replicas.
+    /// - Throws: `CoordinationFailure` or `StorageError.tooLarge`, before anything is written.
     public func write(
         _ mutation: RawSpan, to table: TableStore?, _ plan: ReplicaPlan, _ level: Consistency, _ kind: WriteKind,
         ticket: WriteTicket = WriteTicket(.client), timeoutMilliseconds: UInt32, observer: any WriteObserver,
         tag: UInt64, trace: RequestTrace? = nil
     ) throws {
         replica.store.loop.mustBeCurrent()
-        // What no replica would take must not become a hint, which counts at ANY.
+        // A mutation that no replica would accept must not become a hint, which counts at ANY.
         guard mutation.byteCount <= replica.admission.byteLimit else {
             throw StorageError.tooLarge(byteCount: mutation.byteCount, limit: replica.admission.byteLimit)
         }
@@ -141,10 +141,10 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
     }
 
-    /// Brings a mutation to the other replicas that this node, one of them, has applied already: it stands at `position`
-    /// in the log here. `observer` is told how it ends, perhaps before this returns.
+    /// Sends the other replicas a mutation that this node has already applied at commit log `position`. `observer` is
+    /// notified of the outcome, possibly before this returns.
     ///
-    /// Nothing is refused any more, because something was done.
+    /// It never rejects the write, because the write has already taken effect locally.
     func replicate(
         _ mutation: RawSpan, appliedAt position: LogPosition, _ ticket: WriteTicket, _ plan: ReplicaPlan,
         _ level: Consistency,
@@ -167,21 +167,21 @@ public final class WriteCoordinator: @unchecked Sendable {
         writeElsewhere(mutation, plan, view.writable(of: plan), operation, timeoutMilliseconds)
     }
 
-    /// The plan of a request that waited while data moved: no write may begin by an old placement after the node has said
-    /// that all of them are over.
+    /// Replans a request that waited during a ring change. No write may start with an old placement after the node has
+    /// reported that all such writes have finished.
     private func renewed(_ plan: ReplicaPlan, _ mutation: RawSpan) -> ReplicaPlan {
         guard let token = Token(ofMutation: mutation) else { return plan }
         return view.renewed(plan, token)
     }
 
-    /// Whether no write is under way that was planned by an older placement than that of an epoch.
+    /// Whether all writes planned with a placement older than `epoch` have finished.
     package func hasEnded(before epoch: UInt64) -> Bool {
         !operations.inUse.contains { operation in
             operation.isActive && operation.plan.map { $0.placement < epoch } ?? false
         }
     }
 
-    /// Whether no write is under way that began before a moment of the monotonic clock.
+    /// Whether all writes that started before a monotonic time have finished.
     package func hasEnded(begunBefore nanoseconds: UInt64) -> Bool {
         !operations.inUse.contains { $0.isActive && $0.startNanoseconds < nanoseconds }
     }
@@ -248,11 +248,11 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
     }
 
-    /// This node cannot take the write now: the other replicas get it meanwhile.
+    /// Applies the write asynchronously because this node cannot accept it now. The other replicas get it meanwhile.
     private func writeHereLater(_ bytes: [UInt8], _ operation: WriteOperation) {
         let (generation, ticket, trace) = (operation.generation, operation.ticket, operation.trace)
         let box = OperationBox(operation)
-        // The copy may outlive the answer to the client.
+        // The copy may outlive the response to the client.
         box.observer?.holds(byteCount: bytes.count)
         replica.host.background.run("write that waits for room", on: replica.store.loop) { [self] in
             defer { box.observer?.holds(byteCount: -bytes.count) }
@@ -263,7 +263,7 @@ public final class WriteCoordinator: @unchecked Sendable {
         }
     }
 
-    /// The work above runs on the loop to which the operation is confined.
+    /// `Sendable` is unchecked because the closure above runs on the loop to which the operation is confined.
     private struct OperationBox: @unchecked Sendable {
         let operation: WriteOperation
         let observer: (any WriteObserver)?
@@ -289,10 +289,10 @@ public final class WriteCoordinator: @unchecked Sendable {
         link.end()
     }
 
-    /// Sends a mutation to one of several replicas of another data centre, which passes it on to the others and hands back
-    /// what each of them says. The replicas take turns.
+    /// Sends a mutation to one replica in a remote datacenter, which relays it to the others and returns their
+    /// responses. The relay rotates among the replicas.
     ///
-    /// - Returns: the positions that the message is for; none when nobody takes it.
+    /// - Returns: The positions that the message covers; 0 if it could not be sent to any replica.
     private func relay(
         _ mutation: RawSpan, to positions: UInt64, _ plan: ReplicaPlan, _ operation: WriteOperation,
         _ timeoutMilliseconds: UInt32
@@ -331,14 +331,14 @@ public final class WriteCoordinator: @unchecked Sendable {
         return 0
     }
 
-    /// The position of the bit with so many set ones below it.
+    /// Returns the index of the set bit that has `place` set bits below it.
     private static func position(_ place: Int, in positions: UInt64) -> Int {
         var rest: UInt64 = positions
         for _ in 0..<place { rest &= rest &- 1 }
         return rest.trailingZeroBitCount
     }
 
-    /// Sends the mutation to a replica itself, after another one has not passed it on or its ticket was renewed.
+    /// Resends the mutation directly to a replica, after its relay failed or the ticket was renewed.
     func sendAgain(_ position: Int, _ node: NodeID, _ operation: WriteOperation) {
         let now: UInt64 = replica.host.time.monotonicNanoseconds
         let deadline: UInt64 = operation.deadlineNanoseconds
@@ -350,7 +350,7 @@ public final class WriteCoordinator: @unchecked Sendable {
             UInt32(clamping: (deadline &- now) / 1_000_000 &+ 1))
     }
 
-    /// Finds out whether a truncation has passed this node by, and tells the counter write that met it.
+    /// Determines whether this node has missed a truncation, and reports that to the counter write that encountered it.
     func adopt(
         _ stamp: Int64, of table: UUID, in times: TruncationTimes, for operation: WriteOperation, _ position: Int
     ) {
@@ -401,12 +401,12 @@ public final class WriteCoordinator: @unchecked Sendable {
     /// Leaves imported rows to repair. They are older than their hint would be, so it could outlive the tombstones that cover them.
     private func hintTombstones(of mutation: [UInt8], for node: NodeID, madeAt: Int64) {
         replica.missed?.note(mutation.span.bytes)
-        // No replica takes a mutation that cannot be decoded.
+        // No replica accepts a mutation that cannot be decoded.
         guard let deletions = (try? DecisionOutline(mutation))?.deletions else { return }
         hints.keep(deletions.span.bytes, for: node, madeAt: madeAt)
     }
 
-    // MARK: The pool
+    // MARK: Operation pool
 
     private func take() -> WriteOperation {
         if !isSweeping { startSweep() }
@@ -421,14 +421,14 @@ public final class WriteCoordinator: @unchecked Sendable {
         isSweeping = true
         _ = replica.store.loop.schedule(after: WriteCoordinator.sweep) { [self] in
             let now: UInt64 = self.replica.host.time.monotonicNanoseconds
-            // Those that end leave the pool's list, so this goes through a copy of the late ones.
+            // Finished operations leave the pool's list, so iterate over a copy of the overdue ones.
             let late: [WriteOperation] = self.operations.inUse.filter {
                 $0.isActive && $0.deadlineNanoseconds < now
             }
             for operation in late where operation.isActive && operation.deadlineNanoseconds < now {
                 operation.timeIsUp()
             }
-            // A write that an observer has begun above must not start a second timer.
+            // A write that an observer started above must not start a second timer.
             isSweeping = false
             self.sweepCount &+= 1
             if self.sweepCount % WriteCoordinator.sweepsPerTrim == 0 { self.operations.trim() }

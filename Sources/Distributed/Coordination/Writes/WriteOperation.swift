@@ -4,10 +4,10 @@ import Environment
 import Primitives
 import Storage
 
-/// Who is told how a coordinated write has ended. On the loop that coordinates it, once.
+/// Receives the outcome of a coordinated write. Called once, on the coordinating loop.
 public protocol WriteObserver: AnyObject {
     func coordinatedWriteEnded(_ tag: UInt64, _ failure: (any Error)?)
-    /// The coordinator holds so many more bytes for the observer's writes; fewer when the count is negative.
+    /// Reports a change, positive or negative, in the bytes that the coordinator holds for the observer's writes.
     func holds(byteCount: Int)
 }
 
@@ -15,11 +15,11 @@ extension WriteObserver {
     public func holds(byteCount: Int) {}
 }
 
-/// One write on its way to its replicas: remembers who has answered, and the bytes, for the hints of those who have not.
+/// One in-flight write. It tracks the responses, and keeps the mutation for hints to the replicas that miss it.
 ///
-///     start ─▶ replies, failures, the log ─▶ observer told, once ─▶ the last one heard of ─▶ back to the pool
+///     start ─▶ responses, failures, commit log ─▶ observer notified, once ─▶ last replica done ─▶ back to the pool
 ///
-/// Owned by a `WriteCoordinator`, used again and again. Confined to its loop.
+/// Owned and reused by a `WriteCoordinator`. Confined to its loop.
 ///
 /// Hot: one for each write to more than one replica.
 final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
@@ -34,22 +34,22 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
     private(set) var isActive = false
     /// Nil for nearly all writes.
     private(set) var trace: RequestTrace?
-    /// Counts the writes that the object has been, so that answers to a former one are told apart.
+    /// Increases with each reuse of the object, so that responses to an earlier write are ignored.
     private(set) var generation: UInt64 = 0
     var mutation = ByteWriter(capacity: 512)
     /// What the replicas check the mutation against.
     var ticket = WriteTicket(.client)
     /// Set if the table has a change feed.
     var change: PendingChange?
-    /// Nil once the client has been answered.
+    /// Nil once the client has its response.
     private(set) var observer: (any WriteObserver)?
     private var tag: UInt64 = 0
     private var failures: [NodeID: ReplicaFailure] = [:]
-    /// Positions of the replicas that another one of their data centre brings the write to.
+    /// The positions of the replicas that get the write through a relay in their datacenter.
     private var relayed: UInt64 = 0
     /// Whether a replica knows of a newer placement.
     private var isStale = false
-    /// Whether too few can be reached, and only this node's own answer is waited for.
+    /// Whether too few replicas are reachable, and only the local write is still awaited.
     private var isTooLate = false
     /// Whether a write at ANY is past its timeout, and waits for the hints of its silent replicas to be stored.
     private var awaitsHint: Bool = false
@@ -83,20 +83,20 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         self.awaitsHint = false
     }
 
-    /// Notes which replicas are sent the write by another one.
+    /// Records which replicas get the write through a relay.
     func relay(to positions: UInt64) { relayed |= positions }
 
-    /// The epoch of the placement that it goes by.
+    /// The epoch of the placement that the write uses.
     var placement: UInt64 { plan?.placement ?? 0 }
 
-    /// The tag of the request to a replica: its position, and which write it is of.
+    /// Returns the tag of the request to a replica, which encodes its position and the operation's generation.
     func tag(_ position: Int) -> UInt64 { generation << 6 | UInt64(position & 63) }
 
     private func position(_ tag: UInt64) -> Int? {
         isActive && tag >> 6 == generation & (1 << 58 - 1) ? Int(tag & 63) : nil
     }
 
-    // MARK: What comes
+    // MARK: Responses
 
     func replied(_ tag: UInt64, from node: NodeID, body: RawSpan) {
         guard let position = position(tag) else { return }
@@ -105,10 +105,10 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         metTruncation((try? reader.readInt64()) ?? 0, at: position)
     }
 
-    /// A replica has refused the write, because it began before this node knew of a truncation.
+    /// Handles a replica's rejection of a write that started before this node knew of a truncation.
     ///
-    /// A write that has not been acknowledged overlaps the TRUNCATE, so it may come after it, and is sent again. Any other
-    /// one, and one that was made of stored data, becomes a hint, which this node's own part of the truncation discards.
+    /// An unacknowledged write overlaps the TRUNCATE, so it may be ordered after it and is resent. An acknowledged
+    /// write, or one built from stored data, becomes a hint, which this node's own part of the truncation discards.
     @inline(never)
     func metTruncation(_ stamp: Int64, at position: Int) {
         guard let plan else { return }
@@ -123,8 +123,8 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         sendAgain(after: stamp, position, node)
     }
 
-    /// Goes on with a counter write that a replica has refused. Its total is sent again only if this node, its leader, has
-    /// no part in that truncation: it joined later, for instance.
+    /// Continues a counter write that a replica has rejected. Its total is resent only if this node, its leader, takes
+    /// no part in that truncation, for example because it joined later.
     func settledTruncation(_ stamp: Int64, isAdopted: Bool, at position: Int, generation: UInt64) {
         guard isActive, generation == self.generation, let node = plan?.set.node(at: position) else { return }
         if isAdopted { sendAgain(after: stamp, position, node) } else { refuse(position, node, .timedOut) }
@@ -142,14 +142,14 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         if case .refused(_, TransportFailure.stalePlacement, _) = failure { isStale = true }
         let bit: UInt64 = 1 << UInt64(position)
         if relayed & bit != 0, case .unreachable = failure {
-            // Whoever should have passed it on is gone; the replica itself need not be.
+            // The relay is unreachable, but the replica itself may not be.
             relayed &= ~bit
             return coordinator.sendAgain(position, plan.set.node(at: position), self)
         }
         refuse(position, plan.set.node(at: position), WriteOperation.reason(failure))
     }
 
-    /// This node's own log, as a replica.
+    /// Handles the outcome of the local write's commit log wait.
     func writeEnded(_ tag: UInt64, _ end: WriteEnd) {
         guard isActive, tag == generation, let plan else { return }
         switch end {
@@ -164,7 +164,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         settle(quorum.replicaConfirmed(position))
     }
 
-    /// This node has refused the write as a replica.
+    /// Handles a rejection by the local replica.
     func refuseHere(_ error: ReplicaError, generation: UInt64) {
         guard isActive, generation == self.generation, let plan else { return }
         if case .truncated(let stamp) = error { return metTruncation(stamp, at: plan.localPosition) }
@@ -179,7 +179,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         settle(quorum.replicaFailed(position))
     }
 
-    /// A replica that is down: it gets a hint, and nobody waits for it.
+    /// Stores a hint for a replica that is down, and does not wait for it.
     func passOver(_ position: Int, _ node: NodeID) {
         coordinator.hint(node, self)
         settle(quorum.replicaFailed(position))
@@ -193,13 +193,13 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
 
     /// Whether a replica or this node knows by now that the table or a column is dropped, so that a hint would be discarded.
     private var hasStaleSchema: Bool {
-        // Without tickets, a replica that is behind gives the same answer.
+        // Without tickets, a replica whose schema is merely behind reports the same failure.
         if coordinator.view.messages.checksWrites, failures.values.contains(.incompatibleSchema) { return true }
         guard let epoch = ticket.schemaEpoch, epoch < coordinator.replica.admission.schemaEpoch else { return false }
         return !coordinator.replica.isCurrent(mutation.array(), schemaEpoch: epoch)
     }
 
-    /// Who has not answered gets a hint; the client hears of it unless it has been told already.
+    /// Stores hints for the replicas that have not responded, and reports a timeout unless the client has its response.
     func timeIsUp() {
         guard isActive, let plan else { return }
         let now: UInt64 = coordinator.replica.host.time.monotonicNanoseconds
@@ -226,7 +226,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         switch outcome {
         case .undecided: break
         case .succeeded: tell(nil)
-        // What this node has itself counts among the answers; its log needs a moment.
+        // Wait for the local commit log, so that the local write counts among the reported responses.
         case .failed where failures.isSilence && isLocalOpen: isTooLate = true
         case .failed where failures.isSilence || isStale: tell(timeOut)
         case .failed:
@@ -239,7 +239,7 @@ final class WriteOperation: ReplyReceiver, DurabilityWaiter, PooledRequest {
         finishIfOver()
     }
 
-    /// Whether this node is a replica, and its log has not said whether it has the write.
+    /// Whether this node is a replica and its local write is still pending.
     private var isLocalOpen: Bool {
         guard let position = plan?.localPosition, position >= 0 else { return false }
         return quorum.silent >> UInt64(position) & 1 != 0
