@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// Asks a node how far its changes have come, and moves its clock to `time`. See docs/formats/changes.md.
+/// Requests a node's feed status, and advances its clock to `time`. See docs/formats/changes.md.
 struct StatusRequest: Sendable {
     let log: UUID
     let base: UUID
@@ -27,7 +27,7 @@ struct StatusRequest: Sendable {
 /// The state of one feed on one node, or on several together.
 struct FeedStatus: Sendable {
     var now: Int64
-    /// No change up to this time is still on its way to a replica.
+    /// No change up to this time is still in flight to a replica.
     var settled: Int64
     var closed: Int64
     /// The time of the newest stored or deleted change.
@@ -52,7 +52,7 @@ struct FeedStatus: Sendable {
     }
 }
 
-/// Has a replica close the time `through`, and asks for its changes from `start` to that time.
+/// Makes a replica close the time `through` and return its changes from `start` to that time.
 struct ReadRequest: Sendable {
     let log: UUID
     let placementEpoch: UInt64
@@ -75,11 +75,11 @@ struct ReadRequest: Sendable {
 
 /// A replica's changes, oldest first.
 struct ReadAnswer: Sendable {
-    /// No change up to this time was left out.
+    /// The response is complete up to this time.
     var through: Int64
     var horizon: Int64 = 0
     var schemaEpoch: UInt64 = 0
-    /// The tokens for which this answer does not count.
+    /// The tokens for which this response does not count.
     var incomplete: TokenRanges = .none
     var records: [(time: Int64, bytes: [UInt8])] = []
 
@@ -97,7 +97,7 @@ struct ReadAnswer: Sendable {
     }
 }
 
-/// Has a replica store a late change under a new time. The answer is empty, or the later time that it has closed.
+/// Makes a replica store a late change under a new time. The response is empty, or the later time that it has closed.
 struct PublishRequest: Sendable {
     let log: UUID
     let placementEpoch: UInt64

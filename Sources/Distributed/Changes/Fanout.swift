@@ -2,11 +2,11 @@ import Cluster
 import Coordination
 import Environment
 
-/// Sends requests to several nodes at once. Confined to its loop; `Sendable` is unchecked for that reason.
+/// Sends requests to several nodes concurrently. Confined to its loop; `Sendable` is unchecked for that reason.
 final class Fanout: Awaited<Bool>, @unchecked Sendable {
     private var outcomes: [NodeID: Result<[UInt8], MessageFailure>] = [:]
 
-    /// Waits until each node has answered, failed or timed out.
+    /// Waits until each node has responded, failed or timed out.
     static func ask(
         _ verb: Verb, _ requests: [(node: NodeID, body: [UInt8])], timeout: Duration, _ node: NodeCoordination,
         on loop: any Loop

@@ -6,22 +6,22 @@ import Logging
 import Primitives
 import Storage
 
-/// Keeps a node's changes on the right side of the truncations of their tables. Used on loop 0.
+/// Orders a node's changes correctly relative to the truncations of their tables. Used on loop 0.
 struct FeedTruncations: Sendable {
     let node: NodeCoordination
     let ledger: ChangeLedger
     let log: Logger
 
     private static let timeout: Duration = .seconds(2)
-    /// How often a joining node asks again, over all tables, while a truncation runs or nobody answers.
+    /// How many times a joining node retries, over all tables, while a truncation runs or no peer responds.
     private static let retryLimit: Int = 20
     private static let pause: Duration = .milliseconds(500)
 
     private var members: [NodeID] { node.shards[0].view.topology.members.filter { $0.state != .left }.map(\.id) }
 
-    /// Has all nodes hold back writes to a table with a feed, and waits for those in flight.
+    /// Pauses writes to a table with a feed on all nodes, and waits for those in flight.
     ///
-    /// - Returns: what lets writes go on, on any loop.
+    /// - Returns: A closure that resumes the writes; it may be called on any loop.
     /// - Throws: `TruncationFailure` if a node goes down or still has writes in flight at the deadline.
     func pauseWrites(to base: UUID, until deadline: UInt64) async throws -> (@Sendable () async -> Void)? {
         guard let table = node.shards[0].replica.changes?.log(of: base) else { return nil }
@@ -71,8 +71,8 @@ struct FeedTruncations: Sendable {
         }
     }
 
-    /// Gives a truncation a place after all stored changes and before all future ones, whatever their coordinators' clocks.
-    /// Every node does this, so one that is silent now moves the clocks when it does its own part.
+    /// Orders a truncation after all stored changes and before all future ones, whatever their coordinators' clocks.
+    /// Every node does this, so one that is unresponsive now advances the clocks when it does its own part.
     func place(truncationOf base: UUID) async {
         guard let table = node.shards[0].replica.changes?.log(of: base) else { return }
         let members: [NodeID] = members
@@ -96,7 +96,7 @@ struct FeedTruncations: Sendable {
         var (asked, retryCount): ([NodeID], Int) = (others, 0)
         var remaining: ArraySlice<TableDefinition> = others.isEmpty ? [] : tables[...]
         while let table = remaining.first {
-            // No table has this ID, so the answers move no clock.
+            // No table has this ID, so the request advances no clock.
             let request: StatusRequest = StatusRequest(log: UUID(high: 0, low: 0), base: table.id, time: 0)
             let answers: [NodeID: FeedStatus] = await ask(asked, request)
             // Every member takes part in a truncation, so the silent ones are not needed.
@@ -118,7 +118,7 @@ struct FeedTruncations: Sendable {
         }
     }
 
-    /// Moves the clocks of nodes to the request's time, and returns the answers that came.
+    /// Advances the clocks of `nodes` to the request's time, and returns the responses received.
     private func ask(_ nodes: [NodeID], _ request: StatusRequest) async -> [NodeID: FeedStatus] {
         await Fanout.ask(
             .changeStatus, nodes.map { ($0, request.bytes) }, timeout: FeedTruncations.timeout, node,

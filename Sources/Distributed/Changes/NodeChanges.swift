@@ -7,7 +7,7 @@ package import Primitives
 import Storage
 import Synchronization
 
-/// The change feeds of one node: it captures writes, answers readers and deletes expired changes.
+/// The change feeds of one node: it captures writes, serves readers and deletes expired changes.
 package final class NodeChanges: Sendable {
     private struct State {
         var feeds: [(base: TableDefinition, log: TableDefinition)] = []
@@ -92,7 +92,7 @@ package final class NodeChanges: Sendable {
         try await node.replica.run(on: 0) { [truncations] _ in try await truncations.inherit(of: tables) }
     }
 
-    /// Stops answering for the past of a change log that has lost rows. It does nothing for other tables.
+    /// Expires all existing positions of a change log that has lost rows on this node. Does nothing for other tables.
     package func recordLoss(in table: UUID) async throws {
         let feed: ChangeFeed? = try await node.replica.run(on: 0) { $0.store.table(table)?.definition.changeFeed }
         guard let feed else { return }
@@ -156,7 +156,7 @@ package final class NodeChanges: Sendable {
         }
     }
 
-    /// The newest time of which changes have been kept for a retention.
+    /// Returns the latest time whose changes have been kept for the full retention period.
     private func cutoff(after seconds: UInt32, _ timer: inout RetentionTimer?) async throws -> Int64 {
         let (wall, retention): (Int64, Int64) = (node.parts.clock.data.agreed, Int64(seconds) * 1_000_000)
         let now: Int64 = ledger.clock.advance(to: 0).now

@@ -49,7 +49,7 @@ package struct FeedEvent: Sendable {
     package let index: UInt32
     package let time: Int64
     package let content: Content
-    /// Where reading goes on after it.
+    /// The position from which to resume reading after this event.
     package let position: FeedPosition
 
     package var isOfSnapshot: Bool { position.snapshot != nil }

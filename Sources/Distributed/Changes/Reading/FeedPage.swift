@@ -2,7 +2,7 @@ import Coordination
 import DataModel
 import Primitives
 
-/// The next events after a position. A pure value: `FeedReader` gives it what replicas have answered.
+/// The next events after a position. A pure value: `FeedReader` feeds it the replicas' responses.
 package struct FeedPage: Sendable {
     package private(set) var events: [FeedEvent] = []
     package internal(set) var position: FeedPosition

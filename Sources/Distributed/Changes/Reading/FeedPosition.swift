@@ -2,12 +2,12 @@ package import Coordination
 package import DataModel
 package import Primitives
 
-/// How far a reader has come. It names no node, so any node can go on from it.
+/// A reader's position in a change feed. It refers to no node, so reading can resume on any node.
 package struct FeedPosition: Hashable, Sendable {
     /// The last event that was read among the changes of one time.
     package struct Event: Hashable, Sendable {
         package let id: UUID
-        /// Its place among the events of its change.
+        /// Its index among the events of its change.
         package let index: UInt32
     }
 
@@ -28,7 +28,7 @@ package struct FeedPosition: Hashable, Sendable {
     package internal(set) var event: Event?
     package internal(set) var history: ChangeRecord.History
     package internal(set) var tokens: ClosedRange<Token>
-    /// Set once only one datacenter's replicas were read. Others may have changes behind this position that it lacks.
+    /// Set once only one datacenter's replicas were read. Others may have earlier changes that this one lacks.
     package internal(set) var datacenter: String?
     /// Set until the table's rows have been read.
     package internal(set) var snapshot: Snapshot?
@@ -36,16 +36,16 @@ package struct FeedPosition: Hashable, Sendable {
     package internal(set) var hasTombstones: Bool = false
 
     private static let version: UInt8 = 1
-    /// Earlier releases refuse this version, where they would otherwise go on without the tombstones.
+    /// Earlier releases reject this version. They would otherwise continue without the tombstones.
     private static let tombstoneVersion: UInt8 = 2
     private static let allTokens: ClosedRange<Token> = Token.minimum...Token.maximum
 
-    /// The first time of which changes may be unread.
+    /// The earliest time that may have unread changes.
     var nextTime: Int64 { event == nil ? time + 1 : time }
     /// Every change up to this time has been read.
     package var completeTime: Int64 { nextTime - 1 }
 
-    /// The first unread event of a change; nil if it is behind this position.
+    /// Returns the index of a change's first unread event, or nil if this position has passed the change.
     func firstUnreadIndex(of stamp: ChangeStamp) -> Int? {
         guard let event, stamp.time == time else { return stamp.time > time ? 0 : nil }
         if stamp.id == event.id { return Int(event.index) + 1 }

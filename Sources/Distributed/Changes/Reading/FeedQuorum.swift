@@ -12,7 +12,7 @@ struct FeedQuorum {
 
     struct Outcome {
         var records: [ChangeRecord] = []
-        /// No change up to this time was left out.
+        /// The records are complete up to this time.
         var through: Int64
         var schemaEpoch: UInt64 = 0
         /// The nodes that have closed the time.
@@ -38,7 +38,7 @@ struct FeedQuorum {
         }
     }
 
-    /// The local datacenter, if the level leaves out replicas in others.
+    /// Returns the local datacenter if the consistency level excludes replicas in other datacenters.
     func soleDatacenter(of tokens: ClosedRange<Token>) throws -> String? {
         guard level == .localQuorum else { return nil }
         return try parts(of: tokens).first { $0.plan.writeRule(level).members != $0.plan.everybody }?.plan.set.local
@@ -56,7 +56,7 @@ struct FeedQuorum {
         _ = try targets(parts(of: tokens), silent)
     }
 
-    /// - Parameter silent: nodes that are not to be asked.
+    /// - Parameter silent: nodes not to query.
     func read(after position: FeedPosition, through: Int64, limit: Int, silent: Set<NodeID>) async throws -> Outcome {
         var attempt: Int = 1
         while true {

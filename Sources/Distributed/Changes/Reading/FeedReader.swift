@@ -5,7 +5,7 @@ import Environment
 import Primitives
 import Storage
 
-/// What one page of a feed is asked for with.
+/// The parameters for reading one page of a change feed.
 package struct FeedRequest: Sendable {
     package enum Start: Sendable {
         case oldest, now
@@ -15,13 +15,13 @@ package struct FeedRequest: Sendable {
     }
 
     package var start: Start = .oldest
-    /// Nil for those of the position, or all.
+    /// Nil for the position's token range, or for all tokens if there is no position.
     package var tokens: ClosedRange<Token>?
     package var limit: Int = 5_000
     /// How long to wait if there is no event.
     package var wait: Duration = .zero
     package var level: Consistency = .quorum
-    /// For each request to replicas.
+    /// The timeout of each request to replicas.
     package var timeout: Duration = .seconds(5)
 
     package init() {}
@@ -36,7 +36,7 @@ package struct FeedReader {
     let base: TableDefinition
     private let log: UUID
     private let checkCancellation: () throws -> Void
-    /// The members that did not answer the last request for their status.
+    /// The members that did not respond to the last status request.
     private(set) var silent: Set<NodeID> = []
     private var latestTime: Int64 = 0
     private var latestTruncation: Int64 = 0
@@ -62,7 +62,7 @@ package struct FeedReader {
     var time: any TimeSource { quorum.node.parts.host.time }
     private var now: Duration { .nanoseconds(time.monotonicNanoseconds) }
 
-    /// - Parameter stopsWaiting: whether to answer as if the wait were over.
+    /// - Parameter stopsWaiting: whether to return as if `request.wait` had elapsed.
     /// - Throws: `FeedFailure` and `CoordinationFailure`.
     package mutating func read(stopsWaiting: () -> Bool = { false }) async throws -> FeedPage {
         var deadline: Duration = now + request.wait
@@ -93,7 +93,7 @@ package struct FeedReader {
     private mutating func fill(_ page: inout FeedPage, _ status: FeedStatus, _ history: ChangeRecord.History)
         async throws
     {
-        // A reader with a backlog has enough to do without the writes in flight.
+        // A reader with a backlog need not wait for the writes in flight.
         let hasBacklog: Bool = .microseconds(status.settled - page.position.time) > FeedReader.settleWait
         var through: Int64 = hasBacklog ? status.settled : try await settle(status)
         guard try await add(to: &page, through: through) else { return }
@@ -123,7 +123,7 @@ package struct FeedReader {
         return records
     }
 
-    /// Changes can have columns that this node has yet to hear of.
+    /// Waits for a schema epoch, because changes can have columns that this node does not know yet.
     func reachSchema(_ epoch: UInt64) async throws(CoordinationFailure) {
         do { try await quorum.shard.replica.waitForSchema(epoch) } catch {
             throw .readTimedOut(request.level, received: 0, required: 1, hasData: false)
@@ -176,8 +176,8 @@ package struct FeedReader {
 
     /// Returns a status whose `newest` covers all changes from before its truncation.
     ///
-    /// Nodes answer at different moments. If one reports a new truncation, the others may have answered before a write
-    /// that preceded it, so all are asked again.
+    /// Nodes respond at different moments. If one reports a new truncation, the others may have responded before a
+    /// write that preceded it, so all are queried again.
     private mutating func probe() async throws -> FeedStatus {
         while true {
             var known: Int64 = latestTruncation
@@ -187,7 +187,7 @@ package struct FeedReader {
         }
     }
 
-    /// Asks all nodes, because any of them can be coordinating a write.
+    /// Queries all nodes, because any of them can be coordinating a write.
     private mutating func askMembers() async throws -> FeedStatus {
         try checkCancellation()
         let view: ClusterView = quorum.shard.view
@@ -198,7 +198,7 @@ package struct FeedReader {
             timeout: min(FeedReader.statusTimeout, request.timeout), quorum.node, on: quorum.shard.replica.store.loop
         ).compactMapValues { try? $0.get() }
         silent = Set(members).subtracting(answers.keys)
-        // The newest change is only known for certain if a quorum of each range has answered.
+        // The newest change is known for certain only if a quorum of each range has responded.
         if !silent.isEmpty { try quorum.requireQuorums(of: request.tokens ?? startTokens, without: silent) }
         let statuses: [FeedStatus] = try answers.values.map { try FeedStatus($0) }
         guard let first = statuses.first else {
@@ -228,7 +228,7 @@ package struct FeedReader {
         case .oldest: position = self.position(at: status.horizon, in: feed, status)
         case .time(let time):
             if feed.lostAt > 0, time <= feed.lostAt { throw FeedFailure.expired }
-            // Each schema event removes those that are a retention older.
+            // Adding a schema event removes the events that are older by more than the retention period.
             let retention: Int64 = Int64(base.options.changes.retentionSeconds) * 1_000_000
             if feed.expiredEventCount > 0, let last = feed.events.last, time < last.time - retention {
                 throw FeedFailure.expired
@@ -260,13 +260,13 @@ package struct FeedReader {
         case .after, .snapshot: break
         case .oldest, .time: position.history.truncation = try await lastTruncation(before: position, status)
         case .now:
-            // A later write from a node whose clock is behind must not fall behind the new position.
+            // Close the time, so that a later write from a node with a slow clock cannot precede the new position.
             _ = try await quorum.read(after: position, through: position.time, limit: 1, silent: silent)
         }
         return position
     }
 
-    /// Stamps only suggest that a truncation precedes a time, because they have another clock. The next change knows.
+    /// Returns the last truncation before a position. Stamps use another clock, so the next change decides.
     private mutating func lastTruncation(before position: FeedPosition, _ status: FeedStatus) async throws -> Int64 {
         let assumed: Int64 = position.history.truncation
         guard assumed > 0, assumed == status.truncation, isTruncationKnownToAll else { return assumed }
@@ -278,7 +278,7 @@ package struct FeedReader {
 
     private func position(at time: Int64, in feed: ChangeFeed, _ status: FeedStatus) -> FeedPosition {
         let eventCount: UInt32 = feed.expiredEventCount + UInt32(feed.events.prefix { $0.time <= time }.count)
-        // Truncations have another clock, so a future one can have a stamp before these times.
+        // Truncations use a different clock, so a future one can have a stamp before these times.
         let history: ChangeRecord.History = ChangeRecord.History(
             truncation: min(status.truncation, max(time, feed.createdAt)), eventCount: eventCount)
         return FeedPosition(log: log, time: time, history: history, tokens: Token.minimum...Token.maximum)

@@ -29,7 +29,7 @@ struct SnapshotPartition {
     /// How far earlier pages have read this partition.
     private var passed: (clustering: [UInt8], stage: SnapshotStage)?
     private var ranges: ArraySlice<RangeDeletion>
-    /// How far the range deletions reach that have been returned.
+    /// The furthest end of the range deletions returned so far.
     private var rangeEnd: [UInt8]
 
     /// Starts the cursor's current partition, and appends the events that precede its rows.

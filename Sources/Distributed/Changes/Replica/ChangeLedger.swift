@@ -45,12 +45,12 @@ final class ChangeLedger: @unchecked Sendable {
         clock.close(time)
     }
 
-    /// Returns once no restart can take the clock back behind `time`.
+    /// Returns once no restart can set the clock back to before `time`.
     func reserve(_ time: Int64) async throws {
         if time > lease.load(ordering: .acquiring) { try await save(closing: time, horizons: [:]) }
     }
 
-    /// Returns once readers from before `time` are refused, so that its changes may be deleted.
+    /// Returns once readers positioned before `time` are rejected, so that changes up to it may be deleted.
     func expire(_ log: UUID, through time: Int64) async throws {
         if time > clock.horizons[log] ?? 0 { try await save(closing: time, horizons: [log: time]) }
     }

@@ -5,7 +5,7 @@ import Environment
 import Primitives
 import Storage
 
-/// Answers the requests of readers and publishers. It keeps nothing between them.
+/// Serves the requests of readers and publishers. It keeps no state between them.
 struct ChangeReplica: Sendable {
     let node: NodeCoordination
     let ledger: ChangeLedger

@@ -1,5 +1,5 @@
-/// Measures a retention in elapsed time. The `ChangeClock` never goes back, so after following a wrong clock it can be
-/// years ahead, and its times say nothing about the age of changes. A pure value.
+/// Measures the retention period in elapsed time. The `ChangeClock` never goes back, so after following a wrong clock
+/// it can be years ahead, and its times say nothing about the age of changes. A pure value.
 ///
 ///     a time is seen ─ retention ─▶ it is closed ─ retention ─▶ it has expired
 struct RetentionTimer {
