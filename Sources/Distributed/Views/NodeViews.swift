@@ -13,7 +13,7 @@ package final class NodeViews: @unchecked Sendable {
     /// Writes this node's row of `system_distributed.view_build_status`; a nil status deletes it.
     package typealias StatusWriter =
         @Sendable (_ keyspace: String, _ view: String, _ status: String?) async throws -> Void
-    /// Is told how far a check has come, from 0 to 1, and returns whether it is to go on.
+    /// Receives the progress of a check, from 0 to 1, and returns whether to continue.
     package typealias CheckProgress = @Sendable (Double) -> Bool
 
     private let node: NodeCoordination
@@ -68,7 +68,7 @@ package final class NodeViews: @unchecked Sendable {
         }
     }
 
-    /// Takes metadata whose schema and placement all shards have.
+    /// Applies new cluster metadata. All shards must already have its schema and placement.
     package func follow(_ metadata: ClusterMetadata) async {
         await loop.value { [self] in
             for entry in registry.take(metadata) {
@@ -80,7 +80,7 @@ package final class NodeViews: @unchecked Sendable {
         }
     }
 
-    /// Starts builds and checks, and sends what earlier runs left undelivered. Called once the node has its ranges.
+    /// Starts builds and checks, and resends undelivered view updates. Called once the node has its ranges.
     package func begin(writeStatus: @escaping StatusWriter) async throws {
         try await node.replica.run(on: 0) { [self] _ in
             await records.load()
@@ -93,10 +93,10 @@ package final class NodeViews: @unchecked Sendable {
         }
     }
 
-    /// Takes the tables that have corrupt or missing SSTables now.
+    /// Records which tables currently have corrupt or missing SSTables.
     package func noteCorrupt(tables: [UUID]) { requests.noteCorrupt(tables) }
 
-    /// Has a table's views checked: they may still have tombstones for imported rows which the table has purged.
+    /// Requests a check of a table's views, which may keep tombstones for imported rows that the table has purged.
     package func noteImport(into table: UUID) { requests.add(table, "rows were imported") }
 
     /// Ordered by keyspace and name.
@@ -122,7 +122,7 @@ package final class NodeViews: @unchecked Sendable {
         return statuses
     }
 
-    /// Asks all members how far they have built a view.
+    /// Requests the build progress of a view from all members.
     package func builds(of view: UUID) async throws -> [(NodeID, Result<BuildProgress, any Error>)] {
         try await node.replica.run(on: 0) { [registry] _ in
             let members: [NodeID] = registry.members
@@ -143,7 +143,7 @@ package final class NodeViews: @unchecked Sendable {
         }
     }
 
-    /// Ends builds and checks, without waiting for other nodes.
+    /// Stops builds and checks, without waiting for other nodes.
     package func stopBackgroundWork() async {
         await node.parts.host.background.run("stop view maintenance", on: loop) { [self] in
             registry.isStopped = true
@@ -155,7 +155,7 @@ package final class NodeViews: @unchecked Sendable {
         }.wait()
     }
 
-    /// Also refuses further writes to base tables.
+    /// Stops background work and rejects further writes to base tables.
     package func stop() async {
         await stopBackgroundWork()
         for (shard, writer) in zip(node.replica.shards, writers) { await shard.store.loop.value { writer.stop() } }

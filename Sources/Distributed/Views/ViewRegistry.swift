@@ -54,7 +54,7 @@ final class ViewRegistry: @unchecked Sendable {
     /// The members that checks do not wait for, ascending.
     var lostNodes: [NodeID] { (metadata?.lostNodes ?? []).filter { !node.parts.liveness.isAlive($0) }.sorted() }
 
-    /// Returns the entries of the views that have been dropped.
+    /// Applies new cluster metadata, and returns the entries of the views that have been dropped.
     func take(_ next: ClusterMetadata) -> [Entry] {
         defer { metadata = next }
         if metadata?.schema.version == next.schema.version, metadata?.schema.epoch == next.schema.epoch { return [] }
@@ -102,7 +102,7 @@ final class ViewRegistry: @unchecked Sendable {
         }
     }
 
-    /// Runs `body` for all items at once on loop 0, and waits for all of them.
+    /// Runs `body` for all items concurrently on loop 0, and waits for all of them.
     func concurrently<Item: Sendable, Value: Sendable>(
         _ items: [Item], _ body: @escaping @Sendable (Item) async throws -> Value
     ) async -> [Result<Value, any Error>] {

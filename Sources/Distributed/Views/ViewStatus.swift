@@ -15,7 +15,7 @@ package struct ViewStatus: Sendable {
     package let checkedAtMicroseconds: Int64?
     /// Rows fixed in the whole cluster since this node started.
     package let fixedRowCount: Int
-    /// Why the build or the last check could not go on.
+    /// Why the build or the last check failed.
     package let failure: String?
     /// The undelivered updates, which all views of a base table share.
     package var backlogByteCount: Int = 0

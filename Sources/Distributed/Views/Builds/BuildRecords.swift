@@ -32,7 +32,7 @@ final class BuildRecords: @unchecked Sendable {
 
     func isPublished(_ build: BuildProgress) -> Bool { published[build.id] == build.status }
 
-    /// Gives the registry's entries the progress of earlier runs.
+    /// Restores the progress of the registry's entries from before the last restart.
     func load() async {
         do {
             let payload: [UInt8] = try await record.load() ?? []
@@ -71,7 +71,7 @@ final class BuildRecords: @unchecked Sendable {
         }
     }
 
-    /// Writes the status rows that have changed, in the background. What fails is left for the next call.
+    /// Writes the changed status rows in the background. The next call retries those that fail.
     func publish() {
         guard !isPublishing, let writeStatus, !dropped.isEmpty || unpublished != nil else { return }
         isPublishing = true

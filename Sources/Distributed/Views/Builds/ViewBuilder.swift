@@ -67,7 +67,7 @@ final class ViewBuilder: @unchecked Sendable {
     private func scan(_ entry: ViewRegistry.Entry) async throws {
         let (node, scope): (NodeCoordination, ViewScope) = (registry.node, try registry.scope(of: entry.id))
         let ranges: TokenRanges = scope.tokens(of: node.parts.local)
-        // Ranges and partners have changed hands, at a different point of each node's scan.
+        // Ranges and paired replicas have changed, at a different point of each node's scan.
         if let epoch = entry.build.placementEpoch, epoch != scope.epoch { entry.build.needsCheck = true }
         entry.build.placementEpoch = scope.epoch
         while let step = entry.build.position?.step(in: ranges, node.replica.slices) {

@@ -3,9 +3,9 @@ import Primitives
 
 /// What a check, or a part of it, has fixed.
 struct CheckFindings: Equatable, Sendable {
-    /// Hashes of keys, so that a row which several replicas fix at once counts once.
+    /// Hashes of the fixed keys, so that a row that several replicas fix concurrently counts once.
     private var keys: Set<UInt64> = []
-    /// The fixes for which `keys` had no room.
+    /// The number of fixes that did not fit in `keys`.
     private var furtherCount: Int = 0
     /// As `RowCorrection.overrides`.
     private(set) var overrides: Bool = false

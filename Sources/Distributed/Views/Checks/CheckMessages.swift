@@ -56,7 +56,7 @@ struct ScanRequest: Equatable, Sendable {
         case sum
         /// Continues to compare and fix the rows of some leaves, ascending.
         case compare(leaves: [UInt16])
-        /// Asks for the hashes of single rows.
+        /// Requests the hashes of individual rows.
         case probe([RowKey])
     }
 
@@ -121,7 +121,7 @@ extension ScanRequest {
     }
 }
 
-/// The answer to a request to sum or to compare.
+/// The response to a sum or compare request.
 struct ScanAnswer: Equatable, Sendable {
     /// Nil when the scan is complete.
     var position: ScanPosition?

@@ -31,7 +31,7 @@ final class CheckRun: @unchecked Sendable {
     /// Returns how many rows were fixed; throws unless the whole view was checked.
     func run() async throws -> Int {
         do { try await check() } catch { failure = error }
-        // A member that misses the end asks for another check.
+        // A member that misses this message requests another check.
         _ = await registry.concurrently(registry.members) { [self] member in
             let end: CheckSchedule.End = CheckSchedule.End(
                 request: requests[member] ?? .min, fixedRowCount: findings.fixedRowCount, overrides: findings.overrides,

@@ -1,6 +1,6 @@
-/// Decides when one node wants a view checked. A pure value; times are on the monotonic clock.
+/// Decides when one node requests a check of a view. A pure value; times are on the monotonic clock.
 ///
-/// Requests are numbered. A check covers those that were made before it began.
+/// Requests are numbered. A check covers the requests made before it started.
 struct CheckSchedule: Sendable {
     struct End: Equatable, Sendable {
         /// What `begin` returned.
@@ -22,10 +22,10 @@ struct CheckSchedule: Sendable {
     private var overriddenAt: Duration?
     private var hasLastOverridden: Bool = false
 
-    /// A check that has been silent for so long has lost its coordinator, or no longer needs this node.
+    /// A check that has been inactive for this long has lost its coordinator, or no longer needs this node.
     private static let silence: Duration = .seconds(20)
-    /// An override can shadow a write that is still on its way, as a hint for example. So checks follow it at growing
-    /// intervals, for as long as the default hint window.
+    /// An override can shadow a write that is still in flight, such as a hint. Follow-up checks therefore run at
+    /// growing intervals, for as long as the default hint window.
     private static let firstFollowUp: Duration = .seconds(15)
     private static let followUpSpan: Duration = .seconds(3 * 3_600)
 
@@ -43,7 +43,7 @@ struct CheckSchedule: Sendable {
         pending = (reason, pending?.since ?? now)
     }
 
-    /// Makes the requests that time alone causes.
+    /// Requests the periodic and follow-up checks that are due.
     mutating func advance(to now: Duration, period: Duration?) {
         guard pending == nil, !isRunning(at: now) else { return }
         if let period, now - endedAt >= period { return request("the periodic check is due", at: now) }
@@ -60,7 +60,7 @@ struct CheckSchedule: Sendable {
 
     mutating func noteActivity(at now: Duration) { activeAt = now }
 
-    /// Returns whether the check was complete, and began in this run of the node.
+    /// Returns whether the check was complete, and started after this node's last restart.
     mutating func end(_ end: End, at now: Duration, wallMicroseconds: Int64) -> Bool {
         (activeAt, failure) = (nil, end.failure)
         fixedRowCount += end.fixedRowCount

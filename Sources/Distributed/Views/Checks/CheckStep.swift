@@ -5,7 +5,7 @@ import Environment
 import Primitives
 import Storage
 
-/// Carries out one `ScanRequest` on a replica. Runs on loop 0, and reads on the shards.
+/// Executes one `ScanRequest` on a replica. Runs on loop 0, and reads on the shards.
 struct CheckStep: Sendable {
     /// A visible row in a leaf that differs.
     private struct Suspect: Sendable {
@@ -26,7 +26,7 @@ struct CheckStep: Sendable {
     private static let duration: Duration = .seconds(5)
     private static let probeTimeout: Duration = .seconds(20)
     private static let concurrentFixCount: Int = 16
-    /// What the reads of single rows count for in the throttle, in bytes.
+    /// The throttle cost of single-row reads, in bytes.
     private static let probeCost: Int = 1 << 10
     private static let fixCost: Int = 4 << 10
 
@@ -96,9 +96,10 @@ struct CheckStep: Sendable {
         return (page, sums, suspects)
     }
 
-    /// Compares hashes with the next replica of the same table and with the partner in the other table.
+    /// Compares hashes with the next replica of the same table and with the paired replica in the other table.
     ///
-    /// Writes during a check make leaves differ whose rows are all correct, and this spares them the reads at ALL.
+    /// Concurrent writes make leaves differ even if all their rows are correct. This step avoids reading those rows at
+    /// ALL.
     private func differing(among suspects: [Suspect]) async throws -> [Suspect] {
         var differing: Set<Int> = Set(suspects.indices.filter { suspects[$0].baseKey == nil })
         var probes: [(node: NodeID, side: ViewSide, indexes: [Int])] = []

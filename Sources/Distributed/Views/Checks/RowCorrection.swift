@@ -9,7 +9,7 @@ struct RowCorrection {
     private(set) var row: DecodedRow
     /// Whether the update has a tombstone or a timestamp that the base table lacks, which can shadow a late write.
     private(set) var overrides: Bool = false
-    /// The view row that the base row implies, whatever its key.
+    /// The view row that the base row implies, regardless of its key.
     let implied: ViewRow?
     private let content: VisibleContent
 

@@ -60,7 +60,7 @@ struct RowFixer: Sendable {
             LocalPage.request(key.command, of: table, now: time.wallSeconds), plan(key.token, on: shard), .all,
             ReadPolicy(speculation: .never, repairs: side == .base), timeoutMilliseconds: RowFixer.timeoutMilliseconds)
         guard shard.view.placementEpoch == scope.epoch else { throw ViewFailure.ringChange }
-        // The ticket admits rows from a replica that has yet to carry out a truncation which has begun here.
+        // The ticket admits rows from a replica that has not yet performed a truncation that has begun here.
         let stamp: Int64 = node.parts.truncations.begun(table)
         if merged.pages.contains(where: { $0.truncation < stamp }),
             stamp > time.wallMicroseconds - RowFixer.truncationMicroseconds

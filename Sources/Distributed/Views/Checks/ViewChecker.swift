@@ -5,11 +5,11 @@ import Environment
 import Logging
 import Primitives
 
-/// Has views checked when they may differ from their base tables.
+/// Triggers checks of views that may differ from their base tables.
 ///
 /// A node repeats its request to the view's leader until a check has covered it, so one check serves all nodes and the
-/// leader keeps no queue. Two checks of a view may overlap; that only wastes work.
-/// Confined to loop 0; `Sendable` is unchecked for that reason.
+/// leader keeps no queue. Two checks of a view may overlap; that only wastes work. Confined to loop 0; `Sendable` is
+/// unchecked for that reason.
 final class ViewChecker: @unchecked Sendable {
     let throttle: ScanThrottle
     var period: Duration?
@@ -20,11 +20,11 @@ final class ViewChecker: @unchecked Sendable {
     private var restsUntil: [UUID: Duration] = [:]
     private var ring: (epoch: UInt64, lost: [NodeID])?
     private var formats: Formats?
-    /// Whether each member took writes, as last seen.
+    /// Whether each member accepted writes, as last seen.
     private var writable: [NodeID: Bool] = [:]
 
     private static let runLimit: Int = 8
-    /// After a check, its leader rests for as long as it took, within these bounds.
+    /// After a check, its leader waits for as long as the check took, within these bounds.
     private static let shortestRest: Duration = .seconds(5)
     private static let longestRest: Duration = .seconds(600)
 
@@ -47,7 +47,7 @@ final class ViewChecker: @unchecked Sendable {
         }
     }
 
-    /// Turns what has happened since the last call into requests.
+    /// Turns the events since the last call into check requests.
     func collectRequests() {
         let (reasons, now): ([UUID: String], Duration) = (requests.take(), registry.now)
         let present: (epoch: UInt64, lost: [NodeID]) = (registry.topology.epoch, registry.lostNodes)
@@ -66,7 +66,7 @@ final class ViewChecker: @unchecked Sendable {
             // Members are not watched while there are no views, so the change may be older than a new entry.
             if hasReturned, entry.truncations != nil { entry.checks.request("a node is back after an outage", at: now) }
             entry.truncations = stamps
-            // It may not have finished its part of the build, and no longer reports that.
+            // The node that left may not have finished its part of the build, and can no longer report that.
             if hasLeft, entry.build.placementEpoch != nil {
                 entry.build.needsCheck = true
                 entry.checks.request("a node has left", at: now)

@@ -2,7 +2,7 @@ import Coordination
 import DataModel
 import Primitives
 
-/// What clients see of a view at one second. Timestamps are left out, because a fix can raise them.
+/// The client-visible content of a view at a given second. Timestamps are excluded, because a fix can raise them.
 struct VisibleContent: Sendable {
     /// A visible view row, as one side stores or implies it.
     struct Digest: Equatable, Sendable {
@@ -25,7 +25,7 @@ struct VisibleContent: Sendable {
 
     var hasKeyColumn: Bool { projection.definition.keyColumnID != nil }
 
-    /// False for a cell of a column that this node's schema lacks, about which the projection says nothing.
+    /// False for a cell of a column that this node's schema lacks, which the projection therefore does not cover.
     func knows(_ cell: DecodedCell) -> Bool {
         switch cell.column {
         case HiddenColumn.viewLiveness: cell.path == nil || baseColumns.contains(cell.owner)

@@ -24,14 +24,14 @@ struct DecodedCell: Equatable, Sendable {
     var kind: Kind = .value
     var timestamp: Int64
     var ttl: UInt32 = 0
-    /// When it expires or was deleted.
+    /// When the cell expires or was deleted, in seconds.
     var seconds: Int64 = .max
     var value: ArraySlice<UInt8> = []
 
     var name: Name { Name(column: column, path: path) }
     /// For a hidden cell that stands for a cell of another column, the ID of that column.
     var owner: UInt16 { path?.prefix(2).reduce(0) { $0 << 8 | UInt16($1) } ?? 0 }
-    /// An upper bound for its encoding.
+    /// An upper bound on the encoded size.
     var byteCount: Int { 40 + (path?.count ?? 0) + value.count }
 
     func isLive(at now: Int64) -> Bool { kind == .value && seconds > now }

@@ -21,7 +21,7 @@ struct KeyLayout: Sendable {
         partitionCount = table.partitionKey.count
     }
 
-    /// Nil if a column is null. `row` supplies the values that it keeps as written.
+    /// Decodes the key columns; nil if one is null. `row` supplies the values that are stored as originally written.
     func values(of key: RowKey, _ row: DecodedRow) throws(DecodingError) -> [[UInt8]]? {
         let (partition, clustering): ([UInt8], [UInt8]) = (key.partition, key.clustering)
         var values: [[UInt8]] = try PartitionKey.components(of: partition.span.bytes, count: partitionCount)
@@ -37,7 +37,7 @@ struct KeyLayout: Sendable {
         return values
     }
 
-    /// Nil if the values cannot be a key: they are too long, or not of their columns' types.
+    /// Encodes a key. Returns nil if the values are too long or invalid for their columns' types.
     func key(of values: [[UInt8]]) -> RowKey? {
         guard values.allSatisfy({ $0.count <= PartitionKey.maximumByteCount }) else { return nil }
         var writer: ByteWriter = ByteWriter()
@@ -56,7 +56,7 @@ struct KeyLayout: Sendable {
         return RowKey(partition: partition, clustering: writer.array())
     }
 
-    /// Bytes that sort as the tuple of the values at some positions does; nil if a value is invalid.
+    /// Returns bytes that sort like the tuple of the values at `positions`; nil if a value is invalid.
     func sortKey(of values: [[UInt8]], at positions: [Int]) -> [UInt8]? {
         var writer: ByteWriter = ByteWriter()
         for (value, index) in zip(values, positions) {
@@ -82,7 +82,7 @@ struct KeyLayout: Sendable {
         }
     }
 
-    /// A clustering value as it was written, if the row keeps that.
+    /// Returns a clustering value as originally written, if the row stores it.
     func writtenValue(at index: Int, in row: DecodedRow) -> [UInt8]? {
         writtenCell(at: index, in: row).map { Array($0.value) }
     }
@@ -93,7 +93,7 @@ struct KeyLayout: Sendable {
         return row.cells.last { $0.name == name && $0.kind == .value }
     }
 
-    /// False for a tuple that omits fields, or a varint with leading zeros, for example.
+    /// Whether a value round-trips through the key encoding. A tuple that omits fields or a padded varint does not.
     private func survivesEncoding(_ value: [UInt8], at index: Int) -> Bool {
         switch forms[index].kind {
         case .ascii, .bigint, .blob, .int, .text, .timestamp, .timeuuid, .uuid: return true

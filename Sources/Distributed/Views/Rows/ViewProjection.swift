@@ -15,7 +15,7 @@ final class ViewProjection: Sendable {
     let sources: [Int?]
     /// Where the view's primary key has the base table's partition key. A check needs its bytes to find the base row.
     private let exactPositions: [Int]
-    /// Whether the cluster's formats allow that. The checks of older nodes would remove such rows. Called on any loop.
+    /// Whether the cluster's format allows exact keys. Older nodes' checks would remove such rows. On any loop.
     private let keepsExactKeys: @Sendable () -> Bool
     /// Columns that were dropped and added again under the same ID. Clients do not see their older cells.
     private let readded: [DroppedColumn]
@@ -60,7 +60,7 @@ final class ViewProjection: Sendable {
         return readded.contains { added.contains($0.id) }
     }
 
-    /// What a base row implies, including its tombstones and expired cells; nil if it has no key in the view.
+    /// Returns the view row that a base row implies, including tombstones and expired cells; nil if it has no view key.
     func project(_ row: DecodedRow, at key: RowKey) throws(DecodingError) -> ViewRow? {
         var row: DecodedRow = row
         for old in readded { row.cells.removeAll { $0.column == old.id && $0.timestamp <= old.droppedAt } }
@@ -194,7 +194,7 @@ final class ViewProjection: Sendable {
         return ViewRow(table: view.id, key: before.key, row: row)
     }
 
-    /// Tombstones for the elements that went with the deletion of a whole unselected collection.
+    /// Returns tombstones for the elements removed by the deletion of a whole unselected collection.
     ///
     /// They have the timestamp of that deletion, because a check may have raised those of the elements in the view.
     private static func lostLiveness(_ before: DecodedRow, _ after: DecodedRow, base: DecodedRow, now: Int64)

@@ -7,12 +7,12 @@ import Storage
 /// Durable rows of one shard. Reading them does not count in the table's statistics.
 struct LocalPage: Sendable {
     private(set) var rows: [RowScan.Row] = []
-    /// Nil if the page has everything that was asked for.
+    /// Where the page ends; nil if it covers the whole request.
     let covered: ReadMark?
-    /// In bytes of a throttle.
+    /// The throttle cost, in bytes.
     private(set) var cost: Int
 
-    /// Stands for the CPU time of a row, which does not shrink with its size.
+    /// Accounts for the fixed CPU time per row, which does not depend on its size.
     private static let rowCost: Int = 128
     private static let rowLimit: Int = 128
     private static let byteLimit: Int = 32 << 10

@@ -14,7 +14,7 @@ final class OversizedKeyWarning: Sendable {
         self.log = log
     }
 
-    /// Takes a base row that implies no view row, for whatever reason. `now` is in seconds since 1970.
+    /// Logs the warning if a base row has no view row because its key is too long. `now` is in seconds since 1970.
     func noteAbsent(
         _ row: DecodedRow, at key: RowKey, from projection: ViewProjection, now: Int64
     ) throws(DecodingError) {

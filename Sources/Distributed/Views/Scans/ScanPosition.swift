@@ -3,7 +3,7 @@ import DataModel
 import Primitives
 import Storage
 
-/// How far a scan of a node's token ranges has come.
+/// The position of a scan over a node's token ranges.
 struct ScanPosition: Equatable, Sendable {
     /// The next read, which stays within one range and one shard.
     struct Step: Sendable {
@@ -20,7 +20,7 @@ struct ScanPosition: Equatable, Sendable {
 
     /// All lower tokens have been read.
     var token: Token = .minimum
-    /// What has been read of that token.
+    /// How far the partitions with that token have been read.
     var mark: ReadMark?
 
     /// Nil if nothing is left of the ranges.
@@ -49,7 +49,7 @@ struct ScanPosition: Equatable, Sendable {
         return position
     }
 
-    /// The part of the ring that is behind a position, from 0 to 1.
+    /// Returns the fraction of the ring before a position, from 0 to 1.
     static func share(before position: ScanPosition?) -> Double {
         position.map { Double($0.token.ordinal) / Double(UInt64.max) } ?? 1
     }

@@ -5,7 +5,7 @@ import Environment
 final class ScanThrottle: @unchecked Sendable {
     private let time: any TimeSource
     private var bucket: StreamThrottle = StreamThrottle(bytesPerSecond: 0)
-    /// What has been read and not waited for yet.
+    /// The bytes that have been charged but not yet waited for.
     private var debt: Int = 0
 
     init(_ time: any TimeSource) {

@@ -26,7 +26,7 @@ struct ViewScope: Sendable {
 
     func tokens(of node: NodeID) -> TokenRanges {
         let ranges: TokenRanges = TokenRanges(placement.ranges(of: node))
-        // A view's partition key can be empty, and then has the one token that ring ranges leave out.
+        // A view's partition key can be empty, and then has the minimum token, which ring ranges exclude.
         guard placement.replicas(of: .minimum).containsNatural(node) else { return ranges }
         return ranges.union(TokenRanges([Token.minimum...Token.minimum]))
     }

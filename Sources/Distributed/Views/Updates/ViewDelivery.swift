@@ -29,7 +29,7 @@ final class ViewDelivery: @unchecked Sendable {
         trimTimer?.cancel()
     }
 
-    /// Returns once the backlog has room.
+    /// Waits until the backlog is below its limit.
     func waitForRoom(for kind: ViewBacklog.Kind) async throws(ReplicaError) {
         guard backlog.isFull(for: kind) else { return }
         let deadline: UInt64 = replica.host.time.monotonicNanoseconds + ReplicaShard.patienceNanoseconds
@@ -50,7 +50,7 @@ final class ViewDelivery: @unchecked Sendable {
 
     /// Sends a batch, and then whatever `rest` sends, once the base mutation is durable.
     ///
-    /// The batch gets `backlog.nextSequence`, so this must follow its storing without a suspension.
+    /// The batch gets `backlog.nextSequence`, so the caller must not suspend between storing the batch and this call.
     func begin(
         _ batch: ViewBatch, after position: LogPosition, rest: (@Sendable () async throws -> Bool)?
     ) -> Awaited<Bool> {
@@ -89,20 +89,20 @@ final class ViewDelivery: @unchecked Sendable {
         trimTimer = replica.store.loop.schedule(after: .seconds(1)) { [self] in
             trimTimer = nil
             replica.host.background.run("trim view updates", on: replica.store.loop) { [self] in
-                // Storage reports why it takes no writes.
+                // Storage itself reports why it rejects writes.
                 do { try await outbox.remove(before: backlog.firstOpenSequence) } catch { scheduleTrim() }
             }
         }
     }
 
-    /// Sends what earlier runs of the node left undelivered. The check that follows a start covers what this cannot send.
+    /// Sends the updates left undelivered before the restart. The check after startup covers any that this cannot send.
     func replay() async throws {
         try await outbox.replay { batches in
             _ = await sender.send(batches.map(withoutObsolete))
         }
     }
 
-    /// Leaves out what could undo a truncation, or a deletion whose tombstone has been purged.
+    /// Removes the mutations that could undo a truncation, or a deletion whose tombstone has been purged.
     private func withoutObsolete(_ batch: ViewBatch) -> ViewBatch {
         let (node, madeAt): (NodeCoordination, Int64) = (sender.node, batch.ticket.madeAt ?? .min)
         var rest: ViewBatch = batch

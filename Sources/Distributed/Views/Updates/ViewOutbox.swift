@@ -42,7 +42,7 @@ final class ViewOutbox: @unchecked Sendable {
         try await delete(partition, before: clustering(sequence), timestamp: lastTimestamp)
     }
 
-    /// Passes the batches of earlier runs to `send`, a page at a time, and removes them.
+    /// Passes the batches stored before the restart to `send`, a page at a time, and removes them.
     func replay(_ send: ([ViewBatch]) async -> Void) async throws {
         guard let table else { return }
         let scan: RowScan = RowScan(table.cursor(ReadCommand(partitions: .all), where: { _ in true }))

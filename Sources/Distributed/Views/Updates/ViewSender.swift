@@ -5,7 +5,7 @@ import Environment
 import Primitives
 import Storage
 
-/// Sends view mutations to this node's partners, each from the shard of its token. A partner that fails gets a hint.
+/// Sends view mutations to this node's paired view replicas, each from its token's shard. Those that fail get a hint.
 struct ViewSender: Sendable {
     unowned let node: NodeCoordination
 
@@ -68,7 +68,7 @@ struct ViewSender: Sendable {
     }
 }
 
-/// Ends with whether all writes have succeeded. Confined to its loop; `Sendable` is unchecked for that reason.
+/// Finishes with whether all writes succeeded. Confined to its loop; `Sendable` is unchecked for that reason.
 private final class Acknowledgements: Awaited<Bool>, WriteObserver, @unchecked Sendable {
     private var openCount: Int
     private var isComplete: Bool = true

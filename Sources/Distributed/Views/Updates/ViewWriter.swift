@@ -33,7 +33,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
     /// How many large deletions are still being applied to views, by partition.
     private var sweepCounts: [Token: Int] = [:]
 
-    /// How long an acknowledgement waits for the view replicas, so that clients read their own writes.
+    /// How long an acknowledgment waits for the view replicas, so that clients read their own writes.
     private static let deliveryWait: Duration = .seconds(1)
 
     init(node: NodeCoordination, shard index: Int, outbox: TableDefinition, requestCheck: @escaping CheckRequest) {
@@ -57,7 +57,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         take(schema)
     }
 
-    /// From now on such writes fail. Called on the loop.
+    /// Makes further writes that concern views fail. Called on the loop.
     func stop() {
         delivery.stop()
         replica.views = nil
@@ -90,7 +90,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         let change: BaseChange
         do { change = try BaseChange(mutation) } catch { throw .storage(.decoding(error)) }
         if let view = keyedViews[table.id] {
-            // Repairs send differences, which do not tell what a row lacks. They leave that to the check.
+            // Repairs send differences, which do not show what a row lacks. The view check handles those rows.
             let isWhole: Bool = ticket.origin == .client || ticket.origin == .hint
             let tombstones: [Write] = await staleValues(revealedBy: change, view, table)
             return try await replica.applyWithPatience(mutation, to: table, ticket, with: { isWhole ? tombstones : [] })
@@ -115,7 +115,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
         var batch: ViewBatch = ViewBatch(base: table.id, baseToken: change.token, ticket: self.ticket(for: table.id))
         var (rows, rest, doubt): OldRows = await read(change, in: table)
         if rest != nil, delivery.backlog.isFull(for: .sweep) {
-            // Many deletions may be waiting, so they hold no rows meanwhile.
+            // Many deletions may be waiting, so release the rows during the wait.
             (rows, rest) = ([], nil)
             try await delivery.waitForRoom(for: .sweep)
             (rows, rest, doubt) = await read(change, in: table)
@@ -126,7 +126,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             if self.delivery.isStopped { throw .storage(.closed) }
             return self.record(try self.updates(of: rows, in: table.id), &batch, besides: mutation.count)
         }
-        // It may have replaced a row in the memtable that the deletion has yet to read.
+        // This write may have replaced a row in the memtable that the deletion has yet to read.
         if sweepCounts[change.token] != nil { doubt = "a partition was written during a large deletion" }
         if let doubt { requestCheck(table.id, doubt) }
         guard let rest else {
@@ -208,7 +208,7 @@ final class ViewWriter: ViewMaintenance, @unchecked Sendable {
             let stale: StaleValues = StaleValues(view, table: table, now: replica.trustedSeconds)
             return try stale.areRuledOut(for: update) ? table : nil
         } catch {
-            // The general path meets the same error and reports it.
+            // The general path hits the same error and reports it.
             return nil
         }
     }
