@@ -1,4 +1,4 @@
-/// What a right is about. Whoever has a right to something has it to everything below it.
+/// A resource that permissions are granted on. A permission on a resource also applies to everything below it.
 ///
 ///     data ─▶ data/KEYSPACE ─▶ data/KEYSPACE/* ─▶ data/KEYSPACE/TABLE
 ///     functions ─▶ functions/KEYSPACE ─▶ functions/KEYSPACE/NAME[TYPES]
@@ -10,15 +10,14 @@ package enum AccessResource: Hashable, Sendable {
     case table(keyspace: String, name: String)
     case allFunctions
     case functions(keyspace: String)
-    /// The argument types by their CQL names, which ALTER TYPE does not change.
+    /// Argument types are identified by their CQL names, which ALTER TYPE does not change.
     case function(keyspace: String, name: String, types: [String])
     case allRoles
     case role(String)
-    /// What operators ask of nodes; the name is that of Java's management beans, which tools and habits know.
+    /// Administrative operations on nodes. Named after JMX MBeans, which operators and their tools expect.
     case allBeans
     case bean(String)
 
-    /// The next one that it lies in.
     package var parent: AccessResource? {
         switch self {
         case .allKeyspaces, .allFunctions, .allRoles, .allBeans: nil
@@ -32,14 +31,14 @@ package enum AccessResource: Hashable, Sendable {
         }
     }
 
-    /// It and all that it lies in, from the inside out.
+    /// This resource and all its ancestors, innermost first.
     package var chain: [AccessResource] {
         var chain: [AccessResource] = [self]
         while let next = chain[chain.count - 1].parent { chain.append(next) }
         return chain
     }
 
-    /// The rights that there are to it.
+    /// The permissions that apply to this kind of resource.
     package var permissions: PermissionSet {
         switch self {
         case .allKeyspaces, .keyspace, .allTables:
@@ -53,7 +52,7 @@ package enum AccessResource: Hashable, Sendable {
         }
     }
 
-    /// Its class in Cassandra, which errors name.
+    /// The Cassandra class name, used in error messages.
     package var className: String {
         switch self {
         case .allKeyspaces, .keyspace, .allTables, .table: "DataResource"
@@ -63,7 +62,6 @@ package enum AccessResource: Hashable, Sendable {
         }
     }
 
-    /// The keyspace that it lies in or is.
     package var keyspace: String? {
         switch self {
         case .keyspace(let name), .allTables(let name), .table(let name, _), .functions(let name),
@@ -77,7 +75,7 @@ package enum AccessResource: Hashable, Sendable {
 // MARK: Names
 
 extension AccessResource {
-    /// As `system_auth` has it, and the cluster's metadata.
+    /// The name stored in `system_auth` and in the cluster metadata.
     package var path: String {
         switch self {
         case .allKeyspaces: "data"
@@ -95,7 +93,7 @@ extension AccessResource {
         }
     }
 
-    /// Reads what `path` is; nil for anything else.
+    /// Parses a `path`. Returns nil if it is malformed.
     package init?(path: Substring) {
         let (kind, rest) = path.cutAtSlash()
         if let rest, rest.isEmpty { return nil }
@@ -138,10 +136,9 @@ extension AccessResource {
 }
 
 extension Substring {
-    /// What is in front of the first slash, and what is behind it; nil without one.
+    /// Splits the string at the first slash. `rest` is nil if there is no slash.
     ///
-    /// Bytes are compared and not characters: a name may begin with a mark that is put on the letter before it, and the
-    /// slash would be that letter.
+    /// Compares bytes, not characters: a name may start with a combining mark, which would merge with the slash.
     package func cutAtSlash() -> (first: Substring, rest: Substring?) {
         guard let slash = utf8.firstIndex(of: UInt8(ascii: "/")) else { return (self, nil) }
         return (self[..<slash], self[utf8.index(after: slash)...])
@@ -149,7 +146,7 @@ extension Substring {
 }
 
 extension AccessResource: CustomStringConvertible {
-    /// As errors and lists name it.
+    /// The name shown in error messages and listings.
     package var description: String {
         switch self {
         case .allKeyspaces: "<all keyspaces>"

@@ -1,26 +1,26 @@
-/// Who there is and who may do what, for the whole cluster: a part of its metadata.
+/// The roles and permissions of the cluster. Part of the cluster metadata.
 package struct AccessRules: Hashable, Sendable {
     package private(set) var roles: [String: Role] = [:]
-    /// For each thing the rights that roles have to it, by the role's name; none of them empty.
+    /// The permissions granted on each resource, by role name. No entry is empty.
     package private(set) var grants: [AccessResource: [String: PermissionSet]] = [:]
-    /// The role of somebody with a certificate, by the name in it.
+    /// Maps client certificate identities to role names.
     package private(set) var identities: [String: String] = [:]
-    /// Ranges of addresses that have a name, for `ACCESS FROM CIDRS`.
+    /// Named CIDR groups, for `ACCESS FROM CIDRS`.
     package private(set) var networks: [String: [AddressRange]] = [:]
 
     package init() {}
 
     package var isEmpty: Bool { roles.isEmpty && grants.isEmpty && identities.isEmpty && networks.isEmpty }
 
-    // MARK: Changing
+    // MARK: Updates
 
-    /// Adds a role or replaces the one of its name.
+    /// Adds a role, or replaces the role with the same name.
     package mutating func set(_ role: Role) { roles[role.name] = role }
 
-    /// Takes a role out and leaves all that speaks of it: each of that changes by itself.
+    /// Removes only the role. Its memberships, grants and identities are changed separately.
     package mutating func drop(role name: String) { roles[name] = nil }
 
-    /// Removes a role, and all that speaks of it.
+    /// Removes a role and all references to it.
     package mutating func removeRole(_ name: String) {
         roles[name] = nil
         for (other, role) in roles where role.memberOf.contains(name) {
@@ -31,31 +31,31 @@ package struct AccessRules: Hashable, Sendable {
         for (identity, role) in identities where role == name { identities[identity] = nil }
     }
 
-    /// Gives a role exactly these rights to something.
+    /// Replaces a role's permissions on a resource.
     package mutating func set(_ permissions: PermissionSet, of role: String, on resource: AccessResource) {
         var granted: [String: PermissionSet] = grants[resource] ?? [:]
         granted[role] = permissions.isEmpty ? nil : permissions
         grants[resource] = granted.isEmpty ? nil : granted
     }
 
-    /// Names all who have rights to something.
+    /// Replaces all grants on a resource.
     package mutating func set(_ granted: [String: PermissionSet]?, on resource: AccessResource) {
         grants[resource] = granted
     }
 
-    /// Names the role of whoever has an identity; nil for nobody.
+    /// Maps an identity to a role. Nil removes the mapping.
     package mutating func bind(_ identity: String, to role: String?) { identities[identity] = role }
 
     package mutating func set(_ ranges: [AddressRange]?, for network: String) { networks[network] = ranges }
 
-    /// Takes away all rights to something and to what lies in it: it is no more.
+    /// Revokes all permissions on a dropped resource and its descendants.
     package mutating func forget(_ resource: AccessResource) {
         for known in grants.keys where known.chain.contains(resource) { grants[known] = nil }
     }
 
-    // MARK: Asking
+    // MARK: Queries
 
-    /// A role and all that it is a member of, through others too; ascending.
+    /// Returns the role and all roles it is a direct or indirect member of, sorted.
     package func memberships(of name: String) -> [String] {
         var found: Set<String> = []
         var pending: [String] = [name]
@@ -70,7 +70,7 @@ package struct AccessRules: Hashable, Sendable {
         memberships(of: name).contains { roles[$0]?.isSuperuser ?? false }
     }
 
-    /// The rights that any of some roles has to something, by itself or through what it lies in.
+    /// Returns the union of the roles' permissions on a resource, including those inherited from its ancestors.
     package func permissions(of names: [String], on resource: AccessResource) -> PermissionSet {
         var permissions: PermissionSet = []
         for step in resource.chain {
@@ -80,7 +80,7 @@ package struct AccessRules: Hashable, Sendable {
         return permissions
     }
 
-    /// Whether a role may come from an address.
+    /// Whether the role may connect from `address`.
     package func admits(_ role: Role, from address: [UInt8]) -> Bool {
         role.networks.isEmpty
             || role.networks.contains { name in

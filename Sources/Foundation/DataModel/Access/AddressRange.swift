@@ -1,10 +1,10 @@
-/// Addresses that begin with the same bits, as `10.1.0.0/16` writes them.
+/// A CIDR block, such as `10.1.0.0/16`.
 package struct AddressRange: Hashable, Sendable, CustomStringConvertible {
-    /// 4 or 16 bytes; those behind the prefix are zero.
+    /// 4 or 16 bytes. The bits after the prefix are zero.
     package let address: [UInt8]
     package let prefixBitCount: Int
 
-    /// Reads an address with a number of bits behind it, or an address alone; nil for anything else.
+    /// Parses CIDR notation or a single address. Returns nil if the text is malformed.
     package init?(_ text: String) {
         let parts: [Substring] = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         guard let address = InternetAddressText.bytes(String(parts[0])) else { return nil }

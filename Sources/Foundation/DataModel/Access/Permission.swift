@@ -1,4 +1,4 @@
-/// A right; the raw value is its spelling.
+/// A permission. The raw value is its CQL keyword.
 package enum Permission: String, Hashable, Sendable, CaseIterable {
     case create = "CREATE"
     case alter = "ALTER"
@@ -31,7 +31,7 @@ package enum Permission: String, Hashable, Sendable, CaseIterable {
     }
 }
 
-/// Several rights. The bits are stored (docs/formats/metadata.md).
+/// A set of permissions. The bit values are persisted (docs/formats/metadata.md).
 package struct PermissionSet: OptionSet, Hashable, Sendable {
     package let rawValue: UInt16
 
@@ -54,6 +54,6 @@ package struct PermissionSet: OptionSet, Hashable, Sendable {
 
     package static let all = PermissionSet(rawValue: (1 << 12) - 1)
 
-    /// Each of them, in the order in which they are listed.
+    /// The members, in the order of `Permission.allCases`.
     package var permissions: [Permission] { Permission.allCases.filter { contains($0.set) } }
 }

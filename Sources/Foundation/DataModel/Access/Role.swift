@@ -1,21 +1,20 @@
-/// Somebody who can log in, or a bundle of rights that others are given; often both.
+/// A login, a set of permissions that is granted to other roles, or both.
 package struct Role: Hashable, Sendable {
     package var name: String
-    /// May do everything, and so may all who are members of it.
+    /// A superuser has all permissions, and so do its members.
     package var isSuperuser: Bool
     package var canLogin: Bool
-    /// As bcrypt writes it; nil for a role without a password.
+    /// The bcrypt hash, or nil if the role has no password.
     package var passwordHash: String?
-    /// The roles whose rights it has too; ascending.
+    /// The roles whose permissions this role inherits, sorted.
     package var memberOf: [String] = []
-    /// Where it may log in; everywhere when empty. Ascending.
+    /// The datacenters the role may log in to, sorted. Empty means all.
     package var datacenters: [String] = []
-    /// From where it may log in: ranges of addresses, and names of groups of them; from everywhere when empty. Ascending.
+    /// The CIDR blocks and CIDR group names the role may log in from, sorted. Empty means any address.
     package var networks: [String] = []
-    /// The epoch of the cluster's metadata in which it was made: another role of the same name has another one.
+    /// The metadata epoch in which the role was created. Distinguishes roles that had the same name.
     package var madeEpoch: UInt64 = 0
 
-    /// The longest name, in bytes.
     package static let maximumNameByteCount = 512
 
     package init(name: String, isSuperuser: Bool = false, canLogin: Bool = false, passwordHash: String? = nil) {

@@ -1,6 +1,6 @@
-/// English words without their endings, by Porter's algorithm (M. F. Porter, An algorithm for suffix stripping, 1980).
+/// Stems English words with Porter's algorithm (M. F. Porter, An algorithm for suffix stripping, 1980).
 enum EnglishWords {
-    /// Words that say nothing of what a text is about: those that Lucene leaves out.
+    /// Lucene's English stop words.
     static let stopWords: Set<String> = [
         "a", "an", "and", "are", "as", "at", "be", "but", "by", "for", "if", "in", "into", "is", "it", "no", "not",
         "of",
@@ -8,7 +8,7 @@ enum EnglishWords {
         "with",
     ]
 
-    /// - Parameter word: in lower case; other words come back as they are.
+    /// - Parameter word: a lowercase word. Any other input is returned unchanged.
     static func stem(_ word: [UInt8]) -> [UInt8] {
         guard word.count > 2, word.allSatisfy({ $0 >= UInt8(ascii: "a") && $0 <= UInt8(ascii: "z") }) else {
             return word
@@ -43,7 +43,7 @@ enum EnglishWords {
             }
         }
 
-        /// How often vowels are followed by consonants in the first letters.
+        /// Porter's measure: the number of vowel-consonant sequences in the first `count` letters.
         private func measure(_ count: Int) -> Int {
             var found = 0
             for index in stride(from: 1, to: count, by: 1) where isConsonant(index) && !isConsonant(index - 1) {
@@ -65,7 +65,7 @@ enum EnglishWords {
             return isConsonant(letters.count - 1)
         }
 
-        /// Whether the first letters end in consonant, vowel, consonant, the last of which is not w, x or y.
+        /// Whether the first `count` letters end in consonant, vowel, consonant, and the last is not w, x or y.
         private func endsShort(_ count: Int) -> Bool {
             guard count > 2, isConsonant(count - 1), !isConsonant(count - 2), isConsonant(count - 3) else {
                 return false
@@ -100,7 +100,7 @@ enum EnglishWords {
             if let start = ends("y"), hasVowel(start) { cut(start, "i") }
         }
 
-        /// Puts the first ending that the word has in another form.
+        /// Replaces the first matching suffix.
         mutating func replace(_ endings: [(String, String)]) {
             for (ending, other) in endings {
                 guard let start = ends(ending) else { continue }

@@ -1,19 +1,19 @@
-/// Where an index takes its terms from.
+/// The source of an index's terms.
 @available(*, deprecated, message: "Nodes no longer use this type, and their indexes may hold other terms.")
 public struct IndexTarget: Sendable {
-    /// Of what is looked for; of an entry its value.
+    /// The encoding of the indexed value; for a map entry, of the entry's value.
     public let form: ComparableForm
-    /// Of an entry's key.
+    /// The encoding of a map entry's key.
     public let keyForm: ComparableForm?
     public let analysis: TextAnalysis?
-    /// Whether a row has one term at most, that of a whole value.
+    /// Whether a row has at most one term, taken from an entire column value.
     public let isPlain: Bool
-    /// How vectors are compared; nil where they are not, and values are looked for as they are.
+    /// The similarity function of a vector index, or nil for other indexes.
     public let similarity: VectorSimilarity?
 
-    /// Whether what is found are partitions, not rows.
+    /// Whether the index points to partitions rather than rows.
     public let namesPartitions: Bool
-    /// The column whose cells are read; nil for columns of the key.
+    /// The ID of the indexed column, or nil for a primary key column.
     public let column: UInt16?
 
     public init(_ index: IndexDefinition, on column: ColumnDefinition, of table: TableDefinition) {
@@ -46,7 +46,7 @@ public struct IndexTarget: Sendable {
         self.isPlain = column.kind == .regular && !column.type.isMultiCell && similarity == nil && analysis == nil
     }
 
-    /// The terms of a value: one, or as many as its text has words.
+    /// Returns one term for the value, or one for each word if the text is tokenized.
     public func terms(of value: [UInt8]) -> [[UInt8]] {
         (analysis?.words(of: value) ?? [value]).compactMap { try? IndexTerm.of($0.span.bytes, form) }
     }

@@ -1,31 +1,31 @@
 @_spi(_Unicode) import Swift
 
-/// What an index makes of text before it looks it up or compares it: one word, or several.
+/// How an index tokenizes and normalizes text before a lookup or comparison.
 @available(*, deprecated, message: "Nodes no longer use this type, and their indexes may hold other terms.")
 public struct TextAnalysis: Hashable, Sendable {
     enum Letters: Hashable, Sendable { case asWritten, lowercase, uppercase }
 
     enum Words: Hashable, Sendable {
-        /// The text is one word.
+        /// The entire text is one word.
         case whole
-        /// Letters and digits without anything between them.
+        /// A word is a run of letters and digits.
         case plain
         case separated(by: Unicode.Scalar)
     }
 
     var letters: Letters = .asWritten
     var words: Words = .whole
-    /// Makes texts equal that only Unicode tells apart (form C).
+    /// Applies Unicode normalization form C.
     var normalizes = false
-    /// Takes marks off letters.
+    /// Removes diacritics.
     var foldsMarks = false
     var stems = false
     var skipsStopWords = false
 
-    /// Whether a text may be several words: then nothing can be asked of all of it.
+    /// Whether text is tokenized, in which case the index cannot match the entire value.
     public var splitsText: Bool { words != .whole }
 
-    /// What the options of an index ask for; nil when text stays as it is.
+    /// Reads the index options. Returns nil if they leave text unchanged.
     public init?(_ index: IndexDefinition) {
         func isOn(_ name: String) -> Bool { index.options[name]?.lowercased() == "true" }
         switch index.family {
@@ -55,7 +55,7 @@ public struct TextAnalysis: Hashable, Sendable {
 
     private init() {}
 
-    /// The words of a text, in its order. Bytes that are not UTF-8 are one word as they are.
+    /// Returns the words of a text, in order. Invalid UTF-8 is returned unchanged as a single word.
     public func words(of bytes: [UInt8]) -> [[UInt8]] {
         guard let text = String(validating: bytes, as: UTF8.self) else { return [bytes] }
         let parts: [String]
@@ -89,7 +89,7 @@ public struct TextAnalysis: Hashable, Sendable {
         return text
     }
 
-    /// Letters of the Latin alphabet without marks, and those that are joined as two.
+    /// Removes diacritics from Latin letters and expands ligatures.
     private static func withoutMarks(_ text: String) -> String {
         if text.utf8.allSatisfy({ $0 < 0x80 }) { return text }
         var plain = String.UnicodeScalarView()

@@ -1,13 +1,13 @@
-/// An index over a column. It belongs to the column's definition.
+/// A secondary index on a column. Stored in the column's definition.
 public struct IndexDefinition: Hashable, Sendable {
-    /// What of the column is indexed.
+    /// The part of the column that is indexed.
     public enum Part: String, Hashable, Sendable, CaseIterable {
-        /// The value of a column that is no collection.
+        /// The value of a non-collection column.
         case whole = ""
         case values, keys, entries, full
     }
 
-    /// What decides which conditions an index serves, and what is said of it.
+    /// The index implementation, which determines the restrictions it supports and how it is described.
     public enum Family: Hashable, Sendable {
         /// CREATE INDEX without a class.
         case plain
@@ -17,10 +17,10 @@ public struct IndexDefinition: Hashable, Sendable {
     }
 
     public var name: String
-    /// Names the index's files, and is never given again: an index that is made again under its name is another.
+    /// Identifies the index's files. Never reused: an index recreated with the same name gets a new ID.
     public var id: UInt64
     public var part: Part
-    /// What CREATE INDEX named after USING, as it was written; nil for a plain index.
+    /// The class in the USING clause of CREATE INDEX, as written. Nil for a plain index.
     public var className: String?
     public var options: [String: String]
 
@@ -37,7 +37,7 @@ public struct IndexDefinition: Hashable, Sendable {
     public static let sasiClass = "org.apache.cassandra.index.sasi.SASIIndex"
     public static let attachedClass = "org.apache.cassandra.index.sai.StorageAttachedIndex"
 
-    /// What a class stands for; nil for one that there is not.
+    /// Returns the family of an index class, or nil if the class is unknown.
     public static func family(ofClass name: String) -> Family? {
         switch name.lowercased() {
         case "sai", "storageattachedindex", attachedClass.lowercased(): .attached
@@ -51,13 +51,13 @@ public struct IndexDefinition: Hashable, Sendable {
 
     package var isFullText: Bool { family == .attached && options["index_analyzer"] != nil }
 
-    /// What is indexed, as statements and `system_schema` say it.
+    /// Returns the index target as it appears in CQL and `system_schema`.
     public func target(of column: String) -> String {
         part == .whole ? column : "\(part.rawValue)(\(column))"
     }
 }
 
-/// An index with the column that it is over.
+/// An index and its column.
 public struct ColumnIndex: Hashable, Sendable {
     public let column: ColumnDefinition
     public let index: IndexDefinition

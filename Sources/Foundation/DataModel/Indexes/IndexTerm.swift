@@ -1,26 +1,26 @@
 import Primitives
 
-/// A value as an index keeps it: bytes that compare as the values do.
+/// Encodes index terms, whose byte order matches the order of their values.
 ///
-///     term := the component of a clustering key that the value would be, without the first byte; cut after 1,000 bytes
-///           | one zero byte, for values without bytes
+///     term := the value as a clustering key component, without the first byte; truncated to 1,000 bytes
+///           | one zero byte, for an empty value
 ///
-/// Different values may have the same term, so who finds a row by a term still looks at its value.
+/// Different values may have the same term, so a lookup must still check the value in each matching row.
 public enum IndexTerm {
     public static let byteLimit = 1_000
-    /// The term of values without bytes, which is before all others.
+    /// The term of an empty value. Sorts before all other terms.
     public static let empty: [UInt8] = [0]
 
-    /// The term of a value.
+    /// Returns the term of a value.
     ///
-    /// - Throws: when the bytes are not a value of the type.
+    /// - Throws: if the bytes are not a valid value of the type.
     public static func of(_ value: RawSpan, _ form: borrowing ComparableForm) throws(InvalidValue) -> [UInt8] {
         var writer = ByteWriter(capacity: value.byteCount + 8)
         try ComparableEncoder.append(value, form: form, descending: false, to: &writer)
         return cut(writer.array()[...])
     }
 
-    /// The term of an entry of a map.
+    /// Returns the term of a map entry.
     public static func ofEntry(
         key: RawSpan, _ keyForm: borrowing ComparableForm, value: RawSpan, _ form: borrowing ComparableForm
     ) throws(InvalidValue) -> [UInt8] {
@@ -30,12 +30,12 @@ public enum IndexTerm {
         return cut(writer.array()[...])
     }
 
-    /// The term of something that is in its byte-comparable form.
+    /// Returns the term of a value that is already in byte-comparable encoding.
     package static func cut(_ component: ArraySlice<UInt8>) -> [UInt8] {
         component.count < 2 ? empty : Array(component.dropFirst().prefix(byteLimit))
     }
 
-    /// What all terms of texts begin with that begin with a text.
+    /// Returns the prefix shared by the terms of all texts that start with `text`.
     public static func beginning(_ text: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = []
         for byte in text {

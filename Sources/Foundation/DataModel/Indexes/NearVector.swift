@@ -1,12 +1,13 @@
-/// A vector that others are held against: the less the distance, the nearer they are.
+/// A query vector that other vectors are compared with. A smaller distance means more similar.
 public struct NearVector: Sendable {
     public let similarity: VectorSimilarity
     private let numbers: [Float]
     private let squaredLength: Float
     public let byteCount: Int
 
-    /// - Parameter value: as clients send it, numbers of four bytes each.
-    /// - Returns: nil when there is no distance to it: it has a number that is none, or, for the cosine, no direction.
+    /// - Parameter value: the native protocol encoding, four bytes per element.
+    /// - Returns: nil if distances are undefined: an element is not finite, or the vector is zero with cosine
+    ///   similarity.
     public init?(_ value: [UInt8], _ similarity: VectorSimilarity) {
         self.similarity = similarity
         self.byteCount = value.count
@@ -24,7 +25,7 @@ public struct NearVector: Sendable {
         }
     }
 
-    /// How far a vector of the same dimension is; greater than all distances for one that has none.
+    /// Returns the distance to a vector of the same dimension, or infinity if the distance is undefined.
     public func distance(to value: UnsafeRawBufferPointer) -> Float {
         guard value.count == byteCount else { return .infinity }
         let other: [Float] = VectorMath.numbers(value, isNormal: false)
@@ -47,7 +48,7 @@ public struct NearVector: Sendable {
         return distance.isNaN ? .infinity : distance
     }
 
-    /// Bytes that compare as distances do.
+    /// Encodes a distance so that byte order matches numeric order.
     public static func order(_ distance: Float) -> [UInt8] {
         let bits: UInt32 = distance.bitPattern
         let ordered: UInt32 = bits >> 31 == 0 ? bits | 1 << 31 : ~bits

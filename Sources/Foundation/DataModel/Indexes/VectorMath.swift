@@ -3,9 +3,9 @@ internal import Primitives
 
 /// Arithmetic on vectors in memory.
 package enum VectorMath {
-    /// The square of the distance between two vectors, of which the right one may lie at any address.
+    /// Returns the squared distance between two vectors. `right` may be unaligned.
     ///
-    /// Hot: once for each centre that a vector is held against.
+    /// Hot: once for each centroid that a vector is compared with.
     @inline(__always)
     package static func squaredDistance(
         _ left: UnsafePointer<Float>, _ right: UnsafeRawPointer, _ count: Int
@@ -18,24 +18,24 @@ package enum VectorMath {
         unsafe martlet_dot_product(left, right, count)
     }
 
-    /// The product of vectors whose numbers were rounded to 16 and 8 bits (`VectorGroup`).
+    /// Returns the dot product of vectors quantized to 16 and 8 bits (`VectorGroup`).
     ///
-    /// Hot: once for each vector that a search looks at.
+    /// Hot: once for each vector that a search visits.
     @inline(__always)
     package static func product(_ left: UnsafePointer<Int16>, _ right: UnsafePointer<Int8>, _ count: Int) -> Int32 {
         unsafe martlet_dot_product_of_bytes(left, right, count)
     }
 
-    /// The same for as many vectors, one after the other on the right, as `products` has room for.
+    /// Computes the dot products of `left` with `products.count` consecutive vectors at `right`.
     package static func products(
         _ left: [Int16], _ right: UnsafePointer<Int8>, to products: UnsafeMutableBufferPointer<Int32>
     ) {
         unsafe martlet_dot_products_of_bytes(products.baseAddress, left, right, left.count, products.count)
     }
 
-    /// The difference of two vectors in steps, of which `most` make its largest number, and what a step is.
+    /// Quantizes `left - right` so that the largest element is `most` steps, and also returns the step size.
     ///
-    /// - Parameter right: nil for zeros.
+    /// - Parameter right: nil for the zero vector.
     package static func steps(_ left: [Float], less right: [Float]?, most: Float) -> (steps: [Int16], step: Float) {
         var step: Float = 0
         let steps = [Int16](unsafeUninitializedCapacity: left.count) { steps, count in
@@ -51,7 +51,7 @@ package enum VectorMath {
         return (steps, step)
     }
 
-    /// Appends the numbers of a value as clients send it; for the cosine, of length 1.
+    /// Decodes a vector in native protocol encoding and appends it, scaled to unit length if `isNormal`.
     package static func append(_ value: UnsafeRawBufferPointer, isNormal: Bool, to numbers: inout [Float]) {
         let start: Int = numbers.count
         let count: Int = value.count / 4
@@ -67,14 +67,14 @@ package enum VectorMath {
         }
     }
 
-    /// The numbers of a value as clients send it; for the cosine, of length 1.
+    /// Decodes a vector in native protocol encoding, scaled to unit length if `isNormal`.
     package static func numbers(_ value: UnsafeRawBufferPointer, isNormal: Bool) -> [Float] {
         var numbers: [Float] = []
         append(value, isNormal: isNormal, to: &numbers)
         return numbers
     }
 
-    /// The same numbers as a value.
+    /// Encodes a vector in native protocol encoding.
     package static func value(_ numbers: some Sequence<Float>) -> [UInt8] {
         numbers.flatMap { number in
             let bits: UInt32 = number.bitPattern

@@ -1,4 +1,4 @@
-/// By what an index of vectors tells which are near.
+/// The similarity function of a vector index.
 public enum VectorSimilarity: Hashable, Sendable {
     case cosine, dotProduct, euclidean
 

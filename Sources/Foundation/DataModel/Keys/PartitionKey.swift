@@ -1,9 +1,8 @@
 public import Primitives
 
-/// How the columns of a partition key become one run of bytes: a single column as it is; several as, for each, two
-/// bytes of length, the bytes, one zero byte (Cassandra's CompositeType).
+/// The serialized form of a partition key. A single column is stored as is. A composite key stores a 2-byte length, the
+/// bytes and a zero byte for each column (Cassandra's CompositeType).
 public enum PartitionKey {
-    /// The longest partition key, in bytes.
     public static let maximumByteCount: Int = 65_535
 
     /// Appends one column of a composite key. The caller has checked that it is at most 65,535 bytes.
@@ -14,7 +13,7 @@ public enum PartitionKey {
         writer.write(UInt8(0))
     }
 
-    /// The columns of a key of `count` columns.
+    /// Splits a key into its `count` column values.
     public static func components(of key: RawSpan, count: Int) throws(DecodingError) -> [[UInt8]] {
         if count == 1 { return [[UInt8](copying: key)] }
         var reader = ByteReader(key)
@@ -28,10 +27,10 @@ public enum PartitionKey {
     }
 }
 
-/// Bounds over clustering keys in their byte-comparable form, where every component starts with a byte of 01…FE.
+/// Bounds over byte-comparable clustering keys, in which every component starts with a byte in 01…FE.
 ///
-/// All ranges are half open, `[start, end)`, and compared with memcmp. A prefix of components `p` stands for all rows
-/// below it: they are `[p, p + FF)`. The empty start is before every row; the single byte FF is after every row.
+/// All ranges are half-open, `[start, end)`, and compared with memcmp. The rows with the clustering prefix `p` are `[p,
+/// p + FF)`. The empty bound sorts before every row, and the single byte FF after every row.
 public enum ClusteringBound {
     public static let afterEverything: [UInt8] = [0xFF]
 

@@ -1,6 +1,6 @@
 public import Primitives
 
-/// A place on the ring: the Murmur3 hash of a partition key, as Cassandra's Murmur3Partitioner computes it.
+/// A position on the ring: the Murmur3 hash of a partition key, as computed by Cassandra's Murmur3Partitioner.
 public struct Token: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let value: Int64
 
@@ -18,7 +18,7 @@ public struct Token: Hashable, Comparable, Sendable, CustomStringConvertible {
         self.value = hash == .min ? .max : hash
     }
 
-    /// Before every token of a key; the start of the ring.
+    /// The start of the ring. Sorts before the token of every key.
     public static let minimum: Token = Token(.min)
     public static let maximum: Token = Token(.max)
 
@@ -27,7 +27,7 @@ public struct Token: Hashable, Comparable, Sendable, CustomStringConvertible {
         left.value < right.value
     }
 
-    /// The token with its sign flipped: unsigned order is ring order.
+    /// The token with its sign bit flipped, so that unsigned order is ring order.
     @inlinable public var ordinal: UInt64 { UInt64(bitPattern: value) ^ (1 << 63) }
 
     @inlinable
@@ -38,7 +38,7 @@ public struct Token: Hashable, Comparable, Sendable, CustomStringConvertible {
     public var description: String { String(value) }
 }
 
-/// How a node's tokens are cut into one slice for each shard: equal runs of the token space, in order.
+/// Divides the token space into equal, consecutive slices, one for each shard of a node.
 public struct ShardSlices: Sendable, Equatable {
     public let count: Int
 

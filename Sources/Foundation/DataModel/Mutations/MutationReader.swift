@@ -1,9 +1,9 @@
 public import Primitives
 
-/// Walks the bytes of a mutation, front to back, without copying: the head at once, then `nextRow` until nil, then
-/// `nextRange` until nil.
+/// Reads a serialized mutation without copying. The initializer reads the header; then call `nextRow` until it returns
+/// nil, and then `nextRange` until it returns nil.
 ///
-/// Hot: once per write. The bytes may come from a peer or a file, so every step is checked.
+/// Hot: once per write. The bytes may come from a peer or a file, so every read is checked.
 public struct MutationReader: ~Escapable {
     public let table: UUID
     public let token: Token
@@ -54,7 +54,7 @@ public struct MutationReader: ~Escapable {
         }
     }
 
-    /// One range deletion.
+    /// One range tombstone.
     public struct Range: ~Escapable {
         public let start: RawSpan
         public let end: RawSpan
@@ -94,7 +94,7 @@ public struct MutationReader: ~Escapable {
         return Range(start: start, end: end, deletion: deletion)
     }
 
-    /// Where the partition key begins in a mutation.
+    /// The offset of the partition key in a mutation.
     package static var keyOffset: Int { 26 }
 
     /// Skips the remaining rows and ranges, and returns the size of the mutation. Other data may follow it.
@@ -104,7 +104,7 @@ public struct MutationReader: ~Escapable {
         return reader.offset
     }
 
-    /// Reads the whole mutation once, so that a damaged one is refused before any of it is applied.
+    /// Reads the entire mutation, so that a corrupt one is rejected before any of it is applied.
     public static func validate(_ bytes: RawSpan) throws(DecodingError) {
         var mutation = try MutationReader(bytes)
         if !mutation.staticRow.isEmpty { try validateRow(mutation.staticRow) }
@@ -119,7 +119,7 @@ public struct MutationReader: ~Escapable {
 }
 
 extension Token {
-    /// The token that a mutation's head has; nil when the head is cut short.
+    /// Reads the token from a mutation's header. Returns nil if the header is truncated.
     @inlinable
     public init?(ofMutation bytes: RawSpan) {
         guard bytes.byteCount >= 24 else { return nil }

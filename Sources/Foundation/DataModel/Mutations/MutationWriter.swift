@@ -1,7 +1,7 @@
 public import Primitives
 
-/// Writes a mutation: all changes of one request to one partition of one table. The same bytes go into the commit log,
-/// the memtable, the messages between nodes, hints and the batch log.
+/// Serializes a mutation: all changes of one request to one partition of one table. The commit log, the memtable,
+/// internode messages, hints and the batchlog all use these bytes.
 ///
 ///     mutation  := table UUID (16) · token i64 · key (u16 length · bytes) · flags u8
 ///                  · [partition deletion] · [static row: u32 length · row]
@@ -9,16 +9,16 @@ public import Primitives
 ///     row       := clustering (u32 length · bytes) · body (u32 length · bytes of the row encoding)
 ///     range     := start (u32 length · bytes) · end (u32 length · bytes) · deletion
 ///
-/// Clustering keys are byte-comparable; ranges are half open (`ClusteringBound`). Rows may come in any order and more
-/// than once: whoever applies them merges.
+/// Clustering keys are byte-comparable, and ranges are half-open (`ClusteringBound`). Rows may be unordered and
+/// repeated; they are merged when the mutation is applied.
 public struct MutationWriter: Sendable {
     @usableFromInline let flagsOffset: Int
     @usableFromInline var flags: MutationFlags = []
     @usableFromInline var countOffset: Int = 0
     @usableFromInline var rowCount: UInt32 = 0
 
-    /// Writes the head. Then, in this order: `partitionDeletion`, `beginStaticRow`, `beginRows`, rows, `beginRanges`,
-    /// ranges, `finish`.
+    /// Writes the header. Then call, in this order: `partitionDeletion`, `beginStaticRow`, `beginRows`, the rows,
+    /// `beginRanges`, the ranges, `finish`.
     @inlinable
     public init(table: UUID, token: Token, key: RawSpan, to writer: inout ByteWriter) {
         writer.reserve(64 &+ key.byteCount)
@@ -37,7 +37,7 @@ public struct MutationWriter: Sendable {
         deletion.write(to: &writer)
     }
 
-    /// Leaves room for the length of the static row that is written next; pass the result to `endBody`.
+    /// Reserves space for the length of the static row, which is written next. Pass the result to `endBody`.
     @inlinable
     public mutating func beginStaticRow(_ writer: inout ByteWriter) -> Int {
         flags.formUnion(.staticRow)
@@ -50,8 +50,8 @@ public struct MutationWriter: Sendable {
         writer.write(UInt32(0))
     }
 
-    /// Writes a row's clustering key and leaves room for the length of its body, which is written next; pass the result
-    /// to `endBody`.
+    /// Writes a row's clustering key and reserves space for the length of its body, which is written next. Pass the
+    /// result to `endBody`.
     @inlinable
     public mutating func beginRow(clustering: RawSpan, to writer: inout ByteWriter) -> Int {
         rowCount &+= 1
@@ -96,11 +96,11 @@ public struct MutationWriter: Sendable {
     }
 }
 
-/// A mutation of one row and nothing else, in two steps around the row's body.
+/// Writes a single-row mutation in two steps, before and after the row's body.
 ///
 /// Hot: once per write.
 extension MutationWriter {
-    /// Writes all that is before the body, and returns where that starts.
+    /// Writes everything before the body, and returns the body's offset.
     public static func beginSingleRow(
         table: UUID, token: Token, key: UnsafeRawBufferPointer, clustering: UnsafeRawBufferPointer,
         to writer: inout ByteWriter

@@ -1,4 +1,4 @@
-/// How many replicas must answer a request; the raw value is the wire code.
+/// A consistency level. The raw value is its code in the native protocol.
 public enum Consistency: UInt16, CaseIterable, Sendable, CustomStringConvertible {
     case any = 0
     case one = 1
@@ -13,7 +13,7 @@ public enum Consistency: UInt16, CaseIterable, Sendable, CustomStringConvertible
     case localOne = 10
     case nodeLocal = 11
 
-    /// Whether it is a level of the Paxos rounds of lightweight transactions.
+    /// Whether the level applies to the Paxos phase of lightweight transactions.
     @inlinable public var isSerial: Bool { self == .serial || self == .localSerial }
 
     /// Whether only replicas of the coordinator's datacenter count.
@@ -25,7 +25,7 @@ public enum Consistency: UInt16, CaseIterable, Sendable, CustomStringConvertible
         }
     }
 
-    /// The name in CQL texts, such as `LOCAL_QUORUM`.
+    /// The name in CQL, such as `LOCAL_QUORUM`.
     public var name: String {
         switch self {
         case .any: "ANY"
@@ -45,7 +45,7 @@ public enum Consistency: UInt16, CaseIterable, Sendable, CustomStringConvertible
 
     public var description: String { name }
 
-    /// The level of that name, in any case of letters.
+    /// Looks up a level by name, ignoring case.
     public init?(named name: String) {
         let upper = name.uppercased()
         guard let found = Consistency.allCases.first(where: { $0.name == upper }) else { return nil }

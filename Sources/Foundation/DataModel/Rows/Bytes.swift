@@ -1,6 +1,6 @@
-/// Comparison of byte runs as memcmp does it: the order of keys everywhere.
+/// Compares byte strings like memcmp. All keys are ordered this way.
 public enum ByteOrder {
-    /// Negative, zero or positive as `left` is before, equal to or after `right`; a prefix is before what it begins.
+    /// Returns a negative number, zero or a positive number, like memcmp. A prefix sorts before the longer string.
     ///
     /// Hot: several times per lookup. Compares eight bytes at a time.
     @inlinable

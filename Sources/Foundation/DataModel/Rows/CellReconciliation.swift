@@ -1,18 +1,18 @@
-/// Which of two versions of a cell survives. Commutative, associative and idempotent, so replicas agree whatever the
-/// order in which they hear of writes.
+/// Decides which of two versions of a cell wins. Commutative, associative and idempotent, so replicas converge
+/// regardless of the order in which they receive writes.
 ///
-/// The rules are Cassandra's (`Cells.reconcile`): the later timestamp; on a tie whatever dies (a tombstone, or a cell
-/// that expires) beats what lives; a tombstone beats a cell that expires; then the later death; then the greater value
-/// bytes. Two that still tie differ at most in their time to live; the shorter one stays, to make the order total.
+/// The rules are Cassandra's (`Cells.reconcile`), in order: the later timestamp; a tombstone or expiring cell over a
+/// live one; a tombstone over an expiring cell; the later local deletion time; the greater value. Cells that still tie
+/// differ at most in TTL. The shorter TTL wins, which makes the order total.
 public enum CellReconciliation {
-    /// Whether `left` survives `right`. Both belong to the same column and path, and neither is a column's deletion.
+    /// Whether `left` wins over `right`. Both have the same column and path, and neither is a column deletion.
     ///
     /// Hot: once per cell that two versions of a row share.
     @inlinable
     public static func leftSurvives(_ left: Cell, _ leftBytes: RawSpan, _ right: Cell, _ rightBytes: RawSpan) -> Bool {
         if left.isTombstone != right.isTombstone, left.flags.union(right.flags).contains(.counter) {
-            // A deleted counter stays deleted whatever the timestamps, as in Cassandra: those of merged counts say
-            // nothing of the single ones, so comparing them would depend on the order of merging.
+            // As in Cassandra, a deleted counter stays deleted regardless of timestamps. A merged context loses the
+            // timestamps of its increments, so comparing them would depend on the merge order.
             return left.isTombstone
         }
         if left.timestamp != right.timestamp { return left.timestamp > right.timestamp }

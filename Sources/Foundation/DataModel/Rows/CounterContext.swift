@@ -1,15 +1,15 @@
 public import Primitives
 
-/// The value of a counter cell: for each node that counted, how often it did and what its part of the sum is.
+/// The value of a counter cell: a logical clock and a partial sum for each node that has incremented it.
 ///
 ///     context := shard*          shard := node UUID (16) · clock i64 · count i64, in ascending order of node
 ///
-/// Merging keeps, for each node, the shard with the higher clock; a tie keeps the greater count. The same context merged
-/// twice changes nothing, so retries, hints and repair cannot count twice.
+/// For each node, merging keeps the shard with the higher clock, or on a tie the greater count. Merging is idempotent,
+/// so retries, hints and repair cannot count twice.
 public enum CounterContext {
     public static let shardByteCount: Int = 32
 
-    /// The sum of all shards, wrapping as Cassandra's does.
+    /// Returns the sum of all shards. Wraps on overflow, as in Cassandra.
     public static func total(of context: RawSpan) throws(DecodingError) -> Int64 {
         try checkShape(context)
         var sum: Int64 = 0
@@ -22,7 +22,7 @@ public enum CounterContext {
         return sum
     }
 
-    /// Appends the merged context of two.
+    /// Merges two contexts and appends the result.
     public static func merge(_ left: RawSpan, _ right: RawSpan, to writer: inout ByteWriter) throws(DecodingError) {
         try checkShape(left)
         try checkShape(right)
@@ -52,7 +52,7 @@ public enum CounterContext {
         }
     }
 
-    /// What one node has counted.
+    /// One node's contribution to a counter.
     public struct Shard: Hashable, Sendable {
         public var clock: Int64
         public var count: Int64
@@ -63,7 +63,7 @@ public enum CounterContext {
         }
     }
 
-    /// What a node has counted; nil when it never did.
+    /// Returns a node's shard, or nil if it has none.
     public static func shard(of node: UUID, in context: RawSpan) throws(DecodingError) -> Shard? {
         try checkShape(context)
         var reader = ByteReader(context)
@@ -77,12 +77,12 @@ public enum CounterContext {
         return nil
     }
 
-    /// Appends a context of which one node's count is all there is.
+    /// Appends a context with a single shard.
     public static func write(_ shard: Shard, of node: UUID, to writer: inout ByteWriter) {
         writeShard(node, clock: shard.clock, count: shard.count, to: &writer)
     }
 
-    /// Appends a context in which `node` has counted once more, by `delta`.
+    /// Appends a copy of `context` in which `node` has advanced its clock and added `delta`.
     public static func increment(
         _ context: RawSpan, node: UUID, delta: Int64, to writer: inout ByteWriter
     ) throws(DecodingError) {

@@ -1,10 +1,10 @@
 public import Primitives
 
-/// When something was deleted: everything written at or before `timestamp` is gone.
+/// A deletion time. It shadows everything written at or before `timestamp`.
 public struct Deletion: Equatable, Sendable {
-    /// The client's or the coordinator's time of the delete, in microseconds.
+    /// The write timestamp from the client or the coordinator, in microseconds.
     public var timestamp: Int64
-    /// When the delete was made, in seconds since 1970: the start of its grace.
+    /// The local deletion time, in seconds since 1970. The grace period starts at this time.
     public var localSeconds: Int64
 
     @inlinable
@@ -18,10 +18,10 @@ public struct Deletion: Equatable, Sendable {
 
     @inlinable public var isNone: Bool { timestamp == .min }
 
-    /// Whether something written at `timestamp` is gone.
+    /// Whether this deletion shadows data with the timestamp `writtenAt`.
     @inlinable public func covers(_ writtenAt: Int64) -> Bool { writtenAt <= timestamp && timestamp != .min }
 
-    /// The stronger of two deletions: the later one, then the one made later.
+    /// Returns the deletion with the later timestamp, or on a tie the later local deletion time.
     @inlinable
     public func merged(with other: Deletion) -> Deletion {
         if timestamp != other.timestamp { return timestamp > other.timestamp ? self : other }

@@ -1,19 +1,18 @@
-/// Cells of a row that belong to no column of its table: no column has their id, so that whoever does not know of them
-/// passes over them.
+/// Column IDs for internal cells. No table column has these IDs, so readers that do not know them skip the cells.
 public enum HiddenColumn {
-    /// Keeps values as clients wrote them where keys and paths keep only their order, in which decimals lose their scale.
+    /// Preserves values as written where keys and cell paths preserve only their order, which drops a decimal's scale.
     ///
-    ///     path := place among the clustering columns u16        value := the bytes
+    ///     path := clustering column index u16                    value := the bytes
     ///           | column u16 · path of the element, never empty
     public static let writtenValues: UInt16 = 0xFFFF
 
     /// In a materialized view, stands for the base table's cells that keep the row alive (docs/formats/views.md).
     @inlinable public static var viewLiveness: UInt16 { 0 }
 
-    /// The path of what is kept of the clustering column at a place.
+    /// Returns the cell path for the preserved value of the clustering column at `position`.
     public static func path(ofKey position: Int) -> [UInt8] { path(UInt16(truncatingIfNeeded: position)) }
 
-    /// The path of what is kept of the key of a map's entry.
+    /// Returns the cell path for the preserved key of a map entry.
     public static func path(of element: [UInt8], in column: UInt16) -> [UInt8] { path(column) + element }
 
     private static func path(_ number: UInt16) -> [UInt8] {

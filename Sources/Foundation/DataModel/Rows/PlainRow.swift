@@ -1,27 +1,27 @@
-/// Walks a plain row: one without row deletion, multi-cell columns and counters, whose values are of less than 16 KiB.
-/// Most rows are plain, and walking one costs a fraction of what `RowReader` takes.
+/// A fast reader for plain rows: no row deletion, multi-cell column or counter, and all values below 16 KiB. Most rows
+/// are plain, and this reader costs a fraction of `RowReader`.
 ///
-/// It says nothing of what is wrong with a row that is not plain; `RowReader` then does. Every row that it walks to the
-/// end is one that `RowReader` reads with the same result.
+/// It does not diagnose other rows; use `RowReader` for those. If it reads a row to the end, `RowReader` gives the same
+/// result.
 ///
-/// Hot: once or twice per row written. The bytes may come from a peer, so every step is checked.
+/// Hot: once or twice per row written. The bytes may come from a peer, so every read is checked.
 public struct PlainRow {
     public let flags: RowFlags
     public let baseTimestamp: Int64
-    /// When the marker expires; `.max` for one that does not.
+    /// When the row marker expires, or `.max` if it does not.
     public let markerExpires: Int64
-    /// The cell that `next` has moved to. `seconds` counts only when the cell is a tombstone or expires.
+    /// The current cell, set by `next`. `seconds` is valid only for a tombstone or an expiring cell.
     public var column: Int
     public var cellFlags: CellFlags
     public var timestamp: Int64
     public var seconds: Int64 = .max
-    /// Whether nothing was met so far that a plain row does not have.
+    /// Whether the row is plain as far as it has been read.
     public var isPlain = true
     @usableFromInline var place: UnsafeRawPointer
     @usableFromInline let end: UnsafeRawPointer
     @usableFromInline var isMortal: Bool
 
-    /// Reads the head; nil when it is not that of a plain row. The bytes must outlive the walk.
+    /// Reads the header. Returns nil if the row is not plain. The bytes must outlive the reader.
     @inlinable
     @inline(__always)
     public init?(_ bytes: UnsafeRawBufferPointer) {
@@ -47,7 +47,7 @@ public struct PlainRow {
         self.isMortal = flags.contains(.markerExpires)
     }
 
-    /// Moves to the next cell; false at the end, and where the row turns out not to be plain.
+    /// Advances to the next cell. Returns false at the end, or if the row turns out not to be plain.
     @inlinable
     @inline(__always)
     public mutating func next() -> Bool {
@@ -58,7 +58,7 @@ public struct PlainRow {
         }
         let next = Int(UInt16(bigEndian: unsafe place.loadUnaligned(as: UInt16.self)))
         let cell: UInt8 = unsafe place.load(fromByteOffset: 2, as: UInt8.self)
-        // Only these: tombstone, expiring, own timestamp.
+        // Only the tombstone, expiring and own-timestamp flags are allowed.
         guard cell & ~0x07 == 0, next > column else { return stop(false) }
         column = next
         cellFlags = CellFlags(rawValue: cell)
@@ -85,7 +85,7 @@ public struct PlainRow {
         return true
     }
 
-    /// Reads the times of a cell that has any; returns the offset after them, or 0 when they are not all there.
+    /// Reads a cell's time fields. Returns the offset after them, or 0 if they are truncated.
     @inlinable
     mutating func readTimes(_ cell: UInt8, _ left: Int) -> Int {
         let isOwn: Bool = cell & 0x04 != 0
@@ -94,7 +94,7 @@ public struct PlainRow {
         guard left >= needed else { return 0 }
         if isOwn {
             timestamp = Int64(bigEndian: unsafe place.loadUnaligned(fromByteOffset: 3, as: Int64.self))
-            // A merge would not repeat the row's.
+            // A merge would not repeat the row's base timestamp.
             guard timestamp != baseTimestamp else { return 0 }
         }
         if isDying {
@@ -111,10 +111,10 @@ public struct PlainRow {
         return false
     }
 
-    /// Whether the merge of two versions of a row is the newer one, to the byte: it was written later, all at one time,
-    /// and has every column of the older one. May be false when it is.
+    /// Whether merging two versions of a row yields exactly the bytes of `newer`: it has a single, later timestamp and
+    /// every column of `older`. False negatives are possible.
     ///
-    /// Hot: once per overwrite of a row. It saves the merge when a whole row is written again.
+    /// Hot: once per overwrite of a row. Avoids the merge when an entire row is rewritten.
     public static func overwrites(_ newer: UnsafeRawBufferPointer, _ older: UnsafeRawBufferPointer) -> Bool {
         if var new = UniformRow(newer), var old = UniformRow(older), new.repeats(&old) { return true }
         return covers(newer, older)

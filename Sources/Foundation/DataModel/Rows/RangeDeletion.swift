@@ -1,6 +1,6 @@
 import Primitives
 
-/// The deletion of all rows of a partition whose clustering keys are in `[start, end)`, compared with memcmp.
+/// A range tombstone. Deletes the rows whose clustering keys are in `[start, end)`, compared with memcmp.
 public struct RangeDeletion: Equatable, Sendable {
     public var start: [UInt8]
     public var end: [UInt8]
@@ -13,26 +13,25 @@ public struct RangeDeletion: Equatable, Sendable {
         self.deletion = deletion
     }
 
-    /// Whether a read that has come to a row has entered or passed the range.
+    /// Whether a read positioned at `clustering` has entered or passed the range.
     package func isReached(at clustering: UnsafeRawBufferPointer, isReversed: Bool) -> Bool {
         if isReversed { return end.withUnsafeBytes { ByteOrder.compare(clustering, $0) < 0 } }
         return start.withUnsafeBytes { ByteOrder.compare($0, clustering) <= 0 }
     }
 }
 
-/// The range deletions of one partition, as a list that is sorted and does not overlap: of two that met, the stronger
-/// one holds where they did.
+/// The range tombstones of one partition, sorted and disjoint. Where two overlap, the newer deletion wins.
 ///
-/// Inserting is commutative, associative and idempotent; neighbours with the same deletion are one range, so that equal
-/// sets of deletions make equal lists.
+/// Insertion is commutative, associative and idempotent. Adjacent ranges with the same deletion are coalesced, so equal
+/// sets of deletions produce equal lists.
 public struct RangeDeletions: Equatable, Sendable {
-    /// Ascending, without overlaps, none of them empty.
+    /// Sorted, disjoint and non-empty.
     public private(set) var ranges: [RangeDeletion] = []
 
     @inlinable
     public init() {}
 
-    /// Takes a list that is sorted and does not overlap already.
+    /// Wraps a list that is already sorted and disjoint.
     public init(sorted ranges: [RangeDeletion]) {
         self.ranges = ranges
         expensively { require(isSorted(in: ranges.indices), "range deletions are sorted and do not overlap") }
@@ -41,18 +40,18 @@ public struct RangeDeletions: Equatable, Sendable {
     public var isEmpty: Bool { ranges.isEmpty }
     public var count: Int { ranges.count }
 
-    /// The memory that the list takes, roughly.
+    /// The approximate memory usage.
     public var byteCount: Int { RangeDeletions.byteCount(ranges[...]) }
 
     private static func byteCount(_ ranges: ArraySlice<RangeDeletion>) -> Int {
         ranges.reduce(0) { $0 + 96 + $1.start.count + $1.end.count }
     }
 
-    /// Adds a range; where it meets others the stronger deletion holds. An empty range changes nothing.
+    /// Adds a range. The newer deletion wins where ranges overlap. An empty range is ignored.
     ///
-    /// Costs two binary searches and a move of what comes after, whatever the size of the list.
+    /// Costs two binary searches and a shift of the following elements.
     ///
-    /// - Returns: by how much `byteCount` has grown.
+    /// - Returns: the increase in `byteCount`.
     @discardableResult
     public mutating func insert(_ range: RangeDeletion) -> Int {
         guard !range.deletion.isNone, ByteOrder.precedes(range.start, range.end) else { return 0 }
@@ -94,7 +93,7 @@ public struct RangeDeletions: Equatable, Sendable {
         }
         var (left, right): (ArraySlice<RangeDeletion>, ArraySlice<RangeDeletion>) = (ranges[...], other.ranges[...])
         ranges = []
-        // In the order of their starts, so that each one changes only the end of the list.
+        // Insert in order of start bound, so that each range changes only the tail of the list.
         while true {
             let isLeft: Bool = left.first.map { ByteOrder.precedes($0.start, right.first?.start ?? $0.end) } ?? false
             guard let range = isLeft ? left.popFirst() : right.popFirst() else { return }
@@ -106,7 +105,7 @@ public struct RangeDeletions: Equatable, Sendable {
         }
     }
 
-    /// The range that covers a row; nil when none does.
+    /// Returns the range that covers a row, if any.
     public func range(covering clustering: UnsafeRawBufferPointer) -> RangeDeletion? {
         let after: Int = firstIndex { range in
             range.start.withUnsafeBytes { ByteOrder.compare($0, clustering) > 0 }
@@ -117,9 +116,9 @@ public struct RangeDeletions: Equatable, Sendable {
         return ranges[after - 1]
     }
 
-    /// The deletion that covers a row; `.none` when none does.
+    /// Returns the deletion that covers a row, or `.none`.
     ///
-    /// Hot: once per row of a partition that has range deletions, and per row looked up.
+    /// Hot: once per row of a partition that has range tombstones, and per row lookup.
     public func covering(_ clustering: UnsafeRawBufferPointer) -> Deletion {
         var low = 0
         var high: Int = ranges.count
@@ -137,19 +136,18 @@ public struct RangeDeletions: Equatable, Sendable {
         clustering.withUnsafeBytes { covering($0) }
     }
 
-    /// The ranges that meet `[start, end)`, whole.
+    /// Returns the ranges that overlap `[start, end)`, without clipping them.
     public func intersecting(start: [UInt8], end: [UInt8]) -> ArraySlice<RangeDeletion> {
         let first: Int = firstIndex { ByteOrder.precedes(start, $0.end) }
         let last: Int = firstIndex { ByteOrder.compare($0.start, end) >= 0 }
         return ranges[first..<max(first, last)]
     }
 
-    /// Forgets the ranges for which `isGone` holds.
     public mutating func removeAll(where isGone: (RangeDeletion) -> Bool) {
         ranges.removeAll(where: isGone)
     }
 
-    /// The first index for which `isLate` holds, which is false for a run of ranges from the front and then true.
+    /// Binary search. `isLate` must be false for a prefix of the ranges and true for the rest.
     private func firstIndex(where isLate: (RangeDeletion) -> Bool) -> Int {
         var low = 0
         var high: Int = ranges.count
@@ -168,7 +166,7 @@ public struct RangeDeletions: Equatable, Sendable {
         return true
     }
 
-    /// Appends a piece unless it is empty; one that continues the last with the same deletion makes it longer.
+    /// Appends a non-empty piece, coalescing it with the last one if they are adjacent and have the same deletion.
     private static func append(_ piece: RangeDeletion, to pieces: inout [RangeDeletion]) {
         guard ByteOrder.precedes(piece.start, piece.end) else { return }
         if let last = pieces.last, last.deletion == piece.deletion, last.end == piece.start {

@@ -1,24 +1,24 @@
-/// The one encoding of a row, without its clustering key: in mutations, the memtable, SSTable blocks, read answers
-/// between nodes, streams and digests.
+/// The encoding of a row without its clustering key. Used in mutations, memtables, SSTable blocks, internode read
+/// responses, streams and digests.
 ///
 ///     row   := flags u8 · base timestamp i64 · [marker: ttl u32, expires i64] · [row deletion] · cell*
 ///     cell  := column u16 · flags u8 · [timestamp i64] · [ttl u32] · [seconds i64] · [path] · [value]
 ///     path  := vint length · bytes                      value := vint length · bytes
 ///
-/// Cells are in ascending order of column; within a multi-cell column its deletion comes first, then its elements in
-/// ascending order of their paths, which compare with memcmp. A cell that was written at the base timestamp does not
-/// repeat it. Nothing in it asks for a type, so rows are merged, shadowed and purged without the schema.
+/// Cells are sorted by column. In a multi-cell column, the column deletion comes first, then the elements sorted by
+/// path (memcmp). A cell omits its timestamp if it equals the base timestamp. The encoding is independent of column
+/// types, so rows are merged, shadowed and purged without the schema.
 public struct RowFlags: OptionSet, Sendable {
     public let rawValue: UInt8
     @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// The row was inserted, so that it exists even without cells.
     @inlinable public static var marker: RowFlags { RowFlags(rawValue: 0x01) }
-    /// The marker has a time to live.
+    /// The marker has a TTL.
     @inlinable public static var markerExpires: RowFlags { RowFlags(rawValue: 0x02) }
     /// The row was deleted.
     @inlinable public static var deletion: RowFlags { RowFlags(rawValue: 0x04) }
-    /// Some cell has a path: the row has elements of multi-cell columns, or deletions of whole ones.
+    /// The row has elements or column deletions of multi-cell columns.
     @inlinable public static var complex: RowFlags { RowFlags(rawValue: 0x08) }
     /// Some cell is a tombstone or expires.
     @inlinable public static var mortal: RowFlags { RowFlags(rawValue: 0x10) }
@@ -30,15 +30,15 @@ public struct CellFlags: OptionSet, Sendable {
     public let rawValue: UInt8
     @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// The cell was deleted; `seconds` is when. No value follows.
+    /// The cell is a tombstone, and `seconds` is its local deletion time. No value follows.
     @inlinable public static var tombstone: CellFlags { CellFlags(rawValue: 0x01) }
-    /// The cell has a time to live; `seconds` is when it ends.
+    /// The cell has a TTL, and `seconds` is its expiration time.
     @inlinable public static var expiring: CellFlags { CellFlags(rawValue: 0x02) }
-    /// The cell has a timestamp of its own.
+    /// The cell's timestamp differs from the base timestamp.
     @inlinable public static var ownTimestamp: CellFlags { CellFlags(rawValue: 0x04) }
     /// The cell is an element of a multi-cell column.
     @inlinable public static var path: CellFlags { CellFlags(rawValue: 0x08) }
-    /// All elements of the column that were written at or before the timestamp are deleted. Comes with `tombstone`.
+    /// Deletes all elements of the column written at or before the timestamp. Always set with `tombstone`.
     @inlinable public static var columnDeletion: CellFlags { CellFlags(rawValue: 0x10) }
     /// The value is a counter context.
     @inlinable public static var counter: CellFlags { CellFlags(rawValue: 0x20) }
@@ -46,14 +46,14 @@ public struct CellFlags: OptionSet, Sendable {
     @inlinable public static var all: CellFlags { CellFlags(rawValue: 0x3F) }
 }
 
-/// One decoded cell: numbers, and where its path and value stand in the row's bytes.
+/// A decoded cell: its metadata, and the offsets of its path and value in the row's bytes.
 public struct Cell: Sendable {
     public var column: UInt16
     public var flags: CellFlags
     public var timestamp: Int64
-    /// Seconds to live, for expiring cells; else 0.
+    /// The TTL in seconds, or 0 if the cell does not expire.
     public var ttl: UInt32
-    /// When the cell expires or was deleted, in seconds since 1970; `.max` for cells that live.
+    /// The expiration or local deletion time, in seconds since 1970. `.max` for other cells.
     public var seconds: Int64
     public var pathOffset: Int
     public var pathByteCount: Int
@@ -85,11 +85,11 @@ public struct Cell: Sendable {
     }
 }
 
-/// Whether a row itself was inserted, when, and until when.
+/// The primary key liveness of a row: when it was inserted and when it expires.
 public struct RowMarker: Equatable, Sendable {
     public var timestamp: Int64
     public var ttl: UInt32
-    /// When the marker expires, in seconds since 1970; `.max` for one that does not.
+    /// The expiration time in seconds since 1970, or `.max` if the marker does not expire.
     public var expiresSeconds: Int64
 
     @inlinable
@@ -102,7 +102,7 @@ public struct RowMarker: Equatable, Sendable {
     @inlinable public var isExpiring: Bool { ttl != 0 }
     @inlinable public func isLive(at now: Int64) -> Bool { ttl == 0 || expiresSeconds > now }
 
-    /// Of two markers the later one stays; then one that expires, then the longer expiry, then the shorter life.
+    /// The later timestamp wins; then an expiring marker, then the later expiration, then the shorter TTL.
     @inlinable
     public func supersedes(_ other: RowMarker) -> Bool {
         if timestamp != other.timestamp { return timestamp > other.timestamp }

@@ -1,14 +1,14 @@
 public import Primitives
 
-/// Merges versions of a row, and takes out of a row what a deletion covers.
+/// Merges versions of a row, and removes shadowed data from a row.
 ///
-/// Pure functions over encoded rows; the laws that replicas rely on (commutative, associative, idempotent) are tested
-/// by property. Bytes in, bytes out: no schema is needed.
+/// These are pure functions over encoded rows and need no schema. Replicas rely on the merge being commutative,
+/// associative and idempotent; property tests check this.
 public enum RowMerge {
-    /// Appends the merge of two versions of one row, with everything from before `shadow` (a partition's or a range's
-    /// deletion) left out. Returns false, and appends nothing, when nothing is left.
+    /// Merges two versions of a row and appends the result, omitting data covered by `shadow` (a partition or range
+    /// deletion). Returns false and appends nothing if nothing remains.
     ///
-    /// Hot: once per row that is in more than one place.
+    /// Hot: once per row that occurs in more than one source.
     @discardableResult
     public static func merge(
         _ left: RawSpan, _ right: RawSpan, shadow: Deletion = .none, to writer: inout ByteWriter
@@ -47,8 +47,7 @@ public enum RowMerge {
         }
     }
 
-    /// Appends a row with everything from before `shadow` left out. Returns false, and appends nothing, when nothing is
-    /// left.
+    /// Appends a row without the data covered by `shadow`. Returns false and appends nothing if nothing remains.
     @discardableResult
     public static func apply(_ shadow: Deletion, to row: RawSpan, writer: inout ByteWriter) throws(DecodingError)
         -> Bool
@@ -86,10 +85,10 @@ public enum RowMerge {
     }
 }
 
-/// Writes the cells of a merged row, leaving out what a deletion covers.
+/// Writes the cells of a merged row, omitting shadowed ones.
 ///
-/// The base timestamp follows from what is left: the marker's, else the first cell's, else the deletion's. So the same
-/// contents are the same bytes, in whatever order they were merged, and replicas that agree have equal digests.
+/// The base timestamp is derived from what remains: the marker, else the first cell, else the deletion. Equal contents
+/// therefore have equal bytes regardless of merge order, and replicas that agree have equal digests.
 private struct CellOutput {
     /// Nil until the base timestamp is known.
     private var row: RowWriter?

@@ -1,8 +1,8 @@
 public import Primitives
 
-/// Takes out of a row what nobody needs any more: tombstones past their grace, and values whose time is up.
+/// Purges tombstones past their grace period and expired values from a row.
 public enum RowPurge {
-    /// Whether a row is seen at a glance to be alive, to have no tombstone, and to be what a purge would make of it.
+    /// A fast check that a row is live, has no tombstones, and would be unchanged by a purge.
     @inlinable
     @inline(__always)
     public static func leavesAlive(_ row: UnsafeRawBufferPointer) -> Bool {
@@ -10,13 +10,13 @@ public enum RowPurge {
         return uniform.countCells() != nil && uniform.column < Int(HiddenColumn.writtenValues)
     }
 
-    /// Appends what stays of a row at a compaction. Returns false, and appends nothing, when nothing stays.
+    /// Appends what remains of a row after compaction. Returns false and appends nothing if nothing remains.
     ///
     /// - Parameters:
-    ///   - now: seconds since 1970; a value that expired by then becomes a tombstone made when it expired.
-    ///   - graceStart: tombstones made before this second may go.
-    ///   - purgeableBefore: tombstones with a timestamp before this may go: nothing older that they cover can be
-    ///     elsewhere. `.max` when nothing else can hold the row.
+    ///   - now: seconds since 1970. A cell that has expired by then becomes a tombstone dated at its expiration.
+    ///   - graceStart: only tombstones created before this second are purged.
+    ///   - purgeableBefore: only tombstones with an earlier timestamp are purged, because no other source can hold data
+    ///     that they shadow. `.max` if no other source can hold the row.
     @discardableResult
     public static func purge(
         _ row: RawSpan, now: Int64, graceStart: Int64, purgeableBefore: Int64, to writer: inout ByteWriter
@@ -35,7 +35,7 @@ public enum RowPurge {
         }
         var deletion: Deletion = source.deletion
         if !deletion.isNone, isPurgeable(deletion.timestamp, deletion.localSeconds) { deletion = .none }
-        // As in a merge, the base timestamp follows from what is left.
+        // As in a merge, the base timestamp is derived from what remains.
         var output: RowWriter?
         func begin(_ timestamp: Int64, _ writer: inout ByteWriter) {
             guard output == nil else { return }
@@ -51,9 +51,9 @@ public enum RowPurge {
                 if cell.column == HiddenColumn.viewLiveness, !cell.flags.contains(.path) { hasLeftView = true }
                 continue
             }
-            // The values of a row that has left a view go with the tombstone that hid them.
+            // The cells of a row that has left a view are purged together with the tombstone that hid them.
             if hasLeftView, isLive { continue }
-            // What is kept of a key is worth nothing without the rest.
+            // Preserved key values alone do not keep a row.
             if cell.column != HiddenColumn.writtenValues { isAnything = true } else if !isAnything { break }
             begin(cell.timestamp, &writer)
             if isLive || cell.isTombstone {

@@ -1,8 +1,8 @@
 public import Primitives
 
-/// Walks the bytes of one row, front to back, without copying or allocating.
+/// Reads an encoded row sequentially, without copying or allocating.
 ///
-/// Hot: once per row that is read, merged or written. The bytes may come from a peer, so every step is checked.
+/// Hot: once per row that is read, merged or written. The bytes may come from a peer, so every read is checked.
 public struct RowReader: ~Escapable {
     @usableFromInline var reader: ByteReader
     public let flags: RowFlags
@@ -33,7 +33,6 @@ public struct RowReader: ~Escapable {
         self.reader = reader
     }
 
-    /// The row's marker, if it has one.
     @inlinable public var marker: RowMarker? {
         guard flags.contains(.marker) else { return nil }
         return RowMarker(timestamp: baseTimestamp, ttl: markerTTL, expiresSeconds: markerExpires)
@@ -64,7 +63,7 @@ public struct RowReader: ~Escapable {
         return cell
     }
 
-    /// Goes on with the cell at an offset that is not before the next one.
+    /// Skips forward to the cell at `offset`, which must not precede the next cell.
     @inlinable
     public mutating func move(to offset: Int) throws(DecodingError) { try reader.skip(offset &- reader.offset) }
 
@@ -73,10 +72,10 @@ public struct RowReader: ~Escapable {
 }
 
 extension RowReader {
-    /// Whether the row was deleted as a whole in the second `graceStart` or later.
+    /// Whether the row has a row deletion created at or after the second `graceStart`.
     public func isDeleted(since graceStart: Int64) -> Bool { !deletion.isNone && deletion.localSeconds >= graceStart }
 
-    /// Whether a dead row without dead cells counts as a tombstone: its deletion or expired marker is within its grace.
+    /// Whether a dead row without dead cells counts as a tombstone: its deletion or expired marker is within grace.
     public func isTombstone(since graceStart: Int64) -> Bool {
         isDeleted(since: graceStart) || marker.map { $0.expiresSeconds >= graceStart } ?? false
     }

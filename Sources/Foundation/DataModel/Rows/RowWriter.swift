@@ -1,14 +1,14 @@
 public import Primitives
 
-/// Writes one row into a `ByteWriter`: first the head, then its cells in ascending order.
+/// Writes one row to a `ByteWriter`: the header, then the cells in ascending order.
 ///
-/// Hot: once per row written or merged. It remembers where the row began, because the flags are known only at the end.
+/// Hot: once per row written or merged. It remembers the row's offset, because the flags are known only at the end.
 public struct RowWriter: Sendable {
     @usableFromInline let start: Int
     @usableFromInline let baseTimestamp: Int64
     @usableFromInline var flags: RowFlags
 
-    /// Writes the head of a row. `baseTimestamp` is the marker's timestamp when there is a marker, else any timestamp
+    /// Writes the row header. `baseTimestamp` is the marker's timestamp if there is a marker, otherwise a timestamp
     /// that most cells share.
     @inlinable
     @inline(__always)
@@ -35,7 +35,7 @@ public struct RowWriter: Sendable {
         self.flags = flags
     }
 
-    /// Writes a cell that lives for ever or expires.
+    /// Writes a live cell, with or without a TTL.
     @inlinable
     public mutating func live(
         column: UInt16, timestamp: Int64, ttl: UInt32 = 0, expiresSeconds: Int64 = .max, path: RawSpan? = nil,
@@ -48,13 +48,13 @@ public struct RowWriter: Sendable {
         writer.write(value)
     }
 
-    /// Puts a cell of a uniform row, as `live` writes it: at most five bytes and the value, which has less than 16 KiB.
+    /// Writes a cell of a uniform row, as `live` does: at most five header bytes and a value below 16 KiB.
     @inlinable
     @inline(__always)
     public static func putUniform(
         column: UInt16, value: UnsafeRawPointer, byteCount: Int, into room: inout ReservedRoom
     ) {
-        // The column, no flag, and the length in one byte or two.
+        // The column ID, empty flags, and a one- or two-byte length.
         if byteCount < 0x80 {
             room.put(UInt32(column) << 16 | UInt32(truncatingIfNeeded: byteCount))
         } else {
@@ -64,7 +64,7 @@ public struct RowWriter: Sendable {
         room.put(value, count: byteCount)
     }
 
-    /// Writes the tombstone of a cell.
+    /// Writes a cell tombstone.
     @inlinable
     public mutating func tombstone(
         column: UInt16, timestamp: Int64, deletedSeconds: Int64, path: RawSpan? = nil, to writer: inout ByteWriter
@@ -72,7 +72,7 @@ public struct RowWriter: Sendable {
         head(column: column, .tombstone, timestamp, 0, deletedSeconds, path, to: &writer)
     }
 
-    /// Writes the deletion of all elements of a multi-cell column. Comes before the column's elements.
+    /// Writes the deletion of all elements of a multi-cell column. Must precede the column's elements.
     @inlinable
     public mutating func columnDeletion(column: UInt16, _ deletion: Deletion, to writer: inout ByteWriter) {
         flags.formUnion(.complex)
@@ -98,7 +98,7 @@ public struct RowWriter: Sendable {
         }
     }
 
-    /// Ends the row; its flags are known now. Returns where the row began.
+    /// Writes the final flags into the header and returns the row's offset.
     @inlinable
     @discardableResult
     public func finish(_ writer: inout ByteWriter) -> Int {

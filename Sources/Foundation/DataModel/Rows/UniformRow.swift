@@ -1,17 +1,17 @@
-/// Walks a row that one statement has written and that lives for ever: all cells have the row's timestamp and no flag, and
-/// values of less than 16 KiB. It is the most usual of the plain rows, and a cell of it takes a dozen instructions.
+/// A fast reader for the most common plain row: written by one statement without a TTL, so that all cells have the
+/// row's timestamp, no flags, and values below 16 KiB. Reading a cell takes about a dozen instructions.
 ///
-/// Hot: wherever rows are written, counted or hashed. The bytes may come from a peer, so every step is checked.
+/// Hot: wherever rows are written, counted or hashed. The bytes may come from a peer, so every read is checked.
 public struct UniformRow {
     public let hasMarker: Bool
     public let timestamp: Int64
-    /// Of the cell that `next` has moved to.
+    /// The current cell, set by `next`.
     public var column: Int
     public var valueByteCount: Int
     @usableFromInline var place: UnsafeRawPointer
     @usableFromInline let end: UnsafeRawPointer
 
-    /// Reads the head; nil when it is not that of a uniform row. The bytes must outlive the walk.
+    /// Reads the header. Returns nil if the row is not uniform. The bytes must outlive the reader.
     @inlinable
     @inline(__always)
     public init?(_ bytes: UnsafeRawBufferPointer) {
@@ -26,24 +26,24 @@ public struct UniformRow {
         self.end = unsafe start + bytes.count
     }
 
-    /// Whether all of the row was walked, so that it is a uniform one.
+    /// Whether the entire row has been read, which proves that it is uniform.
     @inlinable
     @inline(__always)
     public var isAtEnd: Bool { unsafe place == end }
 
-    /// Where the value of the cell starts.
+    /// The start of the current cell's value.
     @inlinable
     @inline(__always)
     public var value: UnsafeRawPointer { unsafe place.advanced(by: 0 &- valueByteCount) }
 
-    /// Moves to the next cell; false at the end, and before a cell of another kind.
+    /// Advances to the next cell. Returns false at the end, or at a cell that is not uniform.
     @inlinable
     @inline(__always)
     public mutating func next() -> Bool {
         var start: UnsafeRawPointer = unsafe place + 4
         guard unsafe start <= end else { return false }
         let head = UInt32(bigEndian: unsafe place.loadUnaligned(as: UInt32.self))
-        // The flags, which must be none, and the first byte of the length.
+        // The flags, which must be zero, and the first byte of the length.
         var length = Int(head & 0xFFFF)
         if length >= 0x80 {
             guard length < 0xC0, unsafe start < end else { return false }
@@ -58,7 +58,7 @@ public struct UniformRow {
         return true
     }
 
-    /// Walks to the end and counts the cells; nil when the row is not uniform, or says nothing.
+    /// Counts the remaining cells. Returns nil if the row is not uniform or is empty.
     @inlinable
     @inline(__always)
     public mutating func countCells() -> Int? {
@@ -67,11 +67,11 @@ public struct UniformRow {
         return isAtEnd && (hasMarker || count > 0) ? count : nil
     }
 
-    /// Whether this is a later insertion of the same columns as another row has.
+    /// Whether this row is a later write of the same columns as `older`.
     @inline(__always)
     mutating func repeats(_ older: inout UniformRow) -> Bool {
         guard timestamp > older.timestamp, hasMarker || !older.hasMarker && !isAtEnd else { return false }
-        // Short values of the same sizes, as numbers and identifiers are, have the same heads at the same places.
+        // Fast path: short fixed-size values, such as numbers and UUIDs, have equal headers at equal offsets.
         let shared: Int = unsafe min(end - place, older.end - older.place)
         var offset = 0
         while offset <= shared &- 4 {

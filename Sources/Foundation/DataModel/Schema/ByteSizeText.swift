@@ -1,8 +1,8 @@
-/// Sizes as people write them in options of tables: `100MiB`, `1 GB`, `2048B`.
+/// Parses and prints the sizes in table options: `100MiB`, `1 GB`, `2048B`.
 package enum ByteSizeText {
     package static let prefixes: [Character] = Array("KMGTPEZY")
 
-    /// The number of bytes; nil unless the text is a number, perhaps a prefix, and `B`.
+    /// Returns the number of bytes, or nil unless the text is a number, an optional unit prefix, and `B`.
     package static func parse(_ text: String) -> Double? {
         guard text.hasSuffix("B") else { return nil }
         var body: Substring = text.dropLast()
@@ -20,7 +20,7 @@ package enum ByteSizeText {
         return (number * factor).rounded(.towardZero)
     }
 
-    /// `1.000MiB`.
+    /// Formats a size like `1.000MiB`.
     package static func print(_ byteCount: Double) -> String {
         var value: Double = byteCount
         var index = -1

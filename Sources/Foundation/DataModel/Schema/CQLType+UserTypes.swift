@@ -1,12 +1,12 @@
-/// How types refer to user-defined types, which are held by value: a change of one must be carried into all others.
+/// User-defined types are embedded by value, so a change to one must be propagated to all types that refer to it.
 extension CQLType {
-    /// Whether the user-defined type of this name is this type or somewhere inside it.
+    /// Whether this type is or contains the named user-defined type.
     package func refersToUserType(_ name: String) -> Bool {
         if case .userDefined(let type, _) = self, type.name == name { return true }
         return parts.contains { $0.refersToUserType(name) }
     }
 
-    /// The same type with `changed` in the place of every user-defined type of its name.
+    /// Returns this type with `changed` substituted for every user-defined type of the same name.
     package func replacingUserType(_ changed: UserDefinedType) -> CQLType {
         switch self {
         case .list(let element, let isMultiCell):
@@ -26,7 +26,7 @@ extension CQLType {
         }
     }
 
-    /// The same type with tuples in the place of user-defined types, which a dropped column may outlive.
+    /// This type with user-defined types replaced by tuples, because a dropped column may outlive them.
     package var withoutUserTypes: CQLType {
         switch self {
         case .list(let element, let isMultiCell): .list(element.withoutUserTypes, isMultiCell: isMultiCell)
@@ -40,7 +40,7 @@ extension CQLType {
         }
     }
 
-    /// Adds the user-defined types that are this one or inside it, each once and after those that it refers to.
+    /// Appends the user-defined types in this type to `known`, each once and after its dependencies.
     package func addUserTypes(to known: inout [UserDefinedType]) {
         if case .userDefined(let type, _) = self {
             guard !known.contains(where: { $0.name == type.name }) else { return }
@@ -51,9 +51,9 @@ extension CQLType {
         }
     }
 
-    /// How many types are written out in this one, counting stops at `limit`.
+    /// Returns the number of types in the expanded type tree, at most `limit`.
     ///
-    /// User-defined types that hold each other twice double with every level, so an unbounded count could take forever.
+    /// Nested user-defined types can double the count at every level, so an unbounded count could take forever.
     package func partCount(upTo limit: Int) -> Int {
         var count = 1
         for part in parts {
@@ -65,7 +65,7 @@ extension CQLType {
 }
 
 extension UserDefinedType {
-    /// The same type with `changed` in the place of every user-defined type of its name inside the fields.
+    /// Returns this type with `changed` substituted for every user-defined type of the same name in its fields.
     package func replacingUserType(_ changed: UserDefinedType) -> UserDefinedType {
         var copy = self
         copy.fieldTypes = fieldTypes.map { $0.replacingUserType(changed) }
@@ -74,7 +74,7 @@ extension UserDefinedType {
 }
 
 extension KeyspaceDefinition {
-    /// The types such that each comes after those that it refers to, otherwise in ascending order of name.
+    /// The types, each after its dependencies and otherwise sorted by name.
     package var typesInDependencyOrder: [UserDefinedType] {
         var ordered: [UserDefinedType] = []
         var visited: Set<String> = []
@@ -89,7 +89,8 @@ extension KeyspaceDefinition {
         return ordered
     }
 
-    /// The same keyspace with `changed` in the place of the type of its name, in all types, functions and tables.
+    /// Returns the keyspace with `changed` substituted for the type of the same name in all types, functions and
+    /// tables.
     package func replacingUserType(_ changed: UserDefinedType) -> KeyspaceDefinition {
         var copy = self
         copy.types[changed.name] = changed

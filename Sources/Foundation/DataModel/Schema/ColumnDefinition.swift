@@ -1,4 +1,4 @@
-/// The place a column has in its table.
+/// The role of a column in its table.
 public enum ColumnKind: String, Sendable, Hashable {
     case partitionKey = "partition_key"
     case clustering
@@ -9,19 +9,18 @@ public enum ColumnKind: String, Sendable, Hashable {
 /// One column of a table.
 public struct ColumnDefinition: Hashable, Sendable {
     public var name: String
-    /// Names the column in encoded rows. Given once in the life of a table and never again, so that the cells of a
-    /// dropped column are never taken for those of a later one with its name. 0 for key columns, which have no cells.
+    /// Identifies the column in encoded rows. Never reused within a table, so the cells of a dropped column cannot be
+    /// mistaken for those of a later column with the same name. 0 for key columns, which have no cells.
     public var id: UInt16
     public var kind: ColumnKind
-    /// The place among the columns of its kind, from 0; 0 for static and regular columns.
+    /// The index within the partition key or clustering key. 0 for static and regular columns.
     public var position: Int
     public var type: CQLType
     /// For clustering columns: whether rows are kept in descending order.
     public var isDescending: Bool
-    /// What those see who may not see its values; nil when everybody may.
+    /// The mask shown to roles that may not see the values. Nil if the column is not masked.
     public var mask: MaskDefinition?
     public var indexes: [IndexDefinition]
-    /// What values have to be like when they are written.
     public var checks: [ColumnCheck]
 
     public init(
@@ -40,11 +39,11 @@ public struct ColumnDefinition: Hashable, Sendable {
     }
 }
 
-/// A column that a table once had.
+/// A column that was dropped from a table.
 public struct DroppedColumn: Hashable, Sendable {
     public var name: String
-    /// That of its cells, for a column that was dropped at a given time: one that comes back under its name has what was
-    /// written later. `noID` for others, which come back empty.
+    /// The ID of its cells, if it was dropped at an explicit timestamp: a re-added column of the same name keeps the
+    /// cells written after that. Otherwise `noID`, and a re-added column starts empty.
     public var id: UInt16
     public var kind: ColumnKind
     public var type: CQLType

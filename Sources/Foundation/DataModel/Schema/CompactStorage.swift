@@ -1,6 +1,7 @@
-/// The form of a table that was created `WITH COMPACT STORAGE`, stored as one byte in a hidden extension.
+/// The layout of a table that was created `WITH COMPACT STORAGE`, stored as one byte in a hidden extension.
 ///
-/// As in Cassandra, the definition has the columns that `DROP COMPACT STORAGE` shows, so that statement changes no data.
+/// As in Cassandra, the definition has the columns that `DROP COMPACT STORAGE` shows, so that statement changes no
+/// data.
 package enum CompactStorage: UInt8, Sendable {
     /// An ordinary table now. Its older rows may still omit clustering values.
     case dropped = 0

@@ -112,7 +112,7 @@ extension KeyspaceDefinition {
         set { functions[signature.description] = newValue }
     }
 
-    /// The functions and then the aggregates, each in ascending order of signature.
+    /// The functions and then the aggregates, each sorted by signature.
     package var sortedFunctions: [FunctionDefinition] {
         let all: [FunctionDefinition] = functions.keys.sorted(by: precedes).compactMap { functions[$0] }
         return all.filter { !$0.isAggregate } + all.filter(\.isAggregate)

@@ -1,6 +1,6 @@
-/// Numbers and lists in the spelling of Java's standard library, in which Cassandra shows them and tools expect them.
+/// Formats numbers and lists like Java's standard library, as Cassandra prints them and tools expect them.
 package enum JavaText {
-    /// `Double.toString`: a fraction always, an exponent below 0.001 and from 10,000,000 on.
+    /// `Double.toString`: always with a fraction, and with an exponent below 0.001 and from 10,000,000 up.
     package static func double(_ value: Double) -> String {
         if value.isNaN { return "NaN" }
         if value.isInfinite { return value < 0 ? "-Infinity" : "Infinity" }
@@ -13,7 +13,7 @@ package enum JavaText {
         return "\(sign)\(digits.digits.prefix(1)).\(fraction)E\(digits.exponent)"
     }
 
-    /// The number with at most `places` decimal places, without zeros at the end; half goes to the even neighbour.
+    /// Rounds half to even to at most `places` decimal places, without trailing zeros.
     package static func rounded(_ value: Double, places: Int) -> String {
         var scale = 1.0
         for _ in 0..<places { scale *= 10 }
@@ -21,7 +21,7 @@ package enum JavaText {
         return text.hasSuffix(".0") ? String(text.dropLast(2)) : text
     }
 
-    /// The number with exactly three decimal places.
+    /// Formats a number with exactly three decimal places.
     package static func thousandths(_ value: Double) -> String {
         guard let total = Int64(exactly: (value * 1000).rounded(.toNearestOrAwayFromZero)) else { return double(value) }
         let fraction = String(total.magnitude % 1000)
@@ -29,10 +29,10 @@ package enum JavaText {
         return "\(total < 0 ? "-" : "")\(total.magnitude / 1000).\(padding)\(fraction)"
     }
 
-    /// `[a, b]`.
+    /// Formats a list like `[a, b]`.
     package static func list(_ items: [String]) -> String { "[" + items.joined(separator: ", ") + "]" }
 
-    /// The shortest decimal digits that read back as `value`, and the power of ten of the first of them.
+    /// Returns the shortest decimal digits that round-trip to `value`, and the decimal exponent of the first digit.
     private static func shortestDigits(_ value: Double) -> (digits: String, exponent: Int) {
         var mantissa: String = "\(value)"
         var exponent = 0

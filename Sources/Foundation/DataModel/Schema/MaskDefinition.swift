@@ -1,8 +1,8 @@
-/// MASKED WITH: what those see of a column who may not see its values.
+/// A column mask (`MASKED WITH`), shown instead of the value to roles that may not see it.
 ///
-/// It is a function of the column's value and of constants. Stored values are not touched by it.
+/// The mask is a function of the column value and constants. It does not change stored values.
 public struct MaskDefinition: Hashable, Sendable {
-    /// The functions that can mask, by their names in CQL.
+    /// The masking functions. The raw value is the CQL name.
     public enum Function: String, Hashable, Sendable, CaseIterable {
         case null = "mask_null"
         case standard = "mask_default"
@@ -15,9 +15,9 @@ public struct MaskDefinition: Hashable, Sendable {
     }
 
     public var function: Function
-    /// The values of the arguments behind the column's own; nil for null.
+    /// The arguments after the column value. A nil element is a CQL null.
     public var arguments: [[UInt8]?]
-    /// Present exactly if `function` is `.userDefined`.
+    /// Set if and only if `function` is `.userDefined`.
     package var userFunction: FunctionSignature?
 
     package init(calling signature: FunctionSignature, arguments: [[UInt8]?]) {
@@ -30,7 +30,7 @@ public struct MaskDefinition: Hashable, Sendable {
         self.arguments = arguments
     }
 
-    /// The types of the arguments when the column has this type.
+    /// Returns the argument types for a column of the given type.
     public func argumentTypes(for type: CQLType) -> [CQLType] {
         let types: [CQLType] =
             switch function {
@@ -43,7 +43,7 @@ public struct MaskDefinition: Hashable, Sendable {
         return Array(types.prefix(arguments.count))
     }
 
-    /// Whether the function takes as many arguments.
+    /// Whether the number of arguments is valid for the function.
     var isComplete: Bool {
         switch function {
         case .null, .standard: arguments.isEmpty

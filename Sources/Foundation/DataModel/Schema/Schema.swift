@@ -3,14 +3,14 @@ public import Primitives
 /// A keyspace: how its data is replicated, and its tables, types and functions.
 public struct KeyspaceDefinition: Hashable, Sendable {
     public var name: String
-    /// As users gave it: `class` (the full class name) and the strategy's options.
+    /// The replication options as given by the user: `class` (fully qualified) and the strategy's options.
     public var replication: [String: String]
     public var durableWrites: Bool
     public var tables: [String: TableDefinition] = [:]
     public var types: [String: UserDefinedType] = [:]
     /// User-defined functions and aggregates, by the text of their signatures.
     package var functions: [String: FunctionDefinition] = [:]
-    /// Whether its tables are made up on reading and stored nowhere.
+    /// Whether its tables are generated on read rather than stored.
     public var isVirtual: Bool = false
 
     public init(name: String, replication: [String: String], durableWrites: Bool = true) {
@@ -19,9 +19,9 @@ public struct KeyspaceDefinition: Hashable, Sendable {
         self.durableWrites = durableWrites
     }
 
-    /// The tables in ascending order of name.
+    /// The tables, sorted by name.
     public var sortedTables: [TableDefinition] {
-        // Names are sorted, not what they stand for: that is large, and there may be thousands.
+        // Sort the names rather than the definitions, which are large and may number thousands.
         tables.keys.sorted(by: bytesPrecede).compactMap { tables[$0] }
     }
 
@@ -30,12 +30,12 @@ public struct KeyspaceDefinition: Hashable, Sendable {
     }
 }
 
-/// All keyspaces, at one epoch. A value: every change of the schema makes the next one.
+/// All keyspaces at one epoch. Every schema change produces a new value.
 public struct Schema: Hashable, Sendable {
     public var keyspaces: [String: KeyspaceDefinition] = [:]
-    /// Counts the changes.
+    /// Incremented by every change.
     public var epoch: UInt64 = 0
-    /// What drivers compare to see whether nodes agree: it changes with every change and is the same on every node.
+    /// The schema version, which drivers compare to check schema agreement. Equal schemas have equal versions.
     public var version: UUID = UUID(high: 0, low: 0)
 
     public init() {}
@@ -44,13 +44,13 @@ public struct Schema: Hashable, Sendable {
 
     public func table(_ keyspace: String, _ name: String) -> TableDefinition? { keyspaces[keyspace]?.tables[name] }
 
-    /// The keyspaces in ascending order of name.
+    /// The keyspaces, sorted by name.
     public var sortedKeyspaces: [KeyspaceDefinition] {
         keyspaces.keys.sorted(by: bytesPrecede).compactMap { keyspaces[$0] }
     }
 }
 
-/// Whether a name comes before another one by its bytes, as names are sorted everywhere.
+/// Orders names by their UTF-8 bytes, as everywhere else.
 private func bytesPrecede(_ first: String, _ second: String) -> Bool {
     first.utf8.lexicographicallyPrecedes(second.utf8)
 }

@@ -1,9 +1,9 @@
 package import Primitives
 
-/// The parts of a schema each by itself, for a log that names what changes. The forms are those inside a whole schema;
-/// user-defined types are named where they are used, so types and tables are read with the types of their keyspace.
+/// Encodes individual schema elements for a log of changes, in the same format as within a full schema. User-defined
+/// types are referenced by name, so decoding a type or table requires the types of its keyspace.
 extension SchemaCodec {
-    /// A keyspace without its types and tables.
+    /// Encodes a keyspace without its types and tables.
     package static func encodeDefinition(of keyspace: KeyspaceDefinition) -> [UInt8] {
         var encoder = SchemaEncoder()
         encoder.writeDefinition(of: keyspace)

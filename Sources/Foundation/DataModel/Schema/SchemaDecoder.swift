@@ -1,12 +1,12 @@
 import Primitives
 
-/// Reads a schema back. Nothing that the bytes say is trusted: counts are held against what is left, names must be
-/// known, and nesting is bounded.
+/// Decodes a schema from untrusted bytes. Counts are checked against the remaining input, names must be known, and
+/// nesting is bounded.
 struct SchemaDecoder: ~Escapable {
     private var reader: ByteReader
     /// The types of the keyspace that is being read, by name.
     private var types: [String: UserDefinedType] = [:]
-    /// How many types may still be written out; types that hold each other many times would otherwise explode.
+    /// Limits the size of an expanded type, which nested user-defined types could otherwise make exponential.
     private static let maximumPartCount = 100_000
 
     @_lifetime(copy bytes)
@@ -14,7 +14,7 @@ struct SchemaDecoder: ~Escapable {
         self.reader = ByteReader(bytes)
     }
 
-    /// Reads a part of a keyspace that has these types already.
+    /// Creates a decoder for an element of a keyspace that already has these types.
     @_lifetime(copy bytes)
     init(_ bytes: RawSpan, types: [String: UserDefinedType]) {
         self.reader = ByteReader(bytes)
@@ -66,7 +66,7 @@ struct SchemaDecoder: ~Escapable {
         return keyspace
     }
 
-    /// A keyspace without its types and tables.
+    /// Reads a keyspace without its types and tables.
     mutating func readDefinition() throws(DecodingError) -> KeyspaceDefinition {
         let name = try readString()
         let replication = try readMap()
@@ -288,7 +288,7 @@ struct SchemaDecoder: ~Escapable {
         return map
     }
 
-    /// A number of things, each of at least one byte.
+    /// Reads the number of elements that follow, each of which takes at least one byte.
     private mutating func readCount() throws(DecodingError) -> Int {
         let count = try reader.readLength()
         guard count <= reader.remaining else { throw invalid("more things than bytes") }

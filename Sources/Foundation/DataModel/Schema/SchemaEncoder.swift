@@ -1,9 +1,9 @@
 package import Primitives
 
-/// The binary form of a schema: the same schema has the same bytes on every node.
+/// The binary encoding of a schema. Equal schemas have equal bytes on every node.
 ///
-/// Strings are a length and UTF-8, maps are sorted by key, everything else has a fixed order. A user-defined type is
-/// written once, with its keyspace; wherever else it is used, its name stands for it.
+/// Strings are length-prefixed UTF-8, maps are sorted by key, and everything else has a fixed order. A user-defined
+/// type is written once, with its keyspace, and referenced by name elsewhere.
 ///
 ///     version 1 byte │ epoch 8 │ schema version 16 │ keyspaces: count, then each
 package enum SchemaCodec {
@@ -12,7 +12,7 @@ package enum SchemaCodec {
     /// In this version the tables of every keyspace are followed by its functions.
     static let versionWithFunctions: UInt8 = 2
 
-    /// How deep types may be nested in what is read.
+    /// The maximum nesting depth of a decoded type.
     package static let maximumTypeDepth = 64
 
     package static func encode(_ schema: Schema) -> [UInt8] {
@@ -24,20 +24,19 @@ package enum SchemaCodec {
         return encoder.bytes
     }
 
-    /// Reads what `encode` wrote.
+    /// Decodes the output of `encode`. Never traps on malformed input.
     ///
-    /// - Throws: whatever the bytes are, an error and not a trap: `.truncated` when they end early, `.invalid` when
-    ///   they say what no schema says, or when bytes follow.
+    /// - Throws: `.truncated` if the bytes end early; `.invalid` if they are not a valid schema or have trailing bytes.
     package static func decode(_ bytes: RawSpan) throws(DecodingError) -> Schema {
         var decoder = SchemaDecoder(bytes)
         return try decoder.readSchema()
     }
 
-    /// The identifier that drivers compare: an MD5 of the keyspaces that nodes share.
+    /// Returns the schema version that drivers compare: an MD5 of the non-local keyspaces.
     ///
-    /// Keyspaces of the node alone are left out, so that nodes of different releases, whose system tables may differ,
-    /// agree. The epoch is left out too: it counts changes and says nothing about the content. Tables count with the
-    /// sum of their digests, which each of them keeps: a change costs one digest, however many tables there are.
+    /// Local keyspaces are excluded, so that nodes on different releases agree although their system tables may differ.
+    /// The epoch is excluded because it does not describe the content. Tables contribute the sum of their cached
+    /// digests, so a change costs one digest regardless of the number of tables.
     package static func contentVersion(of schema: Schema) -> UUID {
         var encoder = SchemaEncoder()
         for keyspace in schema.sortedKeyspaces where !keyspace.isLocal {
@@ -55,25 +54,25 @@ package enum SchemaCodec {
 }
 
 extension KeyspaceDefinition {
-    /// Whether every node has a keyspace of its own of this name: virtual, or stored by `LocalStrategy`.
+    /// Whether the keyspace is local to each node: virtual, or replicated with `LocalStrategy`.
     package var isLocal: Bool {
         isVirtual || replication["class"] == "org.apache.cassandra.locator.LocalStrategy"
     }
 }
 
-/// The byte of a column that says more of it. Releases that know no masks take it for a truth value (docs/formats/metadata.md).
+/// The flags byte of an encoded column. Releases without masks read it as a Boolean (docs/formats/metadata.md).
 enum ColumnFlags {
     static let descending: UInt8 = 1
     /// The mask follows the column's type.
     static let masked: UInt8 = 2
-    /// The indexes follow behind that.
+    /// The indexes follow next.
     static let indexed: UInt8 = 4
-    /// The conditions on values follow behind that.
+    /// The CHECK constraints follow last.
     static let checked: UInt8 = 8
     static let all: UInt8 = descending | masked | indexed | checked
 }
 
-/// Appends the parts of a schema to a run of bytes.
+/// Appends schema elements to a byte buffer.
 struct SchemaEncoder: ~Copyable {
     private var writer = ByteWriter(capacity: 16 << 10)
 
@@ -114,7 +113,7 @@ struct SchemaEncoder: ~Copyable {
         for table in keyspace.sortedTables { write(table) }
     }
 
-    /// A keyspace without its types and tables.
+    /// Writes a keyspace without its types and tables.
     mutating func writeDefinition(of keyspace: KeyspaceDefinition) {
         write(keyspace.name)
         write(keyspace.replication)
@@ -289,7 +288,7 @@ struct SchemaEncoder: ~Copyable {
     }
 }
 
-/// The order of names: byte by byte, which does not depend on Unicode tables.
+/// Orders names by their UTF-8 bytes, which is independent of Unicode tables.
 func precedes(_ left: String, _ right: String) -> Bool {
     left.utf8.lexicographicallyPrecedes(right.utf8)
 }

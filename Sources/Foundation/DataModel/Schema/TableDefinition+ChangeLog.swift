@@ -1,4 +1,4 @@
-/// A change log is the hidden table that stores the change feed of another one.
+/// A change log is the hidden table that stores another table's change feed.
 extension TableDefinition {
     package static let changeLogSuffix: String = "$changes"
 
@@ -8,9 +8,9 @@ extension TableDefinition {
 }
 
 extension KeyspaceDefinition {
-    /// The tables and views that clients see, in ascending order of name.
+    /// The tables and views that clients see, sorted by name.
     package var visibleTables: [TableDefinition] { sortedTables.filter { !$0.isChangeLog } }
 
-    /// Whether a table's writes go into the commit log. Changes always do, or a crash would leave a gap in their feed.
+    /// Whether writes to a table use the commit log. Change logs always do, or a crash would leave a gap in the feed.
     package func logsWrites(to table: TableDefinition) -> Bool { durableWrites || table.isChangeLog }
 }

@@ -1,10 +1,10 @@
 public import Primitives
 import Synchronization
 
-/// What a table is: its name, its columns and its options. A value: a change makes another one.
+/// A table's name, columns and options, with value semantics.
 ///
-/// A schema is copied and compared as a whole at every change of it, so a table is one reference to what it says:
-/// to copy it, and to see that it is still the same, costs no more than that.
+/// Every schema change copies and compares the entire schema. A table is therefore a single reference to immutable
+/// content, which makes it cheap to copy and to recognize as unchanged.
 public struct TableDefinition: Hashable, Sendable {
     @usableFromInline
     struct Content: Hashable, Sendable {
@@ -29,7 +29,7 @@ public struct TableDefinition: Hashable, Sendable {
             self.content = content
         }
 
-        /// - Parameter make: called the first time.
+        /// - Parameter make: computes the digest on first use.
         func digest(_ make: () -> UUID) -> UUID {
             knownDigest.withLock { known in
                 let digest: UUID = known ?? make()
@@ -58,8 +58,8 @@ public struct TableDefinition: Hashable, Sendable {
                 droppedColumns: droppedColumns, options: options, nextColumnID: nextColumnID))
     }
 
-    /// The order of names in results: by bytes, but as in Cassandra the first eight are compared as a signed number,
-    /// so that names which begin with a letter outside of ASCII come first.
+    /// The order of column names in results. It is bytewise, but as in Cassandra the first eight bytes compare as a
+    /// signed integer, so names that start with a non-ASCII character come first.
     private static func precedes(_ left: String, _ right: String) -> Bool {
         let (first, second) = (Array(left.utf8), Array(right.utf8))
         func prefix(_ bytes: [UInt8]) -> Int64 {
@@ -77,12 +77,12 @@ public struct TableDefinition: Hashable, Sendable {
         hasher.combine(shared.content)
     }
 
-    /// The MD5 of the encoded definition, worked out once.
+    /// The MD5 of the encoded definition, cached.
     var digest: UUID {
         shared.digest { UUID(MD5.digest(SchemaCodec.encode(self)).span.bytes) ?? UUID(high: 0, low: 0) }
     }
 
-    /// Whether this is the other one, never written, read or changed since: then there is nothing to compare.
+    /// Whether both values share the same storage, which implies equality without comparing the content.
     package func isUntouched(_ other: TableDefinition) -> Bool { shared === other.shared }
 
     private mutating func change(_ body: (inout Content) -> Void) {
@@ -106,13 +106,13 @@ public struct TableDefinition: Hashable, Sendable {
         set { change { $0.id = newValue } }
     }
 
-    /// In order of position.
+    /// Sorted by position.
     @inlinable public var partitionKey: [ColumnDefinition] { shared.content.partitionKey }
-    /// In order of position.
+    /// Sorted by position.
     @inlinable public var clustering: [ColumnDefinition] { shared.content.clustering }
-    /// In ascending order of name, as results show them.
+    /// Sorted by name, as in results.
     @inlinable public var statics: [ColumnDefinition] { shared.content.statics }
-    /// In ascending order of name, as results show them.
+    /// Sorted by name, as in results.
     @inlinable public var regulars: [ColumnDefinition] { shared.content.regulars }
 
     public var droppedColumns: [DroppedColumn] {
@@ -125,7 +125,6 @@ public struct TableDefinition: Hashable, Sendable {
         set { change { $0.options = newValue } }
     }
 
-    /// The id that the next column gets.
     public var nextColumnID: UInt16 {
         @inlinable get { shared.content.nextColumnID }
         set { change { $0.nextColumnID = newValue } }
@@ -140,7 +139,7 @@ public struct TableDefinition: Hashable, Sendable {
 
     public var isCounter: Bool { regulars.contains { $0.type == .counter } || statics.contains { $0.type == .counter } }
 
-    /// The same table with other columns; each must have its id.
+    /// Returns the table with different columns, whose IDs must already be assigned.
     public func replacingColumns(_ columns: [ColumnDefinition]) -> TableDefinition {
         TableDefinition(
             keyspace: keyspace, name: name, id: id, columns: columns, droppedColumns: droppedColumns, options: options,

@@ -1,15 +1,15 @@
 import Primitives
 
-/// Tells a table that was created `WITH ID` from earlier tables with the same id.
+/// Distinguishes a table that was created `WITH ID` from earlier tables with the same ID.
 ///
 ///     extension := schema epoch u64 · creation time in microseconds i64
 ///
-/// It is stored among the table's extensions, where users neither see nor set it. A table with a generated id has no
-/// predecessor and no such extension.
+/// It is stored as a table extension that users can neither see nor set. A table with a generated ID has no predecessor
+/// and no such extension.
 extension TableOptions {
     package static let incarnationName = "martlet_incarnation"
 
-    /// Records that the table is created with an id that a dropped table may have had.
+    /// Records that the table is created with an ID that a dropped table may have had.
     package mutating func noteRecreation(epoch: UInt64, atMicroseconds microseconds: Int64) {
         var writer = ByteWriter(capacity: 16)
         writer.write(epoch)
@@ -19,7 +19,7 @@ extension TableOptions {
 }
 
 extension TableDefinition {
-    /// The schema epoch in which the table was created `WITH ID`; otherwise 0. For one id it only grows.
+    /// The schema epoch in which the table was created `WITH ID`, or 0. It only increases for a given ID.
     package var incarnation: UInt64 { recreation?.high ?? 0 }
 
     /// When the table was created `WITH ID`; otherwise `Int64.min`.

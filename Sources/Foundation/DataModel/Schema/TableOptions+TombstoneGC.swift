@@ -1,9 +1,9 @@
-/// `tombstone_gc`: when compactions may drop a table's tombstones. It is kept among the extensions, as
-/// `mode=repair,propagation_delay_in_seconds=3600`, so that tools that copy schemas take it along.
+/// `tombstone_gc` controls when compaction may purge a table's tombstones. It is stored as a table extension, such as
+/// `mode=repair,propagation_delay_in_seconds=3600`, so that tools that copy schemas preserve it.
 extension TableOptions {
     package static let tombstoneGCName = "tombstone_gc"
 
-    /// Empty where the table does not say it.
+    /// Empty if the table does not set the option.
     package var tombstoneGC: [String: String] {
         get {
             guard let bytes = extensions[TableOptions.tombstoneGCName] else { return [:] }

@@ -1,4 +1,4 @@
-/// The options of a table, with Cassandra's names and defaults. Maps keep the text that users gave.
+/// The options of a table, with Cassandra's names and defaults. Maps keep the text as the user wrote it.
 public struct TableOptions: Hashable, Sendable {
     public var additionalWritePolicy: String = "99p"
     public var allowAutoSnapshot: Bool = true

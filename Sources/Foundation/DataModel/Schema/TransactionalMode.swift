@@ -1,9 +1,9 @@
-/// `transactional_mode`: which plain statements of a table are serial. The names are those of Cassandra 6.
+/// `transactional_mode`: which ordinary statements on a table are serial. The names are those of Cassandra 6.
 package enum TransactionalMode: String, Sendable {
     case off
-    /// Writes.
+    /// Writes are serial.
     case mixedReads = "mixed_reads"
-    /// Writes, and reads that name their partitions.
+    /// Writes and reads of specific partitions are serial.
     case full
 
     package static let extensionName: String = "martlet_transactional_mode"

@@ -1,6 +1,6 @@
 package import Primitives
 
-/// What makes a table a materialized view. It is stored among the table's extensions (docs/formats/views.md).
+/// The definition of a materialized view, stored as an extension of the view's table (docs/formats/views.md).
 ///
 /// A view's columns have the names of the base table's columns, and its regular columns have their IDs too.
 package struct ViewDefinition: Hashable, Sendable {
@@ -108,7 +108,7 @@ extension TableDefinition {
 }
 
 extension KeyspaceDefinition {
-    /// The materialized views of a table, in ascending order of name.
+    /// Returns the materialized views of a table, sorted by name.
     package func views(of base: TableDefinition) -> [TableDefinition] {
         tables.values.filter { $0.view?.baseID == base.id }.sorted { $0.name < $1.name }
     }

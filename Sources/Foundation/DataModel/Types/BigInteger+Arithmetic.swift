@@ -1,4 +1,4 @@
-/// Arithmetic, at a cost of the product of the sizes: whoever calculates with numbers of strangers bounds them
+/// The cost of arithmetic is the product of the operand sizes, so callers must bound untrusted operands
 /// (`DecimalValue.maximumDigitCount`).
 extension BigInteger {
     package static let zero = BigInteger(0 as Int64)
@@ -11,7 +11,7 @@ extension BigInteger {
             limbs: [UInt32(truncatingIfNeeded: magnitude), UInt32(truncatingIfNeeded: magnitude >> 32)])
     }
 
-    /// The whole part of a number, cut towards zero; zero for what is not finite.
+    /// Truncates a number toward zero. NaN and infinities become zero.
     package init(truncating number: Double) {
         guard number.isFinite, number.magnitude >= 1 else {
             self = .zero
@@ -33,13 +33,13 @@ extension BigInteger {
     package var magnitude: BigInteger { BigInteger(isNegative: false, limbs: limbs) }
     package var isOdd: Bool { (limbs.first ?? 0) & 1 == 1 }
 
-    /// How many bits the magnitude has.
+    /// The number of bits in the magnitude.
     package var bitWidth: Int {
         guard let last = limbs.last else { return 0 }
         return limbs.count * 32 - last.leadingZeroBitCount
     }
 
-    /// How many decimal digits the magnitude has; one for zero.
+    /// The number of decimal digits in the magnitude; 1 for zero.
     package var decimalDigitCount: Int {
         guard limbs.count > 2 else {
             var rest: UInt64 = magnitudeLow
@@ -50,7 +50,7 @@ extension BigInteger {
             }
             return count
         }
-        // The bits tell the digits but for one or two; powers of ten tell the rest.
+        // Estimate from the bit width, which is low by at most two, then correct with powers of ten.
         var count: Int = max(1, (bitWidth - 1) * 30_103 / 100_000)
         var power = BigInteger.powerOfTen(count)
         while BigInteger.compareMagnitudes(limbs, power.limbs) >= 0 {
@@ -70,12 +70,12 @@ extension BigInteger {
         return isNegative ? 0 &- bits : bits
     }
 
-    /// The nearest number of this kind; infinite when it is too large.
+    /// The nearest `Double`, or infinity on overflow.
     package var doubleValue: Double {
         Double(text) ?? (isNegative ? -.infinity : .infinity)
     }
 
-    // MARK: Sums
+    // MARK: Addition
 
     package static func + (left: BigInteger, right: BigInteger) -> BigInteger {
         if left.isNegative == right.isNegative {
@@ -131,7 +131,7 @@ extension BigInteger {
         return result
     }
 
-    // MARK: Products
+    // MARK: Multiplication
 
     package static func * (left: BigInteger, right: BigInteger) -> BigInteger {
         if left.isZero || right.isZero { return .zero }
@@ -153,7 +153,7 @@ extension BigInteger {
         BigInteger.one.multiplied(byPowerOfTen: exponent)
     }
 
-    /// - Parameter exponent: zero or more; its size is the caller's to bound.
+    /// - Parameter exponent: non-negative. The caller must bound it.
     package func multiplied(byPowerOfTen exponent: Int) -> BigInteger {
         var result: [UInt32] = limbs
         var rest: Int = exponent
@@ -186,11 +186,11 @@ extension BigInteger {
         return BigInteger(isNegative: isNegative, limbs: result)
     }
 
-    // MARK: Quotients
+    // MARK: Division
 
-    /// The quotient, cut towards zero, and what is left, which has the sign of the dividend.
+    /// Returns the quotient, truncated toward zero, and the remainder, which has the sign of the dividend.
     ///
-    /// - Parameter divisor: not zero.
+    /// - Parameter divisor: must not be zero.
     package func quotientAndRemainder(dividingBy divisor: BigInteger) -> (quotient: BigInteger, remainder: BigInteger) {
         if BigInteger.compareMagnitudes(limbs, divisor.limbs) < 0 { return (.zero, self) }
         let (quotient, remainder) =
@@ -258,7 +258,7 @@ extension BigInteger {
         return result
     }
 
-    /// Takes a multiple of the divisor away; true when that was more than there was.
+    /// Subtracts a multiple of the divisor. Returns true if the result is negative.
     private static func subtract(
         _ divisor: [UInt32], times factor: UInt64, from rest: inout [UInt32], at place: Int
     ) -> Bool {

@@ -5,7 +5,7 @@ extension BigInteger {
     /// (2^128 − 1) / `chunkBase` − 2^64, rounded down.
     private static let chunkReciprocal: UInt64 = 0xD83C_94FB_6D2A_C34A
 
-    /// - Parameter digits: numbers 0 to 9, the most significant first; none means zero.
+    /// - Parameter digits: values 0 to 9, most significant first. Empty means zero.
     init(isNegative: Bool, digits: [UInt8]) {
         var words: [UInt64] = []
         words.reserveCapacity(digits.count / BigInteger.chunkDigitCount + 1)
@@ -27,14 +27,14 @@ extension BigInteger {
         self.init(isNegative: isNegative, limbs: limbs)
     }
 
-    /// The digits of the magnitude, 0 to 9, the most significant first; none for zero.
+    /// The decimal digits of the magnitude, most significant first. Empty for zero.
     var digits: [UInt8] {
         var words: [UInt64] = Array(repeating: 0, count: (limbs.count + 1) / 2)
         for (index, limb) in limbs.enumerated() { words[index / 2] |= UInt64(limb) << UInt64(index % 2 * 32) }
         var reversed: [UInt8] = []
         reversed.reserveCapacity(words.count * 20 + 2 * BigInteger.chunkDigitCount)
         while !words.isEmpty {
-            // Two divisions in one pass, which the processor overlaps.
+            // Two divisions in one pass, which the CPU overlaps.
             var (low, high): (UInt64, UInt64) = (0, 0)
             var place: Int = words.count
             while place > 0 {

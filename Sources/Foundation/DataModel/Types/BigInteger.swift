@@ -1,18 +1,18 @@
 import Primitives
 
-/// A whole number of any size: its sign and its magnitude in 32-bit limbs, the least significant first.
+/// An arbitrary-precision integer: a sign and a magnitude in 32-bit limbs, least significant first.
 ///
-/// Here is what values need: two's complement and decimal digits, either way, and comparison. Conversions cost the square
-/// of the size, which `ValueValidator.maximumIntegerByteCount` and `maximumDigitCount` bound.
+/// It converts to and from two's complement and decimal digits, and compares. Conversions take quadratic time, bounded
+/// by `ValueValidator.maximumIntegerByteCount` and `maximumDigitCount`.
 package struct BigInteger: Hashable, Sendable {
-    /// How many digits a literal may have.
+    /// The maximum number of digits in a literal.
     static let maximumDigitCount = 65_536
 
     package private(set) var isNegative: Bool
-    /// Without zero limbs at the end; empty for zero.
+    /// Has no trailing zero limbs. Empty for zero.
     private(set) var limbs: [UInt32]
 
-    /// - Parameter limbs: the least significant first; zeros at the end are left out.
+    /// - Parameter limbs: least significant first. Trailing zeros are removed.
     init(isNegative: Bool, limbs: [UInt32]) {
         self.limbs = limbs
         while self.limbs.last == 0 { self.limbs.removeLast() }
@@ -63,7 +63,7 @@ package struct BigInteger: Hashable, Sendable {
     /// The number in decimal digits.
     package var text: String { (isNegative ? "-" : "") + BigInteger.text(digits) }
 
-    /// Reads an optional sign and decimal digits; nil for anything else and for more than `maximumDigitCount` digits.
+    /// Parses an optional sign and at most `maximumDigitCount` decimal digits. Returns nil for any other text.
     package init?(text: String) {
         var digits = Substring(text).utf8
         var isNegative = false
@@ -79,7 +79,7 @@ package struct BigInteger: Hashable, Sendable {
         digits.isEmpty ? "0" : String(decoding: digits.map { $0 + UInt8(ascii: "0") }, as: UTF8.self)
     }
 
-    /// The values of decimal digits; nil when there is anything else or too many.
+    /// Returns the values of decimal digits, or nil if there are other characters or too many digits.
     static func digitValues(_ text: some Collection<UInt8>) -> [UInt8]? {
         guard text.count <= maximumDigitCount else { return nil }
         var values: [UInt8] = []
@@ -91,9 +91,9 @@ package struct BigInteger: Hashable, Sendable {
         return values
     }
 
-    // MARK: Two's complement as it lies in a value
+    // MARK: Serialized two's complement
 
-    /// Leaves out leading bytes that only repeat the sign.
+    /// Drops leading bytes that only extend the sign.
     @_lifetime(copy bytes)
     static func shortest(_ bytes: RawSpan) -> RawSpan {
         var start = 0
@@ -123,7 +123,7 @@ package struct BigInteger: Hashable, Sendable {
         return [UInt8](copying: shortest(bytes.span.bytes))
     }
 
-    /// The number, when its bytes are eight or fewer; empty means zero.
+    /// Returns the value if it has at most eight bytes. Empty means zero.
     static func int64(_ bytes: RawSpan) -> Int64? {
         guard bytes.byteCount <= 8 else { return nil }
         guard bytes.byteCount > 0 else { return 0 }

@@ -1,4 +1,4 @@
-/// Durations and moments, which are milliseconds since 1970-01-01 in UTC.
+/// Arithmetic on durations and timestamps, which are milliseconds since 1970-01-01 UTC.
 extension CQLDuration {
     private static let millisecondsPerDay: Int64 = 86_400_000
     private static let nanosecondsPerMillisecond: Int64 = 1_000_000
@@ -7,23 +7,23 @@ extension CQLDuration {
     package var hasDayPrecision: Bool { nanoseconds == 0 }
     package var hasMillisecondPrecision: Bool { nanoseconds % CQLDuration.nanosecondsPerMillisecond == 0 }
 
-    /// The moment that is this much later; months go by the calendar and end at the last day of a shorter one.
+    /// Adds the duration to a timestamp. Months follow the calendar and clamp to the last day of a shorter month.
     ///
-    /// What is beyond the range of moments wraps.
+    /// Wraps on overflow.
     package func added(to milliseconds: Int64) -> Int64 {
         let moved: Int64 = months == 0 ? milliseconds : CQLDuration.adding(months: Int(months), to: milliseconds)
         return moved &+ Int64(days) &* CQLDuration.millisecondsPerDay &+ nanoseconds
             / CQLDuration.nanosecondsPerMillisecond
     }
 
-    /// The moment that is this much earlier.
+    /// Subtracts the duration from a timestamp.
     package func subtracted(from milliseconds: Int64) -> Int64 {
         let moved: Int64 = months == 0 ? milliseconds : CQLDuration.adding(months: -Int(months), to: milliseconds)
         return moved &- Int64(days) &* CQLDuration.millisecondsPerDay &- nanoseconds
             / CQLDuration.nanosecondsPerMillisecond
     }
 
-    /// The last moment not after `milliseconds` that is a whole number of durations after `start`.
+    /// Rounds a timestamp down to `start` plus a multiple of the duration.
     ///
     /// - Parameter start: not after `milliseconds`.
     package func floor(_ milliseconds: Int64, from start: Int64) -> Int64 {
@@ -36,8 +36,8 @@ extension CQLDuration {
         let (year, month) = CQLDuration.month(of: milliseconds)
         let (startYear, startMonth) = CQLDuration.month(of: start)
         let distance: Int = (year - startYear) * 12 + (month - startMonth)
-        // The days of the duration can only make it less than the months alone say. Times the days, it would overshoot
-        // by the more the longer the distance: halving finds the last multiple that does not.
+        // The months alone give an upper bound for the factor. With days in the duration, the bound overshoots more the
+        // longer the distance is, so use a binary search for the last multiple that does not.
         var low = 0
         var high: Int = distance / Int(months)
         while low < high {

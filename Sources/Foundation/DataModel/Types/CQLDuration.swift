@@ -1,8 +1,8 @@
 import Primitives
 
-/// A value of type `duration`: months, days and nanoseconds, which no fixed factor turns into each other.
+/// A CQL `duration`: months, days and nanoseconds, which have no fixed conversion factors.
 ///
-/// All three have the same sign, or are zero.
+/// All nonzero components have the same sign.
 public struct CQLDuration: Hashable, Sendable, CustomStringConvertible {
     public let months: Int32
     public let days: Int32
@@ -39,14 +39,14 @@ public struct CQLDuration: Hashable, Sendable, CustomStringConvertible {
         try self.init(months: shortMonths, days: shortDays, nanoseconds: nanoseconds)
     }
 
-    /// Reads `1y2mo3w4d5h6m7s8ms9us10ns`, ISO 8601 with designators or weeks, or `PYYYY-MM-DDThh:mm:ss`; each after an
-    /// optional minus.
+    /// Parses `1y2mo3w4d5h6m7s8ms9us10ns`, ISO 8601 with designators or weeks, or `PYYYY-MM-DDThh:mm:ss`, each with an
+    /// optional leading minus.
     public init(text: String) throws(InvalidValue) {
         var parser = DurationParser(text)
         self = try parser.parse()
     }
 
-    /// The bytes of the value.
+    /// The serialized value.
     public var valueBytes: [UInt8] {
         var writer = ByteWriter(capacity: 24)
         writer.writeVint(Int64(months))
@@ -55,7 +55,7 @@ public struct CQLDuration: Hashable, Sendable, CustomStringConvertible {
         return writer.array()
     }
 
-    /// The form `1y2mo3d4h5m6s7ms8us9ns` without the parts that are zero; empty for a duration of nothing.
+    /// The format `1y2mo3d4h5m6s7ms8us9ns`, omitting zero components. Empty for a zero duration.
     public var description: String {
         var text: String = months < 0 || days < 0 || nanoseconds < 0 ? "-" : ""
         let units: [(UInt64, UInt64, StaticString)] = [
@@ -76,7 +76,7 @@ public struct CQLDuration: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Reads the three spellings of durations.
+/// Parses the three duration formats.
 struct DurationParser {
     private enum Unit: Int {
         case years = 1

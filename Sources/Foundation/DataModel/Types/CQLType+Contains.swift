@@ -2,7 +2,7 @@ package import Primitives
 
 /// The meaning of CONTAINS and CONTAINS KEY.
 extension CQLType {
-    /// The type of what they search for; nil if this is not a collection.
+    /// Returns the type of the operand, or nil if this is not a collection.
     package func containedType(inKeys: Bool) -> CQLType? {
         switch self {
         case .list(let element, _), .set(let element, _): element
@@ -11,7 +11,7 @@ extension CQLType {
         }
     }
 
-    /// Whether a collection of this type has an element, which is compared by `form`.
+    /// Whether a collection of this type contains `wanted`, compared using `form`.
     package func collection(
         _ value: [UInt8], contains wanted: [UInt8], _ form: ComparableForm, inKeys: Bool
     ) throws(DecodingError) -> Bool {

@@ -1,6 +1,6 @@
-/// How types are written in CQL, in `system_schema.columns.type` and in `DESCRIBE`.
+/// Type names as they appear in CQL, `system_schema.columns.type` and `DESCRIBE`.
 extension CQLType {
-    /// The type in CQL, frozen parts marked as such: `map<text, frozen<list<int>>>`.
+    /// The CQL name, including `frozen` markers: `map<text, frozen<list<int>>>`.
     public var cqlName: String {
         switch self {
         case .list(let element, let isMultiCell):
@@ -21,7 +21,7 @@ extension CQLType {
         }
     }
 
-    /// The name of a type without parts; empty for one with parts.
+    /// The name of a scalar type. Empty for other types.
     var scalarName: String {
         switch self {
         case .ascii: "ascii"
@@ -48,13 +48,13 @@ extension CQLType {
         }
     }
 
-    /// The scalar type of this name, in lower case; `varchar` is another name of `text`. Nil for any other word.
+    /// Returns the scalar type with this lowercase name, if any. `varchar` is an alias of `text`.
     public static func scalar(named name: String) -> CQLType? {
         if name == "varchar" { return .text }
         return scalars.first { $0.scalarName == name }
     }
 
-    /// Every type without parts, in the order of their names.
+    /// All scalar types, sorted by name.
     public static let scalars: [CQLType] = [
         .ascii, .bigint, .blob, .boolean, .counter, .date, .decimal, .double, .duration, .float, .inet, .int,
         .smallint, .text, .time, .timestamp, .timeuuid, .tinyint, .uuid, .varint,
@@ -65,14 +65,14 @@ extension CQLType {
     }
 }
 
-/// Names of keyspaces, tables, columns and types as they are written in CQL.
+/// Quotes the names of keyspaces, tables, columns and types for CQL.
 public enum CQLIdentifier {
-    /// The name as it stands, or between double quotes when CQL would otherwise read it differently.
+    /// Returns the name, in double quotes if CQL would otherwise parse it differently.
     public static func quotedIfNeeded(_ name: String) -> String {
         isPlain(name) && !reservedWords.contains(name) ? name : quoted(name)
     }
 
-    /// The name between double quotes, inner ones doubled.
+    /// Returns the name in double quotes, doubling any inner quotes.
     public static func quoted(_ name: String) -> String {
         var text = "\""
         for character in name.unicodeScalars {
@@ -82,8 +82,7 @@ public enum CQLIdentifier {
         return text + "\""
     }
 
-    /// Whether the name has the form that CQL reads back unchanged: a lower-case letter, then letters, digits and
-    /// underscores.
+    /// Whether the name is a lowercase letter followed by lowercase letters, digits and underscores.
     private static func isPlain(_ name: String) -> Bool {
         guard let first = name.utf8.first, first >= UInt8(ascii: "a"), first <= UInt8(ascii: "z") else { return false }
         return name.utf8.allSatisfy { byte in
@@ -94,7 +93,7 @@ public enum CQLIdentifier {
         }
     }
 
-    /// The words that CQL never takes for a name unless they are quoted.
+    /// The keywords that are valid identifiers only when quoted.
     public static let reservedWords: Set<String> = [
         "add", "allow", "alter", "and", "apply", "asc", "authorize", "batch", "begin", "by", "columnfamily",
         "create", "delete", "desc", "describe", "drop", "entries", "execute", "from", "full", "grant",

@@ -1,8 +1,8 @@
-/// A type of the CQL language.
+/// A CQL data type.
 ///
-/// Collections and user-defined types say whether they are *multi-cell*: a multi-cell column stores each element as a
-/// cell of its own, so that elements are written and merged one by one; a frozen one is a single cell. Whatever is
-/// nested inside another type is frozen. Tuples and vectors are always frozen.
+/// Collections and user-defined types are either *multi-cell* or frozen. A multi-cell column stores each element in a
+/// separate cell, so elements are written and merged individually. A frozen column is a single cell. Tuples, vectors
+/// and all nested types are always frozen.
 public indirect enum CQLType: Hashable, Sendable {
     case ascii, bigint, blob, boolean, counter, date, decimal, double, duration, float, inet, int, smallint, text, time
     case timestamp, timeuuid, tinyint, uuid, varint
@@ -12,7 +12,7 @@ public indirect enum CQLType: Hashable, Sendable {
     case tuple([CQLType])
     case userDefined(UserDefinedType, isMultiCell: Bool)
     case vector(CQLType, dimension: Int)
-    /// A marshalling class that we store as bytes and do not interpret.
+    /// A marshal class whose values are stored as opaque bytes.
     case custom(className: String)
 
     /// Whether a column of this type stores one cell for each element.
@@ -34,7 +34,7 @@ public indirect enum CQLType: Hashable, Sendable {
         }
     }
 
-    /// The same type with every multi-cell part made frozen.
+    /// This type with all multi-cell parts frozen.
     public var frozen: CQLType {
         switch self {
         case .list(let element, _): .list(element.frozen, isMultiCell: false)
@@ -47,7 +47,7 @@ public indirect enum CQLType: Hashable, Sendable {
         }
     }
 
-    /// The number of bytes of every non-empty value, when it is always the same; nil for variable lengths.
+    /// The size of every non-empty value of a fixed-size type. Nil for a variable-size type.
     @inlinable
     public var fixedByteCount: Int? {
         switch self {
@@ -61,11 +61,10 @@ public indirect enum CQLType: Hashable, Sendable {
         }
     }
 
-    /// The number of bytes of an element inside a vector when elements lie end to end; nil when each has a length
-    /// before it.
+    /// The size of an element of this type in a vector, or nil if each element is length-prefixed.
     ///
-    /// Cassandra lays `tinyint`, `smallint`, `date`, `time` and `counter` out with lengths although they are all of one
-    /// size, and drivers do the same.
+    /// Cassandra and its drivers use length prefixes for `tinyint`, `smallint`, `date`, `time` and `counter`, although
+    /// these types have a fixed size.
     public var vectorElementByteCount: Int? {
         switch self {
         case .boolean: 1
@@ -77,7 +76,7 @@ public indirect enum CQLType: Hashable, Sendable {
         }
     }
 
-    /// The size of a vector of `dimension` elements of this type; nil when it varies or is beyond any value.
+    /// Returns the size of a vector of `dimension` elements of this type, or nil if it is variable or too large.
     @usableFromInline
     func vectorByteCount(_ dimension: Int) -> Int? {
         guard let element = vectorElementByteCount else { return nil }
@@ -86,7 +85,7 @@ public indirect enum CQLType: Hashable, Sendable {
     }
 }
 
-/// A type made by `CREATE TYPE`: named fields in order.
+/// A type created by `CREATE TYPE`: an ordered list of named fields.
 public struct UserDefinedType: Hashable, Sendable {
     public var keyspace: String
     public var name: String

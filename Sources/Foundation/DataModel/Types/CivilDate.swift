@@ -1,6 +1,6 @@
-/// A day of the proleptic Gregorian calendar, and its distance from 1970-01-01.
+/// A date in the proleptic Gregorian calendar, convertible to and from days since 1970-01-01.
 ///
-/// The arithmetic counts years from March, so that the leap day is the last of its year, in eras of 400 years.
+/// The arithmetic uses 400-year eras and starts years in March, so that the leap day is the last day of its year.
 package struct CivilDate: Hashable, Sendable {
     package var year: Int
     /// 1 to 12.
@@ -53,9 +53,9 @@ package struct CivilDate: Hashable, Sendable {
         }
     }
 
-    /// `yyyy-mm-dd`, with more digits and a sign for years outside 0 to 9999.
+    /// Formats the date as `yyyy-mm-dd`, with more digits and a sign for years outside 0 to 9999.
     ///
-    /// - Parameter marksLongYears: whether years past 9999 have a plus sign, as in ISO 8601.
+    /// - Parameter marksLongYears: whether years after 9999 have a plus sign, as in ISO 8601.
     package func text(marksLongYears: Bool) -> String {
         let sign: String = year < 0 ? "-" : marksLongYears && year > 9_999 ? "+" : ""
         return "\(sign)\(CivilDate.padded(abs(year), 4))-\(CivilDate.padded(month, 2))-\(CivilDate.padded(day, 2))"
@@ -67,7 +67,7 @@ package struct CivilDate: Hashable, Sendable {
     }
 }
 
-/// Reads fixed words and short numbers from the text of dates and times.
+/// Scans keywords and short numbers in date and time literals.
 struct DateScanner {
     private let text: [UInt8]
     private(set) var offset = 0
@@ -85,7 +85,7 @@ struct DateScanner {
         return true
     }
 
-    /// Reads as many digits as there are; nil when there are fewer or more than allowed.
+    /// Reads a run of digits. Returns nil if its length is outside `allowed`.
     mutating func digits(_ allowed: ClosedRange<Int>) -> Int? {
         let start = offset
         var number = 0
@@ -97,7 +97,7 @@ struct DateScanner {
         return offset - start >= allowed.lowerBound ? number : nil
     }
 
-    /// Reads digits after a point as a fraction of `10^places`; digits beyond that are left out.
+    /// Reads fractional digits as a multiple of `10^-places`, ignoring further digits.
     mutating func fraction(places: Int, atMost limit: Int) -> Int? {
         let start = offset
         var number = 0
@@ -111,7 +111,7 @@ struct DateScanner {
         return number
     }
 
-    /// Reads letters, in upper case.
+    /// Reads a run of letters and returns it in uppercase.
     mutating func word() -> String {
         var letters: [UInt8] = []
         while let character = next, (character & 0xDF) >= UInt8(ascii: "A"), (character & 0xDF) <= UInt8(ascii: "Z") {
@@ -123,7 +123,7 @@ struct DateScanner {
 
     /// Reads `yyyy-mm-dd`, with a sign and more digits for years outside 0 to 9999.
     ///
-    /// - Parameter isStrict: whether it must be as in ISO 8601: month and day with two digits, longer years with a sign.
+    /// - Parameter isStrict: requires ISO 8601, with a two-digit month and day and a sign on longer years.
     mutating func date(isStrict: Bool = false) -> CivilDate? {
         let isNegative: Bool = accept("-")
         let hasSign: Bool = isNegative || accept("+")

@@ -1,19 +1,19 @@
 public import Primitives
 
-/// Iterates the elements of a list or set, or the keys and values of a map, in the encoding of the native protocol.
+/// Iterates over the elements of a list or set, or the keys and values of a map, in native protocol encoding.
 ///
 ///     count: int   then for each element   length: int, bytes
 ///
-/// The reader borrows the value and copies nothing. A map yields key, value, key, value. Null elements are refused:
-/// no collection holds them.
+/// The reader borrows the value and copies nothing. A map yields key, value, key, value. Null elements are rejected,
+/// because collections cannot contain them.
 public struct CollectionReader: ~Escapable {
     private var reader: ByteReader
-    /// How many elements, or pairs of a map, the value says it has.
+    /// The declared number of elements, or of entries for a map.
     public let count: Int
     private var pending: Int
 
     /// - Parameter isMap: whether each entry is a pair.
-    /// - Throws: `DecodingError` when there is no count or it is negative.
+    /// - Throws: `DecodingError` if the count is missing or negative.
     @_lifetime(copy bytes)
     public init(_ bytes: RawSpan, isMap: Bool = false) throws(DecodingError) {
         var reader = ByteReader(bytes)
@@ -24,9 +24,8 @@ public struct CollectionReader: ~Escapable {
         self.pending = isMap ? Int(count) &* 2 : Int(count)
     }
 
-    /// Whether every element has been read; bytes may still follow, which is an error in a value.
+    /// Whether all elements have been read. Trailing bytes may remain, which make a value invalid.
     public var isFinished: Bool { pending == 0 }
-    /// How many bytes follow what has been read.
     public var remainingByteCount: Int { reader.remaining }
 
     /// Borrows the next element; nil after the last.
@@ -65,14 +64,14 @@ public struct TupleReader: ~Escapable {
     }
 }
 
-/// Iterates the elements of a vector: end to end when their type has one size, else each after an unsigned
-/// variable-length integer that is its length.
+/// Iterates over the elements of a vector. Fixed-size elements are contiguous; others are prefixed with their length as
+/// an unsigned vint.
 public struct VectorReader: ~Escapable {
     private var reader: ByteReader
     private let elementByteCount: Int
     private var pending: Int
 
-    /// - Parameter elementByteCount: the size of an element, zero when each has a length
+    /// - Parameter elementByteCount: the element size, or zero if elements are length-prefixed
     ///   (`CQLType.vectorElementByteCount`).
     @_lifetime(copy bytes)
     public init(_ bytes: RawSpan, elementByteCount: Int, dimension: Int) {
@@ -94,7 +93,7 @@ public struct VectorReader: ~Escapable {
     }
 }
 
-/// The parts of values that hold other values, as the native protocol encodes them.
+/// Writes the elements of collections, tuples and vectors in native protocol encoding.
 extension ByteWriter {
     /// Appends an element or a field: its length and its bytes.
     public mutating func writeElement(_ bytes: RawSpan) {
@@ -102,14 +101,14 @@ extension ByteWriter {
         write(bytes)
     }
 
-    /// Appends a field that is null.
+    /// Appends a null field.
     public mutating func writeNullElement() {
         write(Int32(-1))
     }
 
     /// Appends an element of a vector.
     ///
-    /// - Parameter hasLength: whether elements of this type vary in size, so that each says its own.
+    /// - Parameter hasLength: whether elements of this type are length-prefixed.
     public mutating func writeVectorElement(_ bytes: RawSpan, hasLength: Bool) {
         if hasLength { writeLength(bytes.byteCount) }
         write(bytes)

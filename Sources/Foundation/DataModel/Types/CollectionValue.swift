@@ -1,8 +1,8 @@
 import Primitives
 
-/// Builds the bytes of collections, tuples and vectors from the bytes of what they hold.
+/// Serializes collections, tuples and vectors from their serialized elements.
 ///
-/// Sets and maps are kept as Cassandra keeps them: in the order of their elements or keys, each once.
+/// As in Cassandra, sets and maps are sorted by element or key and have no duplicates.
 public enum CollectionValue {
     public static func list(_ elements: [[UInt8]]) -> [UInt8] {
         var writer = ByteWriter(capacity: elements.reduce(4) { $0 + 4 + $1.count })
@@ -11,7 +11,7 @@ public enum CollectionValue {
         return writer.array()
     }
 
-    /// A set of these elements: sorted by their type, the first of equal ones kept.
+    /// Serializes a set. Sorts the elements by their type's order and keeps the first of any duplicates.
     public static func set(_ elements: [[UInt8]], of type: CQLType) -> [UInt8] {
         set(elements, form: ComparableForm(type))
     }
@@ -26,7 +26,7 @@ public enum CollectionValue {
         return list(kept)
     }
 
-    /// A map of these entries: sorted by the type of the keys; of equal keys the first is kept, with the last value.
+    /// Serializes a map sorted by key. For duplicate keys, it keeps the first key and the last value.
     public static func map(_ entries: [(key: [UInt8], value: [UInt8])], keyType: CQLType) -> [UInt8] {
         map(entries, keyForm: ComparableForm(keyType))
     }
@@ -50,7 +50,7 @@ public enum CollectionValue {
         return writer.array()
     }
 
-    /// A tuple or a value of a user-defined type; nil fields are null.
+    /// Serializes a tuple or user-defined type. Nil fields are null.
     public static func tuple(_ fields: [[UInt8]?]) -> [UInt8] {
         var writer = ByteWriter()
         for field in fields {
@@ -59,7 +59,7 @@ public enum CollectionValue {
         return writer.array()
     }
 
-    /// - Throws: `InvalidValue` when an element of a type of one size has another.
+    /// - Throws: `InvalidValue` if an element of a fixed-size type has the wrong size.
     public static func vector(_ elements: [[UInt8]], of type: CQLType) throws(InvalidValue) -> [UInt8] {
         let elementByteCount: Int? = type.vectorElementByteCount
         var writer = ByteWriter()
@@ -72,15 +72,15 @@ public enum CollectionValue {
         return writer.array()
     }
 
-    /// The value with its sets and maps, however deep, sorted and without duplicates.
+    /// Returns the value with all nested sets and maps sorted and deduplicated.
     ///
-    /// - Throws: `InvalidValue` when the bytes are not a value of the type.
+    /// - Throws: `InvalidValue` if the bytes are not a value of the type.
     @available(*, deprecated, message: "Use ComparableForm(type).normal(bytes).")
     public static func canonical(_ bytes: RawSpan, as type: CQLType) throws(InvalidValue) -> [UInt8] {
         try ComparableForm(type).normal(bytes)
     }
 
-    /// Sorts and keeps equal elements in their order, which the standard library's sort does not promise.
+    /// A stable sort, which the standard library does not guarantee.
     private static func stablySorted<Element>(
         _ elements: [Element], by order: (Element, Element) -> Int
     ) -> [Element] {

@@ -1,14 +1,14 @@
 public import Primitives
 
-/// Reads back what `ComparableEncoder` wrote.
+/// Decodes the output of `ComparableEncoder`.
 ///
-/// The bytes may come from a file or a peer: every length is checked, and recursion is as deep as the type.
+/// The bytes may come from a file or a peer, so every length is checked. The type bounds the recursion depth.
 ///
 /// Hot: runs for every clustering column of every row returned.
 public enum ComparableDecoder {
-    /// Reads one component and appends the bytes of its value.
+    /// Reads one component and appends its serialized value.
     ///
-    /// - Returns: false when the component is null; nothing is then appended.
+    /// - Returns: false, without appending anything, if the component is null.
     public static func decode(
         _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool, into writer: inout ByteWriter
     ) throws(DecodingError) -> Bool {
@@ -66,9 +66,10 @@ public enum ComparableDecoder {
         }
     }
 
-    /// As `decodeElement`, for a key that is one number, time or identifier and nothing else: at most 20 bytes.
+    /// A fast path of `decodeElement` for a key that is a single integer, date, timestamp or UUID. Writes at most 20
+    /// bytes.
     ///
-    /// - Returns: where the room goes on; nil for every other key.
+    /// - Returns: the remaining reserved space, or nil for any other key.
     public static func decodeLone(
         _ key: UnsafeRawBufferPointer, kind: ValueKind, descending: Bool, into room: ReservedRoom
     ) -> ReservedRoom? {
@@ -93,9 +94,9 @@ public enum ComparableDecoder {
         return room
     }
 
-    /// The same for the usual key of a series: a `timestamp` or a `bigint`.
+    /// Like `decodeLone`, for the usual key of a time series: a `timestamp` or a `bigint`.
     ///
-    /// - Parameter mask: all ones for descending order, else none.
+    /// - Parameter mask: all ones for descending order, otherwise zero.
     @inlinable
     @inline(__always)
     public static func decodeLoneInteger(
@@ -109,7 +110,7 @@ public enum ComparableDecoder {
         return room
     }
 
-    /// Moves past one component.
+    /// Skips one component.
     public static func skip(
         _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool
     ) throws(DecodingError) {
@@ -214,7 +215,7 @@ public enum ComparableDecoder {
         try reader.skip(count)
     }
 
-    /// Reads the sign of a decimal: the mask of what follows it, or nil for zero, which nothing follows.
+    /// Reads the sign of a decimal. Returns the mask for the following bytes, or nil for zero, which has none.
     private static func readDecimalSign(_ reader: inout ByteReader, mask: UInt8) throws(DecodingError) -> UInt8? {
         let start: Int = reader.offset
         switch try reader.readUInt8() ^ mask {
@@ -257,9 +258,9 @@ public enum ComparableDecoder {
         while try reader.readUInt8() ^ inner != ComparableEncoder.terminator {}
     }
 
-    // MARK: Parts
+    // MARK: Compound types
 
-    /// Moves past the byte that ends a component with parts, if that is the next one.
+    /// Consumes the terminator of a compound component, if it is the next byte.
     private static func acceptTerminator(_ reader: inout ByteReader, mask: UInt8) throws(DecodingError) -> Bool {
         try reader.need(1)
         guard reader.rest.byte(at: 0) ^ mask == ComparableEncoder.terminator else { return false }
@@ -290,7 +291,7 @@ public enum ComparableDecoder {
         writer.overwrite(count, at: start)
     }
 
-    /// Nulls that the encoder left out are put back, so that the value has all its fields.
+    /// Restores the trailing nulls that the encoder omitted, so that the value has all its fields.
     private static func decodeFields(
         _ reader: inout ByteReader, form: borrowing ComparableForm, descending: Bool, into writer: inout ByteWriter
     ) throws(DecodingError) {

@@ -1,24 +1,24 @@
 public import Primitives
 
-/// Writes values so that comparing the bytes compares the values: the components of clustering keys.
+/// Encodes the components of clustering keys so that byte order matches value order.
 ///
 ///     component = header (01 null, 02 empty, 03 value) then for a value
-///       fixed width     big-endian, moved so that unsigned order is the order of the type
-///       bytes, text     the bytes, 00 as 00 FF, ended by 00 00
+///       fixed width     big-endian, biased so that unsigned order is the order of the type
+///       bytes, text     the bytes, 00 as 00 FF, terminated by 00 00
 ///       varint          sign and length, then the shortest two's complement
 ///       decimal         sign, exponent, pairs of decimal digits, 00
 ///       others          their elements or fields as components, 00
 ///
-/// In descending order every byte is complemented. No component is the beginning of another one of its type, and each
-/// starts with a byte between 01 and FE, so that FF stands for "after every component".
+/// In descending order every byte is complemented. No component is a prefix of another of the same type. Each starts
+/// with a byte between 01 and FE, so FF means "after every component".
 ///
-/// Hot: runs for every clustering column of every row written and read; watched by the benchmark of keys. Scalars
+/// Hot: runs for every clustering column of every row written and read, and is covered by the key benchmark. Scalars
 /// allocate nothing.
 public enum ComparableEncoder {
     static let nullHeader: UInt8 = 0x01
     static let emptyHeader: UInt8 = 0x02
     static let valueHeader: UInt8 = 0x03
-    /// Ends a component with parts; less than every header.
+    /// Terminates a compound component. Sorts before every header.
     static let terminator: UInt8 = 0x00
 
     /// A clustering value that a row of a compact table omits. It is never complemented, so it sorts first in both
@@ -31,8 +31,7 @@ public enum ComparableEncoder {
 
     /// Appends one component.
     ///
-    /// - Throws: `InvalidValue` when the bytes are not a value of the type, or the type has no order; nothing is then
-    ///   appended.
+    /// - Throws: `InvalidValue`, without appending, if the bytes are not a value of the type or the type is unordered.
     public static func append(
         _ value: RawSpan, form: borrowing ComparableForm, descending: Bool, to writer: inout ByteWriter
     ) throws(InvalidValue) {
@@ -121,9 +120,9 @@ public enum ComparableEncoder {
         if byte == 0 { writer.write(0xFF ^ mask) }
     }
 
-    /// Appends a whole number: a byte that grows with its sign and length, then its shortest two's complement.
+    /// Appends an integer: a byte that orders by sign and length, then the shortest two's complement.
     ///
-    /// Lengths of 127 and more follow as four bytes after the least or greatest first byte.
+    /// For a length of 127 or more, the first byte is 00 or FF and a four-byte length follows.
     static func appendInteger(_ value: RawSpan, mask: UInt8, to writer: inout ByteWriter) {
         let shortest: RawSpan = BigInteger.shortest(value)
         let count: Int = shortest.byteCount
@@ -196,7 +195,7 @@ public enum ComparableEncoder {
         if reader.remainingByteCount > 0 { throw extraneous(form.kind) }
     }
 
-    /// Nulls at the end are left out, because a value that ends early equals one that has them.
+    /// Omits trailing nulls, because a value with missing trailing fields equals one with null fields.
     private static func appendFields(
         _ value: RawSpan, form: borrowing ComparableForm, descending: Bool, to writer: inout ByteWriter
     ) throws {

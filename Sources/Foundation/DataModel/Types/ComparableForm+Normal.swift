@@ -1,13 +1,13 @@
 import Primitives
 
-/// The one form in which sets and maps are kept, compared and hashed: their elements in order, each once, at every depth.
+/// The normal form in which sets and maps are stored, compared and hashed: sorted and deduplicated at every depth.
 ///
-/// Clients send them in any order, and an element twice. What they bind is brought into this form before anything else
-/// sees it; otherwise equal keys would be different partitions.
+/// Clients may send elements unsorted or duplicated. Bound values are normalized before any other use, or equal keys
+/// would map to different partitions.
 extension ComparableForm {
-    /// Whether a value is in this form already, which most are.
+    /// Whether a value is already in normal form, as most are.
     ///
-    /// Hot: runs for every bound value of a type with sets or maps in it. Allocates nothing.
+    /// Hot: runs for every bound value of a type that contains sets or maps. Allocates nothing.
     public func isNormal(_ value: RawSpan) -> Bool {
         guard hasUnorderedParts, value.byteCount > 0 else { return true }
         do throws(DecodingError) {
@@ -31,11 +31,11 @@ extension ComparableForm {
             }
             return true
         } catch {
-            return true  // No value of the type: validation has its say.
+            return true  // malformed; validation rejects it
         }
     }
 
-    /// Whether each element or key is greater than the one before it, and all that is inside is normal.
+    /// Whether the elements or keys are strictly ascending and all nested values are in normal form.
     private func isInOrder(_ value: RawSpan) throws(DecodingError) -> Bool {
         let isMap: Bool = kind == .map
         var ahead = try CollectionReader(value, isMap: isMap)
@@ -54,9 +54,9 @@ extension ComparableForm {
         return true
     }
 
-    /// The value in this form.
+    /// Returns the value in normal form.
     ///
-    /// - Throws: `InvalidValue` when the bytes are not a value of the type.
+    /// - Throws: `InvalidValue` if the bytes are not a value of the type.
     public func normal(_ value: RawSpan) throws(InvalidValue) -> [UInt8] {
         guard hasUnorderedParts, value.byteCount > 0 else { return [UInt8](copying: value) }
         do {

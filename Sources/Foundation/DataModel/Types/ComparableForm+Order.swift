@@ -1,13 +1,13 @@
 import Primitives
 
-/// The order of values, type by type.
+/// The order of values of each type.
 ///
-/// An empty value comes before every other. Bytes that are no value of the type (which validation refuses) compare as
-/// bytes, so that nothing here fails and the result is the same everywhere.
+/// An empty value sorts first. Malformed values, which validation rejects, compare as bytes, so comparison never fails
+/// and gives the same result on every node.
 extension ComparableForm {
-    /// Compares two values: a negative number, zero or a positive number.
+    /// Compares two values. Returns a negative number, zero or a positive number.
     ///
-    /// Hot: filters, and the elements of sets and maps; keys compare by their encoding instead.
+    /// Hot: used for filters and for the elements of sets and maps. Keys are compared by their encoding instead.
     public func order(_ left: RawSpan, _ right: RawSpan) -> Int {
         if left.byteCount == 0 || right.byteCount == 0 {
             return left.byteCount == right.byteCount ? 0 : left.byteCount == 0 ? -1 : 1
@@ -40,7 +40,7 @@ extension ComparableForm {
         }
     }
 
-    /// Compares element by element; of two that begin alike the shorter is less.
+    /// Compares element by element. A prefix sorts before the longer collection.
     private func collectionOrder(_ left: RawSpan, _ right: RawSpan) -> Int {
         guard var first = try? CollectionReader(left, isMap: kind == .map),
             var second = try? CollectionReader(right, isMap: kind == .map)
@@ -61,7 +61,7 @@ extension ComparableForm {
         }
     }
 
-    /// Compares field by field, null before any value; fields that are missing at the end are null.
+    /// Compares field by field, with null first. Missing trailing fields are null.
     private func tupleOrder(_ left: RawSpan, _ right: RawSpan) -> Int {
         var first = TupleReader(left)
         var second = TupleReader(right)
@@ -108,11 +108,11 @@ extension ComparableForm {
     }
 }
 
-/// Bijections between values and unsigned integers that sort as the values do.
+/// Order-preserving bijections between values and unsigned integers.
 ///
-/// Booleans other than 0 and 1 and the many forms of NaN are the exception: each kind becomes its one usual form.
+/// The exceptions are booleans other than 0 and 1, and NaNs, which map to their canonical value.
 extension ValueKind {
-    /// The bytes of a value that is not empty; zero for kinds that vary.
+    /// The size of a non-empty value in bytes, or zero for a variable-size kind.
     var fixedWidth: Int {
         switch self {
         case .boolean, .tinyint: 1
@@ -166,7 +166,7 @@ extension ValueKind {
         return sorted ^ 0x8000_0000_0000_0000
     }
 
-    /// Rearranges the halves of an identifier so that unsigned comparison gives Cassandra's order.
+    /// Rearranges the halves of a UUID so that unsigned comparison gives Cassandra's order.
     ///
     ///     version 1   time_low time_mid version+time_high  →  version+time_high time_mid time_low
     ///     others      time_low time_mid version+time_high  →  version, then the other 60 bits

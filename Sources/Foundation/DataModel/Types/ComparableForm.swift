@@ -1,17 +1,17 @@
 import Primitives
 
-/// A type as its order needs it: computed once, kept with a table's definition, passed by reference on hot paths.
+/// The precomputed ordering of a type. Cached with a table's definition and borrowed on hot paths.
 ///
-/// `order` compares two values as Cassandra does; `ComparableEncoder` writes the same order into bytes.
+/// `order` compares two values as Cassandra does. `ComparableEncoder` encodes values so that bytes have the same order.
 public struct ComparableForm: Hashable, Sendable {
     public let kind: ValueKind
     @usableFromInline let parts: [ComparableForm]
     let dimension: Int
-    /// The size of a vector's elements when they lie end to end; zero when each has a length.
+    /// The size of a vector's elements, or zero if they are length-prefixed.
     let elementByteCount: Int
-    /// Whether a set or a map is in here, whose bytes could be in another order than their own.
+    /// Whether the type is or contains a set or map, whose elements may arrive unsorted.
     public let hasUnorderedParts: Bool
-    /// Whether a decimal is in here, of which the encoding for order does not keep the scale.
+    /// Whether the type is or contains a decimal, whose scale the byte-comparable encoding drops.
     public let hasDecimals: Bool
 
     public init(_ type: CQLType) {
@@ -30,25 +30,24 @@ public struct ComparableForm: Hashable, Sendable {
         }
     }
 
-    /// Whether values can be encoded, and so be keys: durations have no order and counters no value of their own.
+    /// Whether values can be encoded and thus used in keys. Durations have no order, and counters have no plain value.
     public var isEncodable: Bool {
         kind != .duration && kind != .counter && parts.allSatisfy { $0.isEncodable }
     }
 
-    /// Compares two values that are held as arrays; see `order` for spans.
     public func order(_ left: [UInt8], _ right: [UInt8]) -> Int {
         order(left.span.bytes, right.span.bytes)
     }
 }
 
 extension CQLType {
-    /// Compares two values in Cassandra's order; see `ComparableForm.order`, which does not work the form out each time.
+    /// Compares two values in Cassandra's order. For repeated comparisons, use `ComparableForm.order`.
     public func order(_ left: RawSpan, _ right: RawSpan) -> Int {
         ComparableForm(self).order(left, right)
     }
 }
 
-/// Compares two values of a type in Cassandra's order: a negative number, zero or a positive number.
+/// Compares two values of a type in Cassandra's order. Returns a negative number, zero or a positive number.
 public func compare(_ left: RawSpan, _ right: RawSpan, as type: CQLType) -> Int {
     ComparableForm(type).order(left, right)
 }

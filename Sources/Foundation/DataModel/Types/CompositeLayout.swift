@@ -1,8 +1,8 @@
 import Primitives
 
-/// What a value of the class `CompositeType` or `DynamicCompositeType` is made of.
+/// The layout of a `CompositeType` or `DynamicCompositeType` value.
 ///
-/// The bytes of a value are its components one after the other; in a dynamic one each is preceded by its type:
+/// A value is a sequence of components. In a dynamic composite, each is preceded by its type:
 ///
 ///     [type (2: an alias, or the length of a class name, and the name)] · length (2) · bytes · end of component (1)
 struct CompositeLayout {
@@ -12,7 +12,7 @@ struct CompositeLayout {
     enum Kind {
         /// The types of the components, in order.
         case fixed([MarshalClassNameParser.Parsed])
-        /// The types that a single character may stand for, in the order in which they were declared.
+        /// The single-character type aliases, in declaration order.
         case dynamic([(alias: UInt8, type: MarshalClassNameParser.Parsed)])
     }
 
@@ -22,7 +22,7 @@ struct CompositeLayout {
         self.kind = kind
     }
 
-    /// The layout of a custom type; nil when its class is neither of the two.
+    /// Returns nil if the class is not a composite type.
     init?(className: String) {
         let package: String = MarshalClassName.package
         guard
@@ -34,7 +34,7 @@ struct CompositeLayout {
         self = layout
     }
 
-    /// The class with its parameters, every name with its package.
+    /// The fully qualified class name with its parameters.
     var className: String {
         switch kind {
         case .fixed(let types):
@@ -51,9 +51,9 @@ struct CompositeLayout {
 
     // MARK: Text
 
-    /// Reads a value as CQL writes it: components with colons between them, `a:b\:c:1`, in a dynamic one each behind
-    /// its type, `s@a:Int32Type@1`. Components at the end may be missing; `!` or `_` as the last one makes a bound
-    /// after or before everything that starts with the others.
+    /// Parses a CQL literal of colon-separated components, `a:b\:c:1`. In a dynamic composite, each has a type prefix,
+    /// `s@a:Int32Type@1`. Trailing components may be omitted. A final `!` or `_` creates a bound after or before all
+    /// values with that prefix.
     func valueBytes(ofText text: String) throws(InvalidValue) -> [UInt8] {
         var writer = ByteWriter()
         var count = 0
@@ -80,7 +80,7 @@ struct CompositeLayout {
         return writer.array()
     }
 
-    /// The type of a component and the text of its value; writes the type where values carry it.
+    /// Returns a component's type and value text. For a dynamic composite, it also writes the type.
     private func componentType(
         _ index: Int, _ part: ArraySlice<UInt8>, _ writer: inout ByteWriter
     ) throws(InvalidValue) -> (CQLType, ArraySlice<UInt8>) {
@@ -108,7 +108,7 @@ struct CompositeLayout {
         }
     }
 
-    /// Cuts text at every colon that has no backslash before it.
+    /// Splits text at unescaped colons.
     private static func parts(of text: [UInt8]) -> [ArraySlice<UInt8>] {
         if text.isEmpty { return [] }
         var parts: [ArraySlice<UInt8>] = []
@@ -122,7 +122,7 @@ struct CompositeLayout {
         return parts
     }
 
-    /// Takes the backslash from every `\:`, and the mark that protects a last backslash or exclamation mark.
+    /// Unescapes `\:`, and removes the `!` that protects a trailing backslash or exclamation mark.
     private static func unescaped(_ part: ArraySlice<UInt8>) -> String {
         var bytes: [UInt8] = []
         for byte in part {
@@ -135,7 +135,7 @@ struct CompositeLayout {
 }
 
 extension MarshalClassName {
-    /// The types of what a key is made of: the components of a `CompositeType`, or the one type that is named.
+    /// Returns the component types of a key: those of a `CompositeType`, or else the single named type.
     package static func parseComponents(_ text: String) throws(InvalidValue) -> [CQLType] {
         let type: CQLType = try parse(text).type
         guard case .custom(let className) = type, let layout = CompositeLayout(className: className),
@@ -146,7 +146,7 @@ extension MarshalClassName {
 }
 
 extension MarshalClassNameParser {
-    /// Reads a whole name of a composite class.
+    /// Parses the entire text as a composite class name.
     mutating func parseWholeComposite() throws(InvalidValue) -> CompositeLayout {
         let name: String = readWord()
         let layout = try parseComposite(isDynamic: name.hasSuffix(CompositeLayout.dynamicName), depth: 0)
@@ -179,8 +179,8 @@ extension MarshalClassNameParser {
 }
 
 extension CQLType {
-    /// Whether Cassandra orders its values by the components of a composite. They are ordered as bytes here, so a range
-    /// of them would hold other values.
+    /// Whether Cassandra orders values of this type by composite components. Martlet orders them as bytes, so a range
+    /// would select different values.
     package var hasCompositeOrder: Bool {
         if case .custom(let name) = self { return CompositeLayout(className: name) != nil }
         return parts.contains(where: \.hasCompositeOrder)

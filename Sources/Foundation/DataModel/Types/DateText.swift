@@ -1,4 +1,4 @@
-/// The text of `date` values: days since 1970-01-01, stored as unsigned with 2³¹ in the middle.
+/// Parses and prints `date` values: days since 1970-01-01, stored unsigned with an offset of 2³¹.
 package enum DateText {
     /// Reads `yyyy-mm-dd`, or the stored number of days, which is 2³¹ for 1970-01-01.
     ///
@@ -60,7 +60,7 @@ package enum TimeOfDay {
         return clock(seconds) + "." + CivilDate.padded(Int(nanoseconds % 1_000_000_000), 9)
     }
 
-    /// `hh:mm:ss` of a number of seconds since midnight.
+    /// Formats seconds since midnight as `hh:mm:ss`.
     static func clock(_ seconds: Int) -> String {
         let hours: String = CivilDate.padded(seconds / 3_600, 2)
         let minutes: String = CivilDate.padded(seconds / 60 % 60, 2)
@@ -75,15 +75,15 @@ package enum TimeOfDay {
     }
 }
 
-/// Milliseconds since 1970-01-01 00:00 UTC.
+/// Parses and prints timestamps: milliseconds since 1970-01-01 00:00 UTC.
 package enum TimestampText {
     private static let millisecondsPerDay: Int64 = 86_400_000
 
-    /// Reads a number of milliseconds, or `yyyy-mm-dd[( |T)HH:MM[:SS[.fff]]][ ][zone]`; without a zone it is UTC, or
-    /// what `LocalZone` says.
+    /// Parses a number of milliseconds, or `yyyy-mm-dd[( |T)HH:MM[:SS[.fff]]][ ][zone]`. The default zone is
+    /// `LocalZone`, which is UTC unless configured.
     ///
-    /// A zone is `Z`, `±HH`, `±HHMM`, `±HH:MM`, or one of the abbreviations in `zoneMinutes`. `24:00:00` is the start of
-    /// the next day.
+    /// A zone is `Z`, `±HH`, `±HHMM`, `±HH:MM`, or one of the abbreviations in `zoneMinutes`. `24:00:00` is the start
+    /// of the next day.
     package static func milliseconds(_ text: String) throws(InvalidValue) -> Int64 {
         if DateScanner.isInteger(text) {
             guard let number = Int64(text) else {
@@ -164,7 +164,7 @@ package enum TimestampText {
         return (hours * 60 + minutes) * (isWest ? -1 : 1)
     }
 
-    /// What abbreviations mean, in minutes east of Greenwich; of those with several meanings, the one of most people.
+    /// Time zone abbreviations, in minutes east of Greenwich. An ambiguous one maps to the most populous zone.
     private static let zoneMinutes: [String: Int] = [
         "Z": 0, "UT": 0, "UTC": 0, "GMT": 0, "WET": 0, "BST": 60, "WEST": 60, "CET": 60, "WAT": 60, "CEST": 120,
         "EET": 120, "CAT": 120, "SAST": 120, "EEST": 180, "EAT": 180, "MSK": 180, "PKT": 300, "IST": 330, "ICT": 420,
@@ -174,9 +174,9 @@ package enum TimestampText {
         "PST": -480, "AKDT": -480, "AKST": -540, "HST": -600,
     ]
 
-    /// `yyyy-mm-ddTHH:MM:SS.fffZ`, in UTC.
+    /// Formats a timestamp as `yyyy-mm-ddTHH:MM:SS.fffZ`, in UTC.
     ///
-    /// - Parameter separator: what stands between date and time: `T` in CQL, a blank in JSON.
+    /// - Parameter separator: goes between date and time: `T` in CQL, a space in JSON.
     package static func text(_ milliseconds: Int64, separator: String = "T") -> String {
         var days: Int64 = milliseconds / millisecondsPerDay
         var ofDay: Int64 = milliseconds % millisecondsPerDay

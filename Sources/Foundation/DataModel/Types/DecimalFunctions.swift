@@ -1,11 +1,11 @@
-/// `exp`, `log` and `log10` of decimals, to as many digits as the argument has, but at least 32.
+/// `exp`, `log` and `log10` for decimals, with the precision of the argument but at least 32 digits.
 ///
-/// They are worked out in whole numbers that stand for multiples of a small power of ten, with digits to spare.
+/// They are computed in fixed-point arithmetic with guard digits.
 package enum DecimalFunctions {
-    /// The most digits of an argument: the cost grows with their third power.
+    /// The maximum precision of an argument. The cost is cubic in the number of digits.
     package static let maximumDigitCount = 512
     private static let minimumDigitCount = 32
-    /// Digits beyond those of the result, for what rounding loses on the way.
+    /// Guard digits that absorb intermediate rounding errors.
     private static let spareDigitCount = 16
 
     /// e to the power of `number`.
@@ -57,11 +57,11 @@ package enum DecimalFunctions {
         max(minimumDigitCount, number.digitCount)
     }
 
-    /// The natural logarithm with digits to spare, and how many digits its result has.
+    /// Returns the natural logarithm with guard digits, and the precision to round it to.
     private static func fixedLogarithm(_ number: DecimalValue) -> (DecimalValue, digitCount: Int) {
         let digitCount: Int = resultDigitCount(number)
         let exponent: Int = number.leadingExponent
-        // Next to one the logarithm begins with zeros, which take digits away.
+        // Near one, the logarithm has leading zeros, which cost precision.
         let fromOne: DecimalValue = number.subtracting(DecimalValue(.one, scale: 0))
         if fromOne.isZero { return (.zero, digitCount) }
         let zeros: Int = max(0, -fromOne.leadingExponent)
@@ -73,7 +73,7 @@ package enum DecimalFunctions {
     }
 }
 
-/// Numbers with a fixed count of digits behind the point, as multiples of the smallest of them.
+/// Fixed-point arithmetic with `digitCount` fractional digits.
 private struct FixedPoint {
     let digitCount: Int
     let one: BigInteger
@@ -88,7 +88,7 @@ private struct FixedPoint {
         FixedPoint.quotient(FixedPoint.longLogarithmOfTen, .powerOfTen(FixedPoint.longDigitCount - digitCount))
     }
 
-    /// More digits than any calculation uses: the logarithm of a number next to one needs twice those of the number.
+    /// More digits than any calculation uses. The logarithm of a number near one needs twice the number's precision.
     private static let longDigitCount: Int = 2 * DecimalFunctions.maximumDigitCount + 64
     private static let longLogarithmOfTen: BigInteger = {
         let one: BigInteger = .powerOfTen(longDigitCount)
@@ -115,7 +115,7 @@ private struct FixedPoint {
         dividend.quotientAndRemainder(dividingBy: divisor).quotient
     }
 
-    /// Digits beyond the last are cut.
+    /// Converts a decimal to fixed point, truncating excess digits.
     func fixed(_ number: DecimalValue) -> BigInteger {
         let shift: Int = digitCount - number.scale
         if shift >= 0 { return number.unscaled.multiplied(byPowerOfTen: shift) }
@@ -127,13 +127,13 @@ private struct FixedPoint {
         FixedPoint.quotient(left * right, one)
     }
 
-    /// The largest whole number of times that `divisor` goes into `dividend`.
+    /// Returns the quotient rounded down to an integer.
     func wholeQuotient(_ dividend: BigInteger, _ divisor: BigInteger) -> Int64 {
         let (quotient, rest) = dividend.quotientAndRemainder(dividingBy: divisor)
         return quotient.truncatedInt64 - (rest.isNegative ? 1 : 0)
     }
 
-    /// e to the power of a number from zero to ln 10: the series of a 256th of it, squared eight times.
+    /// Computes e^x for x from 0 to ln 10: the Taylor series of x/256, squared eight times.
     func exponential(_ argument: BigInteger) -> BigInteger {
         let small: BigInteger = FixedPoint.quotient(argument, BigInteger(256))
         var term: BigInteger = one
@@ -148,7 +148,7 @@ private struct FixedPoint {
         return sum
     }
 
-    /// The natural logarithm of a number from one to ten, by steps that triple the digits that are right.
+    /// Computes the natural logarithm of a number from 1 to 10. Each iteration triples the number of correct digits.
     func logarithm(_ number: BigInteger, near approximation: Double) -> BigInteger {
         let guess: BigInteger
         if digitCount <= 42 {

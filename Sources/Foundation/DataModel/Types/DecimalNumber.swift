@@ -1,15 +1,15 @@
-/// A `decimal` by its digits: ±0.d₁d₂d₃… × 10^exponent, with neither leading nor trailing zeros, so that equal numbers
-/// are equal values whatever their scale.
+/// A normalized `decimal`: ±0.d₁d₂d₃… × 10^exponent, without leading or trailing zeros, so that equal numbers compare
+/// equal regardless of scale.
 struct DecimalNumber: Hashable, Sendable {
-    /// More digits than the largest unscaled part has.
+    /// Exceeds the number of digits in the largest unscaled value.
     static let maximumDigitCount = 80_000
 
     let isNegative: Bool
-    /// Numbers 0 to 9; none for zero.
+    /// Values 0 to 9. Empty for zero.
     let digits: [UInt8]
     let exponent: Int64
 
-    /// - Parameter value: the bytes of a value: a scale of four bytes, then the unscaled number.
+    /// - Parameter value: a serialized decimal: a four-byte scale, then the unscaled value.
     init(_ value: RawSpan) {
         let scale = Int64(Int32(bitPattern: value.uint32(at: 0)))
         let unscaled: RawSpan = value.extracting(4..<value.byteCount)
@@ -34,11 +34,11 @@ struct DecimalNumber: Hashable, Sendable {
         self.exponent = kept.isEmpty ? 0 : exponent
     }
 
-    /// Whole numbers of up to so many zeros are written out instead of having a negative scale.
+    /// Integers with at most this many trailing zeros get scale zero instead of a negative scale.
     private static let plainZeroCount: Int64 = 40
 
-    /// The bytes of the value with the smallest scale that has no trailing zeros, but zero for whole numbers that are not
-    /// huge; nil when no scale is small or large enough.
+    /// The serialized value with the smallest exact scale, or scale zero for integers that are not huge. Nil if the
+    /// scale is out of range.
     var valueBytes: [UInt8]? {
         let (wanted, isOutside) = Int64(digits.count).subtractingReportingOverflow(exponent)
         guard !isOutside, wanted <= Int64(Int32.max) else { return nil }
@@ -59,7 +59,7 @@ struct DecimalNumber: Hashable, Sendable {
         return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: bits >> $0) } + number.twosComplement
     }
 
-    /// Compares the bytes of two values of at least four bytes each.
+    /// Compares two serialized decimals of at least four bytes each.
     static func order(_ left: RawSpan, _ right: RawSpan) -> Int {
         let limit: Int = ValueValidator.maximumIntegerByteCount + 4
         guard left.byteCount <= limit, right.byteCount <= limit else { return left.order(against: right) }
@@ -69,7 +69,7 @@ struct DecimalNumber: Hashable, Sendable {
         {
             return first == second ? 0 : first < second ? -1 : 1
         }
-        // Finding the digits takes quadratic time.
+        // Avoid converting to digits, which takes quadratic time.
         if left.uint32(at: 0) == right.uint32(at: 0), left.byteCount > 4, right.byteCount > 4 {
             return BigInteger.order(left.extracting(4..<left.byteCount), right.extracting(4..<right.byteCount))
         }
@@ -77,8 +77,8 @@ struct DecimalNumber: Hashable, Sendable {
         let second = BigInteger(twosComplement: right.extracting(4..<right.byteCount))
         if first.isZero || second.isZero || first.isNegative != second.isNegative { return first.order(second) }
         let shift: Int = Int(Int32(bitPattern: right.uint32(at: 0))) - Int(Int32(bitPattern: left.uint32(at: 0)))
-        // The binary logarithm of the ratio, to within one; the factor is that of ten. If it is small, the digit counts
-        // bound the shift.
+        // Estimate log2 of the ratio to within one; the constant is log2(10). If it is small, the digit counts bound
+        // the shift.
         let gap: Double = Double(first.bitWidth - second.bitWidth) + Double(shift) * 3.321_928_094_887_362
         if abs(gap) > 2 { return (gap < 0) != first.isNegative ? -1 : 1 }
         return first.multiplied(byPowerOfTen: max(0, shift)).order(second.multiplied(byPowerOfTen: max(0, -shift)))
@@ -96,13 +96,12 @@ struct DecimalNumber: Hashable, Sendable {
     }
 }
 
-/// The text of `decimal` values, which keeps their scale.
+/// Parses and prints `decimal` values, preserving their scale.
 enum DecimalText {
-    /// The scale up to which a number is written out in full; beyond it the exponent is written, since the zeros could
-    /// be billions.
+    /// Numbers with a larger absolute scale use scientific notation, because they could have billions of zeros.
     static let plainScaleLimit = 100
 
-    /// Reads `[+-]digits[.digits][E[+-]digits]` into the bytes of a value; nil for anything else.
+    /// Parses `[+-]digits[.digits][E[+-]digits]` into a serialized decimal. Returns nil for any other text.
     static func valueBytes(_ text: String) -> [UInt8]? {
         var rest = Substring(text).utf8
         guard rest.count <= BigInteger.maximumDigitCount + 32 else { return nil }

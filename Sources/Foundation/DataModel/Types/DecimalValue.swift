@@ -1,6 +1,6 @@
 import Primitives
 
-/// Why a calculation has no result, in Cassandra's words where it has some.
+/// An arithmetic error, with Cassandra's message where Cassandra has one.
 package struct ArithmeticFailure: Error, Hashable, Sendable, CustomStringConvertible {
     package let description: String
 
@@ -9,15 +9,15 @@ package struct ArithmeticFailure: Error, Hashable, Sendable, CustomStringConvert
     }
 }
 
-/// A `decimal` to calculate with: a whole number, and how many of its digits are behind the point (before it has
-/// further zeros, when negative). The scale is kept, as Java's `BigDecimal` keeps it, because clients see it.
+/// A `decimal` for arithmetic: an unscaled integer and a scale, the number of fractional digits (negative for implied
+/// trailing zeros). The scale follows the rules of Java's `BigDecimal`, because clients see it.
 ///
-/// Results have at most `maximumDigitCount` digits: sums and products are rounded to them, half up; a number that has
-/// more is refused. That bounds what one calculation can cost.
+/// Sums and products are rounded half up to `maximumDigitCount` digits, and longer operands are rejected. This bounds
+/// the cost of an operation.
 package struct DecimalValue: Hashable, Sendable {
-    /// The most digits of a number that is calculated with.
+    /// The maximum precision of an operand.
     package static let maximumDigitCount = 4_096
-    /// The digits that a quotient has at least, before zeros at its end go, and the most places behind the point.
+    /// The minimum precision of a quotient before trailing zeros are stripped, and its maximum scale.
     private static let quotientDigitCount = 32
     private static let maximumQuotientScale = 1_000
 
@@ -31,7 +31,7 @@ package struct DecimalValue: Hashable, Sendable {
         self.scale = scale
     }
 
-    /// - Parameter bytes: of a value of type `decimal`.
+    /// - Parameter bytes: a serialized `decimal`.
     package init(valueBytes bytes: RawSpan) throws(ArithmeticFailure) {
         guard bytes.byteCount >= 4 else { throw ArithmeticFailure("A decimal has at least 4 bytes") }
         let unscaled = BigInteger(twosComplement: bytes.extracting(4..<bytes.byteCount))
@@ -39,7 +39,7 @@ package struct DecimalValue: Hashable, Sendable {
         self.init(unscaled, scale: Int(Int32(bitPattern: bytes.uint32(at: 0))))
     }
 
-    /// The number with as few digits as tell it apart from its neighbours, which is how Java converts.
+    /// Uses the shortest digits that uniquely identify the number, as Java does.
     package init(_ number: Double) throws(ArithmeticFailure) {
         if number.isNaN { throw ArithmeticFailure("A NaN cannot be converted into a decimal") }
         if number.isInfinite { throw ArithmeticFailure("An infinite number cannot be converted into a decimal") }
@@ -49,14 +49,14 @@ package struct DecimalValue: Hashable, Sendable {
         self = try DecimalValue(valueBytes: bytes.span.bytes)
     }
 
-    /// As a literal is written; nil for anything else.
+    /// Parses a decimal literal. Returns nil if it is invalid.
     package init?(text: String) {
         guard let bytes = DecimalText.valueBytes(text), let value = try? DecimalValue(valueBytes: bytes.span.bytes)
         else { return nil }
         self = value
     }
 
-    /// Refuses numbers that would cost too much.
+    /// Rejects numbers that are too large to calculate with.
     package static func check(_ number: BigInteger) throws(ArithmeticFailure) {
         // Ten digits are a little more than 33 bits.
         guard number.bitWidth <= maximumDigitCount / 10 * 34, number.decimalDigitCount <= maximumDigitCount else {
@@ -64,7 +64,7 @@ package struct DecimalValue: Hashable, Sendable {
         }
     }
 
-    /// The bytes of the value.
+    /// Returns the serialized value.
     package func valueBytes() throws(ArithmeticFailure) -> [UInt8] {
         guard let short = Int32(exactly: scale) else { throw ArithmeticFailure(scale > 0 ? "Underflow" : "Overflow") }
         let bits = UInt32(bitPattern: short)
@@ -75,10 +75,10 @@ package struct DecimalValue: Hashable, Sendable {
     package var digitCount: Int { unscaled.decimalDigitCount }
     package var negated: DecimalValue { DecimalValue(unscaled.negated, scale: scale) }
     package var magnitude: DecimalValue { DecimalValue(unscaled.magnitude, scale: scale) }
-    /// The exponent of ten of the first digit.
+    /// The decimal exponent of the first digit.
     var leadingExponent: Int { digitCount - 1 - scale }
 
-    /// The nearest number of this kind.
+    /// The nearest `Double`.
     package var doubleValue: Double { Double("\(unscaled.text)e\(-scale)") ?? 0 }
 
     package func order(_ other: DecimalValue) -> Int {
@@ -91,7 +91,7 @@ package struct DecimalValue: Hashable, Sendable {
             .order(other.unscaled.multiplied(byPowerOfTen: common - other.scale))
     }
 
-    // MARK: Sums and products
+    // MARK: Addition and multiplication
 
     package func adding(_ other: DecimalValue) -> DecimalValue {
         if isZero || other.isZero { return sumWithZero(other) }
@@ -114,7 +114,7 @@ package struct DecimalValue: Hashable, Sendable {
         return DecimalValue(value.unscaled.multiplied(byPowerOfTen: padding), scale: value.scale + padding)
     }
 
-    /// Of a summand that is so small that it can only tip the rounding, its sign is enough.
+    /// Replaces an addend that is too small to affect anything but rounding with a small value of the same sign.
     private static func broughtNear(_ fine: DecimalValue, to coarse: DecimalValue) -> DecimalValue {
         let lastPlace: Int = coarse.scale - coarse.digitCount + maximumDigitCount
         let firstPlace: Int = fine.scale - fine.digitCount + 1
@@ -128,9 +128,9 @@ package struct DecimalValue: Hashable, Sendable {
             .rounded(toDigits: DecimalValue.maximumDigitCount)
     }
 
-    // MARK: Quotients
+    // MARK: Division
 
-    /// The quotient to 32 digits or more, rounded half up, without zeros at the end.
+    /// Returns the quotient with at least 32 digits, rounded half up, with trailing zeros stripped.
     package func divided(by other: DecimalValue) throws(ArithmeticFailure) -> DecimalValue {
         let firstPlace: Int = (digitCount - scale) - (other.digitCount - other.scale)
         var wanted: Int = DecimalValue.quotientDigitCount - firstPlace
@@ -139,7 +139,7 @@ package struct DecimalValue: Hashable, Sendable {
         return try divided(by: other, scale: wanted, roundsHalfToEven: false).strippingZeros()
     }
 
-    /// The quotient with a given number of places behind the point.
+    /// Returns the quotient with the given scale.
     package func divided(
         by other: DecimalValue, scale wanted: Int, roundsHalfToEven: Bool
     ) throws(ArithmeticFailure) -> DecimalValue {
@@ -166,7 +166,7 @@ package struct DecimalValue: Hashable, Sendable {
         return quotient + (dividend.isNegative != divisor.isNegative ? BigInteger.one.negated : .one)
     }
 
-    /// What a division to a whole quotient leaves; it has the sign of the dividend.
+    /// Returns the remainder of an integer division, which has the sign of the dividend.
     package func remainder(dividingBy other: DecimalValue) throws(ArithmeticFailure) -> DecimalValue {
         if other.isZero { throw ArithmeticFailure("Division by zero") }
         let common: Int = max(scale, other.scale)
@@ -177,7 +177,7 @@ package struct DecimalValue: Hashable, Sendable {
         let divisor: BigInteger = other.unscaled.multiplied(byPowerOfTen: common - other.scale)
         let (quotient, rest) = dividend.quotientAndRemainder(dividingBy: divisor)
         if quotient.isZero { return self }
-        // Java takes away the product of the divisor and the quotient without its last zeros, and keeps the scale of that.
+        // Java subtracts the divisor times the quotient without its trailing zeros, and keeps the resulting scale.
         let stripped: Int = DecimalValue(quotient, scale: 0)
             .strippingZeros(downTo: min(0, scale - other.scale)).scale
         let kept: Int = max(scale, other.scale + stripped)
@@ -186,7 +186,7 @@ package struct DecimalValue: Hashable, Sendable {
 
     // MARK: Rounding
 
-    /// Rounds half up, away from zero, when there are more digits.
+    /// Rounds half away from zero to at most `count` digits.
     package func rounded(toDigits count: Int) -> DecimalValue {
         var value = self
         while case let surplus = value.digitCount - count, surplus > 0 {
@@ -197,12 +197,12 @@ package struct DecimalValue: Hashable, Sendable {
         return value
     }
 
-    /// The nearest whole number, half up, with scale zero.
+    /// Rounds half up to an integer with scale zero.
     package func roundedToInteger() throws(ArithmeticFailure) -> DecimalValue {
         try divided(by: DecimalValue(.one, scale: 0), scale: 0, roundsHalfToEven: false)
     }
 
-    /// The whole part, cut towards zero.
+    /// Returns the integer part, truncated toward zero.
     package func truncatedInteger() throws(ArithmeticFailure) -> BigInteger {
         if scale <= 0 {
             guard isZero || digitCount - scale <= DecimalValue.maximumDigitCount else {
@@ -215,7 +215,7 @@ package struct DecimalValue: Hashable, Sendable {
         return unscaled.quotientAndRemainder(dividingBy: .powerOfTen(scale)).quotient
     }
 
-    /// Without zeros at the end of its digits; zero gets scale zero.
+    /// Removes trailing zeros. Zero gets scale zero.
     package func strippingZeros() -> DecimalValue { isZero ? .zero : strippingZeros(downTo: .min) }
 
     private func strippingZeros(downTo least: Int) -> DecimalValue {

@@ -1,7 +1,7 @@
-/// `exp`, `log` and `log10` of floating-point numbers, to the last bit or next to it.
+/// `exp`, `log` and `log10` for floating-point numbers, accurate to about one ulp.
 ///
-/// The standard library of Swift has none of them, and the C library belongs to the operating system, which may answer
-/// in other last bits from one release to the next.
+/// Swift's standard library lacks them, and the C library's results may differ in the last bits between operating
+/// system releases.
 package enum ElementaryFunctions {
     /// ln 2 in two parts; multiples of the first up to 2048 are exact.
     private static let logarithmOfTwoHigh: Double = 0x1.62e42fefa38p-1
@@ -15,7 +15,7 @@ package enum ElementaryFunctions {
         if number < -745.2 { return 0 }
         let power: Double = (number / 0x1.62e42fefa39efp-1).rounded()
         let rest: Double = (number - power * logarithmOfTwoHigh) - power * logarithmOfTwoLow
-        // The rest is at most half of ln 2: the fifteenth term of the series is below the last bit.
+        // The remainder is at most half of ln 2, so the fifteenth term of the series is below one ulp.
         var sum: Double = 1
         for divisor in stride(from: 14.0, through: 1.0, by: -1.0) { sum = 1 + sum * rest / divisor }
         let half = Int(power / 2)
@@ -23,7 +23,7 @@ package enum ElementaryFunctions {
             * Double(sign: .plus, exponent: Int(power) - half, significand: 1)
     }
 
-    /// The natural logarithm; minus infinity of zero, not a number of what is negative.
+    /// The natural logarithm: negative infinity for zero, NaN for a negative number.
     package static func logarithm(_ number: Double) -> Double {
         if number.isNaN || number < 0 { return .nan }
         if number == 0 { return -.infinity }

@@ -1,6 +1,6 @@
-/// Hexadecimal digits and bytes.
+/// Converts hexadecimal digits to bytes.
 package enum Hexadecimal {
-    /// The bytes that pairs of digits stand for; nil for an odd number of digits or anything that is not a digit.
+    /// Decodes pairs of digits. Returns nil for an odd number of digits or an invalid character.
     package static func bytes(of digits: some Collection<UInt8>) -> [UInt8]? {
         guard digits.count % 2 == 0 else { return nil }
         var bytes: [UInt8] = []

@@ -1,8 +1,8 @@
-/// The text of `inet` values: 4 or 16 bytes.
+/// Parses and prints `inet` values, which have 4 or 16 bytes.
 package enum InternetAddressText {
-    /// Reads dotted or colon notation; nil for anything else. Names are not looked up.
+    /// Parses IPv4 or IPv6 notation, or returns nil. Host names are not resolved.
     ///
-    /// An IPv4 address inside IPv6 (`::ffff:1.2.3.4`) becomes the four bytes that it means, as in Java.
+    /// As in Java, an IPv4-mapped address (`::ffff:1.2.3.4`) becomes a four-byte address.
     package static func bytes(_ text: String) -> [UInt8]? {
         guard text.utf8.count <= 64 else { return nil }
         guard text.utf8.contains(UInt8(ascii: ":")) else { return dotted(Substring(text).utf8) }
@@ -10,7 +10,7 @@ package enum InternetAddressText {
         return isMapped(bytes) ? Array(bytes[12...]) : bytes
     }
 
-    /// The address in Java's spelling: no zeros in front, and none left out.
+    /// Formats an address like Java: without leading zeros, and without `::` compression.
     package static func text(_ bytes: [UInt8]) -> String {
         if bytes.count == 4 { return bytes.map { String($0) }.joined(separator: ".") }
         if isMapped(bytes) { return text(Array(bytes[12...])) }

@@ -1,4 +1,4 @@
-/// Why bytes or text are not a value of a type, in the words that Cassandra gives to a client.
+/// The error for bytes or text that are not a valid value of a type. The message is Cassandra's.
 public struct InvalidValue: Error, Hashable, Sendable, CustomStringConvertible {
     public let message: String
 

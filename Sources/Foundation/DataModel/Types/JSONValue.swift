@@ -1,8 +1,8 @@
 package import Primitives
 
-/// A JSON text taken apart (RFC 8259). Numbers keep their spelling, so that none loses digits.
+/// A parsed JSON value (RFC 8259). Numbers are kept as text, so they lose no precision.
 public indirect enum JSONValue: Hashable, Sendable {
-    /// One entry of an object; names may repeat, and then the last one counts.
+    /// A member of an object. If a name repeats, the last member wins.
     public struct Member: Hashable, Sendable {
         public let name: String
         public let value: JSONValue
@@ -20,19 +20,19 @@ public indirect enum JSONValue: Hashable, Sendable {
     case array([JSONValue])
     case object([Member])
 
-    /// How deep arrays and objects may be nested.
+    /// The maximum nesting depth of arrays and objects.
     public static let maximumDepth = 64
-    /// How long a text may be.
+    /// The maximum size of a JSON text.
     public static let maximumByteCount = 16 << 20
 
-    /// - Throws: `InvalidValue` that says what is wrong and where.
+    /// - Throws: `InvalidValue` describing the syntax error and its position.
     public init(parsing text: String) throws(InvalidValue) {
         guard text.utf8.count <= JSONValue.maximumByteCount else { throw InvalidValue("The JSON text is too long") }
         var parser = JSONParser(text: Array(text.utf8))
         self = try parser.parseWhole()
     }
 
-    /// The text as a JSON string, between double quotes.
+    /// Returns the text as a quoted JSON string.
     public static func quoted(_ text: String) -> String {
         var output: ByteWriter = ByteWriter(capacity: text.utf8.count + 2)
         writeQuoted(text, to: &output)
@@ -57,7 +57,7 @@ public indirect enum JSONValue: Hashable, Sendable {
         output.write(UInt8(ascii: "\""))
     }
 
-    /// The name of the Java class that Cassandra's messages would give for this value.
+    /// The Java class name that Cassandra's error messages give for this value.
     var className: String {
         switch self {
         case .null: "null"
@@ -71,7 +71,7 @@ public indirect enum JSONValue: Hashable, Sendable {
         }
     }
 
-    /// The value in a message.
+    /// An abbreviated rendering for error messages.
     var shown: String {
         switch self {
         case .null: "null"
@@ -85,7 +85,7 @@ public indirect enum JSONValue: Hashable, Sendable {
     }
 }
 
-/// Reads JSON from front to back; recursion is bounded by `JSONValue.maximumDepth`.
+/// A recursive-descent JSON parser. Recursion is bounded by `JSONValue.maximumDepth`.
 private struct JSONParser {
     let text: [UInt8]
     var offset = 0

@@ -1,15 +1,15 @@
 import Primitives
 
-/// The zone that timestamps without one are in: UTC, or that of the process, as in Cassandra.
+/// The time zone of timestamp literals that specify none: UTC, or the process's zone as in Cassandra.
 ///
-/// A process has one zone, so this is one for all nodes in it.
+/// The setting applies to all nodes in the process.
 package enum LocalZone {
-    /// How many seconds its clocks are ahead of UTC when they show a time, as seconds since 1970.
+    /// Returns the zone's UTC offset in seconds at a local time, given as seconds since 1970.
     package typealias Difference = @Sendable (_ shown: Int64) -> Int
 
     private static let difference = Hook<Difference>()
 
-    /// Takes timestamps without a zone to be in another one than UTC from now on; nil goes back to UTC.
+    /// Sets the default zone. Nil restores UTC.
     package static func use(_ difference: Difference?) {
         LocalZone.difference.set(difference)
     }

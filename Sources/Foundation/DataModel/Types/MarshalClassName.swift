@@ -1,13 +1,13 @@
-/// Types by the names of Cassandra's marshalling classes, as drivers and `system_schema` know them.
+/// Converts types to and from Cassandra's marshal class names, which drivers and `system_schema` use.
 ///
 ///     org.apache.cassandra.db.marshal.MapType(org.apache.cassandra.db.marshal.UTF8Type,org.apache.cassandra…)
 public enum MarshalClassName {
     /// The package that every class name starts with.
     public static let package = "org.apache.cassandra.db.marshal."
 
-    /// How deep types may be nested in a class name that is parsed.
+    /// The maximum nesting depth of a parsed class name.
     public static let maximumDepth = 32
-    /// How long a class name may be that is parsed.
+    /// The maximum length of a parsed class name.
     public static let maximumByteCount = 64 << 10
 
     static let scalarClasses: [(type: CQLType, name: String)] = [
@@ -19,13 +19,13 @@ public enum MarshalClassName {
         (.varint, "IntegerType"),
     ]
 
-    /// Cassandra's classes that are none of CQL's types.
+    /// Cassandra's marshal classes that have no CQL type.
     private static let otherClasses: Set<String> = [
         "CompositeType", "DynamicCompositeType", "EmptyType", "LexicalUUIDType", "PartitionerDefinedOrder", "DateType",
         "LegacyTimeUUIDType",
     ]
 
-    /// Whether Cassandra has the class, which may have parameters and be without its package.
+    /// Whether Cassandra has the class. The name may have parameters and may be unqualified.
     package static func isKnown(_ className: String) -> Bool {
         let name: Substring = className.hasPrefix(package) ? className.dropFirst(package.count) : Substring(className)
         let bare = String(name.prefix { $0 != "(" })
@@ -37,9 +37,9 @@ public enum MarshalClassName {
         isReversed ? "\(package)ReversedType(\(type.marshalClassName))" : type.marshalClassName
     }
 
-    /// Reads a class name and says whether it was wrapped in `ReversedType`.
+    /// Parses a class name and reports whether it was wrapped in `ReversedType`.
     ///
-    /// Names may be given without the package. A class that is none of ours becomes `.custom` with its parameters.
+    /// Names may be unqualified. An unknown class becomes `.custom` and keeps its parameters.
     public static func parse(_ text: String) throws(InvalidValue) -> (type: CQLType, isReversed: Bool) {
         guard text.utf8.count <= maximumByteCount else { throw InvalidValue("The type name is too long") }
         var parser = MarshalClassNameParser(text: Array(text.utf8))
@@ -49,10 +49,10 @@ public enum MarshalClassName {
 }
 
 extension CQLType {
-    /// The marshalling class of this type, with parameters.
+    /// The marshal class name of this type, with parameters.
     public var marshalClassName: String { marshalClassName(insideFrozen: false) }
 
-    /// - Parameter insideFrozen: whether an outer type is frozen already, in which case Cassandra leaves the marks out.
+    /// - Parameter insideFrozen: whether an outer type is frozen, in which case Cassandra omits `FrozenType`.
     private func marshalClassName(insideFrozen: Bool) -> String {
         let package: String = MarshalClassName.package
         switch self {
@@ -97,7 +97,7 @@ extension CQLType {
     }
 }
 
-/// Reads the grammar of class names: `Name`, `Name(arguments)`, and `hex:type` for the fields of a user-defined type.
+/// Parses class names: `Name`, `Name(arguments)`, and `hex:type` for the fields of a user-defined type.
 struct MarshalClassNameParser {
     struct Parsed {
         var type: CQLType
@@ -159,7 +159,7 @@ struct MarshalClassNameParser {
         }
     }
 
-    /// Whether nothing but blanks is left.
+    /// Whether only whitespace remains.
     var isAtEnd: Bool { text[offset...].allSatisfy { $0 == UInt8(ascii: " ") || $0 == UInt8(ascii: "\t") } }
 
     private mutating func parseOne(_ depth: Int, isFrozen: Bool) throws(InvalidValue) -> CQLType {
@@ -209,7 +209,7 @@ struct MarshalClassNameParser {
         return .userDefined(type, isMultiCell: !isFrozen)
     }
 
-    /// Keeps an unknown class with its parameters as they were written, provided that its brackets match.
+    /// Keeps an unknown class and its parameters verbatim, provided that the parentheses are balanced.
     private mutating func customClass(named name: String, from start: Int) throws(InvalidValue) -> CQLType {
         var open = 0
         skipBlanks()

@@ -1,7 +1,6 @@
-/// Unchecked big-endian loads and checks of runs of bytes, for code that has already compared lengths.
+/// Unchecked big-endian loads, and validation of byte strings.
 ///
-/// Hot: values are validated, compared and encoded through these. Whoever calls a load has checked that the bytes are
-/// there.
+/// Hot: values are validated, compared and encoded with these. The caller of a load must have checked the bounds.
 extension RawSpan {
     @inline(__always)
     func byte(at offset: Int) -> UInt8 {
@@ -23,7 +22,7 @@ extension RawSpan {
         UInt64(bigEndian: unsafe unsafeLoadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 
-    /// Compares byte by byte as unsigned numbers; of two runs that begin alike the shorter is less.
+    /// Compares lexicographically as unsigned bytes.
     @inline(__always)
     func order(against other: RawSpan) -> Int {
         ByteOrder.compare(self, other)
@@ -32,7 +31,7 @@ extension RawSpan {
     /// Whether every byte is below 0x80.
     public var isASCII: Bool { firstNonASCIIOffset(from: 0) == byteCount }
 
-    /// The offset of the first byte with its high bit set, from `start` on; the byte count when there is none.
+    /// Returns the offset of the first non-ASCII byte at or after `start`, or `byteCount` if there is none.
     @inline(__always)
     func firstNonASCIIOffset(from start: Int) -> Int {
         var offset = start
@@ -59,7 +58,7 @@ extension RawSpan {
         return true
     }
 
-    /// The length of the sequence of two to four bytes at `offset`; zero when it is malformed.
+    /// Returns the length of the multibyte sequence at `offset`, or zero if it is malformed.
     private func lengthOfUTF8Sequence(at offset: Int) -> Int {
         let first: UInt8 = byte(at: offset)
         let length: Int
@@ -90,7 +89,7 @@ extension RawSpan {
         return length
     }
 
-    /// The bytes in lower-case hexadecimal digits.
+    /// The bytes as lowercase hexadecimal digits.
     public var hexadecimal: String {
         let digits: StaticString = "0123456789abcdef"
         return String(unsafeUninitializedCapacity: byteCount * 2) { target in

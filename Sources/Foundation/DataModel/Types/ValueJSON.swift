@@ -1,11 +1,11 @@
 import Primitives
 
-/// Values as JSON, in the mapping that CQL documents for `SELECT JSON` and `toJson`.
+/// Converts values to and from JSON, with the mapping that CQL documents for `SELECT JSON` and `toJson`.
 extension CQLType {
-    /// The value as JSON text; nil is `null`.
+    /// Returns the value as JSON text. Nil becomes `null`.
     ///
-    /// Numbers that JSON does not have (`NaN`, the infinities) are `null`; empty values are empty strings. Bytes that
-    /// are no value of the type are a string of hexadecimal digits.
+    /// `NaN` and the infinities become `null`, and empty values become empty strings. A malformed value becomes a
+    /// hexadecimal string.
     public func json(of bytes: RawSpan?) -> String { json(of: bytes, isLossless: false) }
 
     /// - Parameter isLossless: whether `NaN` and the infinities become strings, and a zero duration `0s`.
@@ -32,7 +32,8 @@ extension CQLType {
         }
     }
 
-    /// The largest value that is converted to JSON. A map key with parts is quoted once more, which can double its size.
+    /// The size limit for conversion to JSON. Each level of compound map keys is quoted again, which can double the
+    /// size.
     package var jsonByteLimit: Int {
         let depth: Int = quotedKeyDepth
         return depth == 0 ? .max : (128 << 20) >> depth
@@ -94,11 +95,11 @@ extension CQLType {
         }
     }
 
-    /// Makes a value from JSON; nil is null.
+    /// Converts JSON to a serialized value. Returns nil for JSON `null`.
     ///
-    /// Numbers may be given as strings, which is how the keys of a JSON object give them; so may lists and objects.
+    /// Numbers, lists and objects may also be given as strings, as they are in the keys of a JSON object.
     ///
-    /// - Throws: `InvalidValue` when the JSON is of another kind than the type takes, in Cassandra's words.
+    /// - Throws: `InvalidValue` with Cassandra's message if the JSON does not match the type.
     public func valueBytes(ofJSON json: JSONValue) throws(InvalidValue) -> [UInt8]? {
         if json == .null { return nil }
         switch self {
@@ -155,7 +156,7 @@ extension CQLType {
         }
     }
 
-    /// What a message says that the type wants.
+    /// Describes the expected JSON in error messages.
     private var expectation: String {
         switch kind {
         case .ascii: "an ASCII string"
@@ -174,7 +175,7 @@ extension CQLType {
         InvalidValue("Expected \(expected), but got a \(json.className): \(json.shown)")
     }
 
-    /// Takes JSON inside a string apart, which is what the key of an object holds when the key has parts.
+    /// Parses JSON nested in a string, which is how an object holds a compound key.
     private static func unwrapped(_ json: JSONValue) throws(InvalidValue) -> JSONValue {
         guard case .string(let text) = json else { return json }
         return try JSONValue(parsing: text)
@@ -241,7 +242,7 @@ extension CQLType {
         return CollectionValue.tuple(parts)
     }
 
-    /// The column or field that a name in JSON means: lower case unless it stands between double quotes.
+    /// Returns the column or field that a JSON key names. It is lowercased unless it is in double quotes.
     public static func jsonName(_ written: String) -> String {
         let bytes: String.UTF8View = written.utf8
         if bytes.count >= 2, bytes.first == UInt8(ascii: "\""), bytes.last == UInt8(ascii: "\"") {

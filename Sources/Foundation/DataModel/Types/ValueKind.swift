@@ -1,4 +1,4 @@
-/// A `CQLType` without its parts: what a hot switch needs to know, in one byte.
+/// A `CQLType` without its type parameters, in one byte, for switching on hot paths.
 public enum ValueKind: UInt8, Sendable, Hashable, CaseIterable {
     case ascii, bigint, blob, boolean, counter, date, decimal, double, duration, float, inet, int, smallint, text, time
     case timestamp, timeuuid, tinyint, uuid, varint
@@ -6,7 +6,7 @@ public enum ValueKind: UInt8, Sendable, Hashable, CaseIterable {
 }
 
 extension ValueKind {
-    /// Whether a value without bytes, though legal, says as little as null: of all types of a fixed size and of numbers.
+    /// Whether an empty value, although legal, is equivalent to null. This applies to fixed-size and numeric types.
     var isEmptyMeaningless: Bool {
         switch self {
         case .boolean, .int, .float, .bigint, .counter, .double, .timestamp, .timeuuid, .uuid, .inet, .varint, .decimal:
@@ -60,9 +60,9 @@ extension CQLType {
         }
     }
 
-    /// Whether this type is `duration` or has one inside; such a type cannot be a key, since durations have no order.
+    /// Whether this type is or contains `duration`. Such a type cannot be a key, because durations have no order.
     public var containsDuration: Bool { kind == .duration || parts.contains { $0.containsDuration } }
 
-    /// Whether this type is `counter` or has one inside.
+    /// Whether this type is or contains `counter`.
     public var containsCounter: Bool { kind == .counter || parts.contains { $0.containsCounter } }
 }

@@ -1,13 +1,13 @@
 import Primitives
 
-/// What a constant in CQL looks like, which decides the types that it may become.
+/// The lexical kind of a CQL constant, which determines the types that accept it.
 public enum LiteralKind: Sendable, Hashable {
     case string, integer, float, boolean, uuid, hexadecimal, duration
 }
 
-/// From the text of a constant to the bytes of a value.
+/// Converts literals to serialized values.
 extension CQLType {
-    /// Whether a constant that looks like `literal` may stand for a value of this type.
+    /// Whether this type accepts a literal of the given kind.
     public func accepts(_ literal: LiteralKind) -> Bool {
         switch literal {
         case .string:
@@ -30,11 +30,11 @@ extension CQLType {
         }
     }
 
-    /// Reads the text of a constant (without quotes) as a value of this scalar type.
+    /// Parses the unquoted text of a constant as a value of this scalar type.
     ///
-    /// Empty text is the empty value wherever the type has one.
+    /// Empty text becomes the empty value if the type has one.
     ///
-    /// - Throws: `InvalidValue` for text of another form, numbers out of range, and types with parts.
+    /// - Throws: `InvalidValue` for malformed text, numbers out of range, and compound types.
     public func valueBytes(ofText text: String) throws(InvalidValue) -> [UInt8] {
         if text.isEmpty, kind.hasEmptyText { return [] }
         switch kind {
@@ -129,7 +129,7 @@ extension CQLType {
         return bytes
     }
 
-    /// Reads `field:field`: `@` is null, and a backslash stands before a colon or an `@` that belongs to a field.
+    /// Parses `field:field`. `@` is null, and a backslash escapes a colon or `@` within a field.
     private func tupleBytes(ofText text: String) throws(InvalidValue) -> [UInt8] {
         var fields: [[UInt8]] = [[]]
         var isEscaped = false
@@ -158,7 +158,7 @@ extension CQLType {
 }
 
 extension ValueKind {
-    /// Whether empty text stands for the empty value.
+    /// Whether empty text is parsed as the empty value.
     fileprivate var hasEmptyText: Bool {
         switch self {
         case .tinyint, .smallint, .date, .time, .duration, .list, .set, .map, .tuple, .userDefined, .vector: false
@@ -167,9 +167,9 @@ extension ValueKind {
     }
 }
 
-/// The text of `float` and `double` values.
+/// Parses and prints `float` and `double` values.
 enum FloatingPointText {
-    /// Reads `[+-]digits[.digits][E[+-]digits]`, `NaN`, `Infinity` or `-Infinity`; nil for anything else.
+    /// Parses `[+-]digits[.digits][E[+-]digits]`, `NaN`, `Infinity` or `-Infinity`. Returns nil for any other text.
     static func parse<Number: BinaryFloatingPoint & LosslessStringConvertible>(
         _ text: String, as type: Number.Type
     ) -> Number? {
@@ -190,14 +190,14 @@ enum FloatingPointText {
         return isNumber ? Number(text) : nil
     }
 
-    /// The shortest digits that give the number back, in Java's spelling: `1.0`, `1.5E10`, `NaN`.
+    /// Returns the shortest text that round-trips, in Java's format: `1.0`, `1.5E10`, `NaN`.
     static func text<Number: BinaryFloatingPoint & CustomStringConvertible>(_ number: Number) -> String {
         if number.isNaN { return "NaN" }
         if number.isInfinite { return number < 0 ? "-Infinity" : "Infinity" }
         let sign: String = number.sign == .minus ? "-" : ""
         if number == 0 { return sign + "0.0" }
         let (digits, exponent) = decimal(number.magnitude.description)
-        // Plain between 10⁻³ and 10⁷, as Java has it.
+        // Like Java, use plain notation between 10⁻³ and 10⁷.
         if exponent > -3, exponent <= 7 {
             let zeros: String = String(repeating: "0", count: max(0, -exponent))
             let padding: String = String(repeating: "0", count: max(0, exponent - digits.utf8.count))
@@ -209,7 +209,7 @@ enum FloatingPointText {
         return "\(sign)\(digits.prefix(1)).\(fraction.isEmpty ? "0" : fraction)E\(exponent - 1)"
     }
 
-    /// Takes the standard library's spelling apart: the number is 0.digits × 10^exponent.
+    /// Splits the standard library's description, such that the number is 0.digits × 10^exponent.
     private static func decimal(_ text: String) -> (digits: String, exponent: Int) {
         let halves = text.split(separator: "e", maxSplits: 1)
         let mantissa: Substring = halves.first ?? "0"

@@ -1,10 +1,10 @@
 import Primitives
 
-/// From the bytes of a value to its text.
+/// Converts serialized values to text.
 extension CQLType {
-    /// The value as a constant that CQL reads back; `null` for nil and for empty values of types without empty text.
+    /// Returns the value as a CQL literal. Nil becomes `null`, as does an empty value of a type with no empty literal.
     ///
-    /// Bytes that are no value of the type are shown in hexadecimal digits.
+    /// A malformed value is shown in hexadecimal.
     public func cqlLiteral(of bytes: RawSpan?) -> String {
         guard let bytes else { return "null" }
         switch self {
@@ -23,8 +23,8 @@ extension CQLType {
         }
     }
 
-    /// The value as `CAST … AS text` shows it: a scalar without quotes; nil for null, for types with parts, and for bytes
-    /// that are no value of the type.
+    /// Returns a scalar without quotes, as `CAST … AS text` does. Returns nil for null, compound types and malformed
+    /// values.
     public func plainText(of bytes: RawSpan?) -> String? {
         guard let bytes else { return nil }
         switch kind {
@@ -34,7 +34,7 @@ extension CQLType {
         }
     }
 
-    /// The text of a number, date, address and so on; nil when the bytes are no value of the type.
+    /// Returns the text of a number, date, address or similar scalar, or nil if the value is malformed.
     func scalarText(of bytes: RawSpan) -> String? {
         guard (try? ValueValidator(self).check(bytes)) != nil, bytes.byteCount > 0 else { return nil }
         switch kind {
@@ -97,7 +97,7 @@ extension CQLType {
         return texts
     }
 
-    /// The text between single quotes, inner ones doubled.
+    /// Returns the text in single quotes, doubling any inner quotes.
     public static func quoted(_ text: String) -> String {
         var quoted = "'"
         for character in text.unicodeScalars {

@@ -1,21 +1,21 @@
 import Primitives
 
-/// Checks that bytes from a client are a value of one type; compiled once from the type, kept with a prepared plan.
+/// Validates serialized values from clients against one type. Built once and cached with a prepared plan.
 ///
-/// Empty values are legal where Cassandra has them: everywhere but in `tinyint`, `smallint`, `date`, `time`, `duration`
-/// and the collections. Messages are those of Cassandra.
+/// As in Cassandra, empty values are legal except for `tinyint`, `smallint`, `date`, `time`, `duration` and
+/// collections. The error messages are Cassandra's.
 ///
 /// Hot: runs for every bound value. Scalars allocate nothing.
 public struct ValueValidator: Sendable {
-    /// The most bytes of a `varint`, and of the unscaled part of a `decimal`: their text and their order cost the square
-    /// of their size.
+    /// The maximum size of a `varint` or of the unscaled part of a `decimal`. Printing and comparing them takes
+    /// quadratic time.
     public static let maximumIntegerByteCount = 32 << 10
 
     @usableFromInline let kind: ValueKind
     private let parts: [ValueValidator]
     private let dimension: Int
     private let elementByteCount: Int
-    /// Set for types with sets or maps in them, which clients send in any order.
+    /// Set for types that contain sets or maps, whose elements clients may send in any order.
     private let unordered: ComparableForm?
 
     public init(_ type: CQLType) {
@@ -32,9 +32,9 @@ public struct ValueValidator: Sendable {
         }
     }
 
-    /// Whether bytes are surely a value of a type of this kind. False says nothing: `check` then decides.
+    /// A fast check that the bytes are a valid value of this kind. If it returns false, `check` decides.
     ///
-    /// Hot: most values are of these types, and for them it looks at nothing but the bytes.
+    /// Hot: most values are of these types, and only the bytes need to be inspected.
     @inlinable
     @inline(__always)
     public static func isPlain(_ bytes: RawSpan, _ kind: ValueKind) -> Bool {
@@ -48,14 +48,14 @@ public struct ValueValidator: Sendable {
         }
     }
 
-    /// Checks a value and brings it into the form in which it is kept; see `ComparableForm.normal`.
+    /// Validates a value and returns it in normal form; see `ComparableForm.normal`.
     public func normal(_ bytes: [UInt8]) throws(InvalidValue) -> [UInt8] {
         try check(bytes.span.bytes)
         guard let unordered, !unordered.isNormal(bytes.span.bytes) else { return bytes }
         return try unordered.normal(bytes.span.bytes)
     }
 
-    /// - Throws: `InvalidValue` that says what is wrong with the bytes.
+    /// - Throws: `InvalidValue` describing why the bytes are invalid.
     public func check(_ bytes: RawSpan) throws(InvalidValue) {
         let count: Int = bytes.byteCount
         switch kind {
@@ -95,7 +95,7 @@ public struct ValueValidator: Sendable {
         do throws(DecodingError) {
             var reader = try CollectionReader(bytes, isMap: kind == .map)
             while let element = try reader.next() {
-                // Some drivers send null as no bytes.
+                // Some drivers send null as an empty value.
                 if element.byteCount == 0, parts[index].kind.isEmptyMeaningless {
                     hasNull = true
                 } else {
