@@ -1,11 +1,11 @@
-/// An end that somebody waits for. The first that is given counts: whoever waits goes on once, with that one.
+/// A one-shot result that a task can wait for. The first result wins, and later ones are ignored.
 ///
-/// Confined to one loop, so it needs no lock. What collects answers inherits from it and keeps only its counting.
+/// Confined to one loop, so it needs no lock. Response collectors subclass it and add only their counting.
 ///
-/// `Sendable` is unchecked because every use is on the loop of whoever waits.
+/// `Sendable` is unchecked because every use is on the waiter's loop.
 open class Awaited<End>: @unchecked Sendable {
     private var waiting: UnsafeContinuation<Void, Never>?
-    /// Nil until there is one.
+    /// Nil until `finish` is called.
     public private(set) final var end: End?
 
     public init() {}
@@ -17,7 +17,7 @@ open class Awaited<End>: @unchecked Sendable {
         waiting = nil
     }
 
-    /// Returns once there is an end. One waits at a time.
+    /// Waits for the result. Only one task may wait at a time.
     public final func wait() async -> End {
         while true {
             if let end { return end }

@@ -1,45 +1,44 @@
-/// Files and folders. Paths are absolute, or relative to where the process started; separators are `/`.
+/// The file system. Paths are absolute or relative to the working directory at startup, and use `/` as separator.
 ///
-/// Nothing here is durable until it says so: file contents after `sync`, names after `syncDirectory` of their folder.
-/// The simulated disk loses whatever was not made durable, so code that forgets is found.
+/// File contents are durable only after `sync`, and names only after `syncDirectory` on their directory. The simulated
+/// disk loses whatever was not made durable, which exposes missing syncs.
 public protocol Disk: Sendable {
-    /// Makes a folder and the folders above it; does nothing when it exists.
+    /// Creates a directory and its parents. Does nothing if it exists.
     func createDirectory(_ path: String) async throws(DiskError)
 
-    /// The names in a folder, in ascending order of their bytes, without `.` and `..`.
+    /// Returns the names in a directory in byte order, without `.` and `..`.
     func list(_ path: String) async throws(DiskError) -> [String]
 
-    /// What is at `path`; nil when nothing is.
+    /// Returns the kind of entry at `path`, or nil if it does not exist.
     func kind(of path: String) async throws(DiskError) -> DiskEntryKind?
 
-    /// Removes a file, or an empty folder.
+    /// Removes a file or an empty directory.
     func remove(_ path: String) async throws(DiskError)
 
-    /// Gives the file at `source` the name `target`, replacing what had it, in one step.
+    /// Atomically renames a file, replacing any file at `target`.
     func rename(_ source: String, to target: String) async throws(DiskError)
 
-    /// Gives the file at `source` a second name. Fails when `target` exists.
+    /// Creates a hard link. Fails if `target` exists.
     func link(_ source: String, to target: String) async throws(DiskError)
 
-    /// Makes the names in a folder durable.
+    /// Makes a directory's entries durable.
     func syncDirectory(_ path: String) async throws(DiskError)
 
-    /// Bytes that can still be written in the folder's file system.
+    /// Returns the free space in the directory's file system.
     func freeByteCount(_ path: String) async throws(DiskError) -> Int
 
-    /// Opens a file.
     func open(_ path: String, _ mode: DiskOpenMode) async throws(DiskError) -> any DiskFile
 
-    /// Opens a log file of exactly `byteCount` bytes, made and filled with zeros when it does not exist. The room is
-    /// reserved: a later write into it does not fail for want of space.
+    /// Opens a log file of exactly `byteCount` bytes, creating it zero-filled if it does not exist. The space is
+    /// preallocated, so later writes cannot run out of space.
     func openLog(_ path: String, byteCount: Int, access: LogAccess) async throws(DiskError) -> any LogFile
 
-    /// Takes the only lock on a folder, so that no second process uses it; it is let go when the process ends.
+    /// Locks a directory against use by other processes. The lock is released when the process exits.
     ///
-    /// - Throws: `.locked` when another process has it.
+    /// - Throws: `.locked` if another process holds the lock.
     func lockDirectory(_ path: String) async throws(DiskError)
 
-    /// Lets go of a folder that this process has locked; of another one it does nothing.
+    /// Releases a directory lock. Does nothing if this process does not hold it.
     func unlockDirectory(_ path: String) async
 }
 
@@ -51,36 +50,36 @@ public enum DiskEntryKind: Sendable, Equatable {
 public enum DiskOpenMode: Sendable {
     /// For reading; the file must exist.
     case read
-    /// As `read`, and what comes is what the disk itself has: reads go past what the system has in memory, and leave
-    /// nothing there, as far as the file system can do that.
+    /// Like `read`, but bypasses the page cache where the file system allows it, so that reads return what is on the
+    /// device.
     case readFromMedium
     /// For reading and writing; the file must not exist.
     case create
-    /// As `create`, and nobody but the owner may read the file.
+    /// Like `create`, but only the owner may read the file.
     case createSecret
-    /// For reading and writing; the file is made when it does not exist.
+    /// For reading and writing; the file is created if it does not exist.
     case update
 }
 
-/// How the bytes of a log file get to the disk.
+/// How a log file is written.
 public enum LogAccess: Sendable {
-    /// `store` puts bytes where they survive the process; `sync` makes them durable.
+    /// Bytes written with `store` survive a process crash; `sync` makes them durable.
     case stored
-    /// `writeDurably` puts whole pages on the disk and tells when they are durable.
+    /// `writeDurably` writes entire pages and reports when they are durable.
     case durable
 }
 
-/// An open file. Safe to use from any loop; reads may overlap, writes to the same bytes may not.
+/// An open file. Safe to use from any loop. Concurrent reads may overlap, but concurrent writes may not.
 public protocol DiskFile: AnyObject, Sendable {
-    /// The size of the file, as this handle knows it.
+    /// The file size as known to this handle.
     var byteCount: Int { get }
 
-    /// Reads `count` bytes from `offset`; fewer when the file ends there.
+    /// Reads `count` bytes at `offset`, or fewer at the end of the file.
     func read(_ count: Int, at offset: Int) async throws(DiskError) -> [UInt8]
 
-    /// Reads without ever waiting for the disk.
+    /// Reads without blocking on the disk.
     ///
-    /// Hot: runs on a shard's loop. Returns how many bytes it read, or nil when not all of them were in memory.
+    /// Hot: runs on a shard's loop. Returns the number of bytes read, or nil if some were not in the page cache.
     func readIfCached(into target: UnsafeMutableRawBufferPointer, at offset: Int) -> Int?
 
     /// Writes all of `bytes` at `offset`, extending the file when needed.
@@ -89,48 +88,47 @@ public protocol DiskFile: AnyObject, Sendable {
     /// Makes the contents and the size durable.
     func sync() async throws(DiskError)
 
-    /// Cuts the file to `byteCount` bytes.
     func truncate(to byteCount: Int) async throws(DiskError)
 
-    /// Lets the file go. Further use throws `.closed`.
+    /// Closes the file. Further use throws `.closed`.
     func close() async
 }
 
-/// A file of fixed size that is written front to back.
+/// A fixed-size file that is written sequentially.
 public protocol LogFile: AnyObject, Sendable {
     var byteCount: Int { get }
 
-    /// Puts bytes into the file such that they survive the death of this process, not of the machine.
+    /// Writes bytes so that they survive a process crash, but not a machine crash.
     ///
-    /// Hot: runs on a shard's loop, for every write in periodic mode; it makes no system call. Two calls at once are
-    /// allowed for ranges that do not overlap. Only for `LogAccess.stored`.
+    /// Hot: runs on a shard's loop for every write in periodic mode, and makes no system call. Concurrent calls are
+    /// allowed for disjoint ranges. Only for `LogAccess.stored`.
     func store(_ bytes: UnsafeRawBufferPointer, at offset: Int)
 
-    /// Where copying is the same as `store`, as long as the file is kept; nil where there is no such memory. Shards that keep this
-    /// do not all count references to the file for every write.
+    /// The mapped memory, if any, valid while the file is retained. Copying into it is equivalent to `store`. Shards
+    /// that cache it avoid retaining the shared file object for every write.
     var storedMemory: UnsafeMutableRawPointer? { get }
 
-    /// Gets a part of the file ready for stores: the first one into a page may otherwise wait for the disk, with its loop.
+    /// Prepares a range for `store`. Otherwise the first store to a page may block the loop on the disk.
     func makeReady(_ range: Range<Int>) async
 
-    /// Makes durable what was stored.
+    /// Makes the stored bytes durable.
     func sync() async throws(DiskError)
 
-    /// Begins to write bytes that start and end on a multiple of 4,096, and that stay as they are until the observer is told. Only
-    /// for `LogAccess.durable`; one write at a time.
+    /// Starts a write whose offset and size are multiples of 4,096. The bytes must not change until the observer is
+    /// notified. Only for `LogAccess.durable`, and only one write at a time.
     ///
-    /// Hot: once per group of synced writes. It never waits, and allocates nothing.
+    /// Hot: once per group commit. Never blocks or allocates.
     func writeDurably(_ bytes: UnsafeRawBufferPointer, at offset: Int, for observer: any DurableWriteObserver)
 
-    /// Reads `count` bytes from `offset`; fewer when the file ends there.
+    /// Reads `count` bytes at `offset`, or fewer at the end of the file.
     func read(_ count: Int, at offset: Int) async throws(DiskError) -> [UInt8]
 
     func close() async
 }
 
-/// Who waits for a write into a log file.
+/// Receives the completion of a durable write to a log file.
 public protocol DurableWriteObserver: AnyObject, Sendable {
-    /// The bytes are durable, or could not be written. Called once, on any thread; it may begin the next write.
+    /// Reports that the write is durable or has failed. Called once, on any thread; it may start the next write.
     func durableWriteEnded(_ failure: DiskError?)
 }
 
@@ -147,6 +145,6 @@ public enum DiskError: Error, Equatable, Sendable {
     case outOfSpace(path: String)
     case locked(path: String)
     case closed(path: String)
-    /// Anything else the system reports: its number and its words.
+    /// Any other system error, with its code and message.
     case failed(path: String, code: Int32, reason: String)
 }

@@ -1,5 +1,5 @@
 extension DiskError: CustomStringConvertible {
-    /// One sentence without its point: which file, and what is wrong with it.
+    /// A sentence without a final period that names the file and the problem.
     public var description: String {
         switch self {
         case .notFound(let path): "'\(path)' does not exist"
@@ -13,11 +13,11 @@ extension DiskError: CustomStringConvertible {
 }
 
 extension DiskError {
-    /// Whether it says that the disk cannot give back what is stored in that place, and not that the whole call makes
-    /// no sense or that something is missing.
+    /// Whether the error means that the device cannot read the stored data, as opposed to an invalid call or a missing
+    /// file.
     ///
-    /// The numbers are Linux's for an error of the medium (EIO, ENODATA, EREMOTEIO) and for a checksum of the file
-    /// system that does not match (EBADMSG, EUCLEAN).
+    /// The codes are Linux's for media errors (EIO, ENODATA, EREMOTEIO) and for file system checksum mismatches
+    /// (EBADMSG, EUCLEAN).
     public var isUnreadable: Bool {
         guard case .failed(_, let code, _) = self else { return false }
         return [5, 61, 74, 117, 121].contains(code)

@@ -1,5 +1,5 @@
 extension DiskFile {
-    /// Reads bytes; those that the disk cannot read, or that are behind the end, are zeros, which no checksum fits.
+    /// Reads bytes, substituting zeros for those that are unreadable or past the end, so that their checksum fails.
     package func readWhatIsReadable(_ count: Int, at offset: Int) async throws(DiskError) -> [UInt8] {
         do throws(DiskError) {
             let bytes: [UInt8] = try await read(count, at: offset)
@@ -7,7 +7,7 @@ extension DiskFile {
         } catch {
             guard error.isUnreadable else { throw error }
         }
-        // Only what is in the sectors that it cannot read is to be missing.
+        // Bisect, so that only the unreadable sectors are lost.
         let sector = 4_096
         let middle: Int = (offset + (count + sector) / 2) / sector * sector
         guard middle > offset, middle < offset + count else { return [UInt8](repeating: 0, count: count) }

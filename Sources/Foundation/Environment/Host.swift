@@ -1,9 +1,9 @@
-/// Everything outside the process, in one bundle: what a node is given at start and never goes around.
+/// A node's only access to the world outside the process, passed to it at startup.
 ///
-/// `SystemHost` fills it with the operating system, `SimulatedHost` with a seed. No other code reads a clock, draws a
-/// random number, or touches a file or a socket.
+/// `SystemHost` implements it with the operating system, and `SimulatedHost` deterministically from a seed. No other
+/// code reads a clock, draws a random number, or touches a file or a socket.
 ///
-/// A class, because a value would be copied whole, with all its references, for each look at the clock.
+/// It is a class because a struct would be copied, with all its references, on every clock read.
 public final class Host: Sendable {
     public let time: any TimeSource
     public let entropy: any Entropy
@@ -12,9 +12,9 @@ public final class Host: Sendable {
     public let background: any Background
     /// One loop for each shard; never empty.
     public let loops: [any Loop]
-    /// Works out what is kept of passwords; nil where nobody asks for any.
+    /// Hashes passwords. Nil where no passwords are used.
     public let passwords: (any PasswordHashing)?
-    /// Where backups go; nil in a program without S3 support.
+    /// The object store service for backups. Nil in a build without S3 support.
     public let objects: (any ObjectService)?
 
     public init(

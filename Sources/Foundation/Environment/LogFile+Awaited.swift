@@ -1,11 +1,11 @@
 extension LogFile {
-    /// Writes bytes that start and end on a multiple of 4,096, and returns when they are durable.
+    /// Writes bytes whose offset and size are multiples of 4,096, and returns when they are durable.
     @available(*, deprecated, message: "Use writeDurably(_:at:for:).")
     public func writeDurably(_ bytes: [UInt8], at offset: Int) async throws(DiskError) {
         try await writeAndWait(bytes, at: offset)
     }
 
-    /// Makes a durable write of a copy of the bytes, and returns when it has ended.
+    /// Durably writes a copy of the bytes and waits for completion.
     package func writeAndWait(_ bytes: [UInt8], at offset: Int) async throws(DiskError) {
         let memory: UnsafeMutableRawBufferPointer = .allocate(byteCount: bytes.count, alignment: 1)
         defer { memory.deallocate() }

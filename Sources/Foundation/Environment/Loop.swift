@@ -1,44 +1,44 @@
 public import Primitives
 
-/// The single thread of one shard: jobs run on it one after another, in the order they were given.
+/// The single-threaded event loop of one shard. Jobs run one at a time, in submission order.
 ///
-/// What is confined to a loop needs no lock. A connection, a shard's memtables and its caches each live on one loop.
-/// Between jobs it looks at its sockets: work that takes long yields (`Task.yield`) about every 50 microseconds.
+/// State that is confined to a loop needs no lock, such as a connection or a shard's memtables and caches. The loop
+/// polls its sockets between jobs, so long-running work must yield (`Task.yield`) about every 50 microseconds.
 public protocol Loop: AnyObject, Sendable {
-    /// The place of this loop in `Host.loops`.
+    /// The index of this loop in `Host.loops`.
     var index: Int { get }
 
     /// Whether the caller is running on this loop.
     var isCurrent: Bool { get }
 
-    /// Whether the caller stands outside of all loops while none of them runs, as the test of a simulated world does: then it
-    /// may look at what a loop owns.
+    /// Whether no loop is running and the caller is outside all loops, as a simulation test is. Such a caller may
+    /// inspect state that a loop owns.
     var isAtRest: Bool { get }
 
-    /// For `async` code that touches what the loop owns: a task with this preference runs on the loop.
+    /// The executor for `async` code that accesses the loop's state. A task with this preference runs on the loop.
     var taskExecutor: any TaskExecutor { get }
 
     /// Runs `job` on this loop, after the current job. May be called from anywhere.
     func execute(_ job: @escaping @Sendable () -> Void)
 
-    /// Runs `job` on this loop once `delay` has passed, unless cancelled first.
+    /// Runs `job` on this loop after `delay`, unless it is canceled first.
     func schedule(after delay: Duration, _ job: @escaping @Sendable () -> Void) -> any LoopTimer
 
-    /// Tells from now on of work that kept the loop from everything else for longer than it may: its name and how long. On
-    /// the loop, right after that work.
+    /// Installs a callback that receives the name and duration of any work that stalled the loop. It is called on the
+    /// loop, right after that work.
     func watchStalls(_ report: @escaping @Sendable (StaticString, Duration) -> Void)
 }
 
 extension Loop {
     public var isAtRest: Bool { false }
 
-    /// Where time stands still while code runs, nothing takes too long.
+    /// Does nothing by default: in a simulation, time does not advance while code runs.
     public func watchStalls(_ report: @escaping @Sendable (StaticString, Duration) -> Void) {}
 }
 
 extension Loop {
-    /// Checks, in debug builds and in the simulator, that the caller runs on this loop: what is confined to a loop, and is
-    /// `Sendable` for that reason alone, says so where others come in.
+    /// Asserts, in debug builds and in the simulator, that the caller runs on this loop. A type that is `Sendable` only
+    /// because it is confined to a loop calls this at its entry points.
     @inlinable
     @inline(__always)
     public func mustBeCurrent(file: StaticString = #fileID, line: UInt = #line) {
@@ -48,24 +48,24 @@ extension Loop {
     }
 }
 
-/// A job that waits for its time.
+/// A scheduled job.
 public protocol LoopTimer: AnyObject, Sendable {
-    /// Forgets the job if it has not run. Harmless when it has.
+    /// Cancels the job. Does nothing if it has already run.
     func cancel()
 }
 
-/// Starts work that nobody awaits.
+/// Starts background tasks.
 public protocol Background: Sendable {
-    /// Runs `work` on `loop`, as a task that lives until it returns or is cancelled.
+    /// Runs `work` as a task on `loop` until it returns or is canceled.
     @discardableResult
     func run(_ name: StaticString, on loop: any Loop, _ work: @escaping @Sendable () async -> Void)
         -> any BackgroundWork
 }
 
-/// Work that was started in the background.
+/// A handle to a background task.
 public protocol BackgroundWork: AnyObject, Sendable {
-    /// Asks the work to end; it ends at its next point of suspension that looks.
+    /// Requests cancellation. The task stops at the next suspension point that checks for it.
     func cancel()
-    /// Returns when the work has ended.
+    /// Waits for the task to finish.
     func wait() async
 }

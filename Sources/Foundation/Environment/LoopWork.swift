@@ -1,7 +1,7 @@
-/// Runs `async` work on a loop and hands its outcome to whoever waits, on whatever loop they are.
+/// Runs `async` work on a loop and delivers its result to a waiter on any loop.
 ///
-/// `Sendable` is unchecked because the work writes the outcome before it ends, and it is read after the end was
-/// awaited.
+/// `Sendable` is unchecked because the work writes the result before it finishes, and the result is read only after
+/// awaiting completion.
 package final class LoopWork<Value, Failure: Error>: @unchecked Sendable {
     private var outcome: Result<Value, Failure>?
     private var work: (any BackgroundWork)?
@@ -9,7 +9,8 @@ package final class LoopWork<Value, Failure: Error>: @unchecked Sendable {
 
     /// Starts `body` on `loop`.
     ///
-    /// - Parameter unfinished: what whoever waits gets when the work was not run to its end, since the node stops.
+    /// - Parameter unfinished: the error thrown to the waiter if the work does not complete because the node is
+    ///   stopping.
     package init(
         _ name: StaticString, on loop: any Loop, of host: Host, ifUnfinished unfinished: Failure,
         _ body: @escaping @Sendable () async throws(Failure) -> Value
@@ -24,7 +25,7 @@ package final class LoopWork<Value, Failure: Error>: @unchecked Sendable {
         }
     }
 
-    /// Waits for the work to end.
+    /// Waits for the work to finish.
     package func value() async throws(Failure) -> Value {
         await work?.wait()
         guard let outcome else { throw unfinished }
@@ -33,7 +34,7 @@ package final class LoopWork<Value, Failure: Error>: @unchecked Sendable {
 }
 
 extension LoopWork where Failure == any Error {
-    /// Starts `body` on `loop`; whoever waits gets a `CancellationError` when it was not run to its end.
+    /// Starts `body` on `loop`. The waiter gets a `CancellationError` if the work does not complete.
     package convenience init(
         _ name: StaticString, on loop: any Loop, of host: Host, _ body: @escaping @Sendable () async throws -> Value
     ) {
@@ -42,7 +43,7 @@ extension LoopWork where Failure == any Error {
 }
 
 extension Loop {
-    /// What `body` finds on this loop: at once for who is there already.
+    /// Evaluates `body` on this loop, immediately if the caller is already on it.
     package func value<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
         if isCurrent { return body() }
         return await withUnsafeContinuation { continuation in
@@ -52,8 +53,8 @@ extension Loop {
 }
 
 extension Host {
-    /// Runs `work` on `loop`, where the caller is too, for at most `limit`; nil when time was up first. What comes too late
-    /// goes on, and nobody hears of it.
+    /// Runs `work` with a timeout on `loop`, which must be the caller's loop. Returns nil on timeout, in which case the
+    /// work continues and its result is discarded.
     package func within<Value: Sendable>(
         _ limit: Duration, on loop: any Loop, _ name: StaticString,
         _ work: @escaping @Sendable () async throws -> Value

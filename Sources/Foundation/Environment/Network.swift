@@ -1,39 +1,39 @@
 public import Primitives
 
-/// Streams of bytes between processes.
+/// Byte streams between processes.
 public protocol Network: Sendable {
-    /// Accepts connections at `address` (port 0 chooses a free one), spreading them over `loops`.
+    /// Accepts connections at `address` (port 0 picks a free port) and distributes them over `loops`.
     ///
-    /// `makeHandler` runs on the loop that the connection will live on, when the other side has connected; with
-    /// `security`, before the two have agreed on keys, so that those who never do are counted too.
+    /// `makeHandler` runs on the connection's loop when the peer has connected. With `security` it runs before the TLS
+    /// handshake, so that connections that never complete it are counted too.
     func listen(
         at address: SocketAddress, on loops: [any Loop], security: (any TransportSecurity)?,
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
     ) async throws(NetworkError) -> any Listener
 
-    /// Connects to `address`; the connection lives on `loop`. `makeHandler` runs there, with `security` once the other side
-    /// has shown who it is.
+    /// Connects to `address`. The connection is confined to `loop`, where `makeHandler` runs; with `security`, only
+    /// after the peer is authenticated.
     func connect(
         to address: SocketAddress, on loop: any Loop, security: (any TransportSecurity)?, timeout: Duration,
         makeHandler: @escaping @Sendable () -> any ConnectionHandler
     ) async throws(NetworkError) -> any Connection
 
-    /// The addresses of a host name, or the address that the text is.
+    /// Resolves a host name or an address literal.
     func resolve(_ host: String, port: UInt16) async throws(NetworkError) -> [SocketAddress]
 
-    /// Checks keys and certificates and makes them ready for `listen`.
+    /// Validates keys and certificates and prepares them for `listen`.
     ///
-    /// - Throws: `.insecure` with what is wrong with them; `.unavailable` where there is no encryption.
+    /// - Throws: `.insecure` with the reason, which is `.unavailable` if the network does not support TLS.
     func prepare(_ security: ServerSecurity) async throws(NetworkError) -> any TransportSecurity
 
-    /// Checks keys and certificates and makes them ready for `connect`.
+    /// Validates keys and certificates and prepares them for `connect`.
     ///
-    /// - Throws: as for a server.
+    /// - Throws: the same errors as for a server.
     func prepare(_ security: ClientSecurity) async throws(NetworkError) -> any TransportSecurity
 }
 
 extension Network {
-    /// Accepts connections that are not encrypted.
+    /// Accepts unencrypted connections.
     public func listen(
         at address: SocketAddress, on loops: [any Loop],
         makeHandler: @escaping @Sendable (any Loop) -> any ConnectionHandler
@@ -59,46 +59,45 @@ extension Network {
 }
 
 public protocol Listener: AnyObject, Sendable {
-    /// Where it listens, with the port that was chosen.
+    /// The bound address, including the chosen port.
     var address: SocketAddress { get }
-    /// Stops accepting. Connections that exist stay.
+    /// Stops accepting. Existing connections stay open.
     func close() async
 }
 
-/// One end of a stream. All calls are made on its loop.
+/// One end of a stream. All methods must be called on its loop.
 public protocol Connection: AnyObject, Sendable {
     var loop: any Loop { get }
     var remoteAddress: SocketAddress { get }
     var localAddress: SocketAddress { get }
 
-    /// Sends what was written and empties the writer, in one system call where the other side keeps up.
+    /// Sends the writer's bytes and empties it. Takes one system call if the peer keeps up.
     ///
     /// Hot: once per read of a busy connection.
     func send(_ bytes: inout ByteWriter)
 
-    /// Sends bytes that lie in several places, as if they were one run. They are needed for the duration of the call only.
+    /// Sends several buffers as one contiguous stream. They need to be valid only during the call.
     func send(pieces: [UnsafeRawBufferPointer])
 
-    /// The protocol that encrypts the stream, such as TLSv1.3; nil for a plain one, and until the two sides have agreed.
+    /// The encryption protocol, such as TLSv1.3. Nil for a plaintext connection and before the handshake completes.
     var encryptionProtocol: String? { get }
 
-    /// What the other side's certificate says, after it has been held against the trusted ones; nil where none was shown or
-    /// none was checked, and until the two sides have agreed.
+    /// The peer's verified certificate. Nil if none was presented or verified, and before the handshake completes.
     var peerCertificate: PeerCertificate? { get }
 
-    /// Bytes given to `send` that have not left yet. Whoever has seen that there are some is told by `drained` when there
-    /// are none any more: also when they all leave with the next system call.
+    /// The number of bytes still queued for sending. A caller that has seen a nonzero value is notified by `drained`
+    /// when the queue is empty, even if the next system call sends everything.
     var unsentByteCount: Int { get }
 
-    /// Stops handing over what arrives, so that the other side is slowed down; and starts again, showing once more what
-    /// the owner has left, even when nothing new has come.
+    /// Stops delivering input, which applies backpressure to the peer. Resuming redelivers the unconsumed bytes, even
+    /// if nothing new has arrived.
     func pauseReading()
     func resumeReading()
 
-    /// Sends what is queued, then tells the other side that nothing more will come; it may still answer.
+    /// Sends the queued bytes, then half-closes the stream. The peer may still respond.
     func endSending()
 
-    /// Sends what is queued, then ends the stream in both directions.
+    /// Sends the queued bytes, then closes the stream in both directions.
     func close()
 }
 
@@ -113,31 +112,31 @@ extension Connection {
     public var peerCertificate: PeerCertificate? { nil }
 }
 
-/// What a connection tells its owner, always on the connection's loop.
+/// Receives the events of a connection, always on the connection's loop.
 public protocol ConnectionHandler: AnyObject {
-    /// The connection is up. The first call.
+    /// The connection is established. Always the first call.
     func opened(_ connection: any Connection)
 
-    /// Bytes have come, after those that the last call left. Returns how many were used; the rest is shown again,
-    /// followed by what comes later.
+    /// Delivers the bytes left by the previous call, followed by new input. Returns the number of bytes consumed; the
+    /// rest is delivered again with the next input.
     ///
-    /// Hot: once per read. The buffer is valid for the duration of the call.
+    /// Hot: once per read. The buffer is valid only during the call.
     func received(_ bytes: UnsafeRawBufferPointer) -> Int
 
-    /// Everything that could be read for now has been handed over: the moment to send replies.
+    /// All currently available input has been delivered. This is the time to send responses.
     func receiveCompleted()
 
-    /// The queue of unsent bytes has become empty after it was not.
+    /// The send queue has become empty.
     func drained()
 
-    /// The other side sends no more, and may still read. Called once, at once: what the owner has left or not been shown,
-    /// because it has paused, is shown when it resumes, and then `receiveCompleted` is called in any case.
+    /// The peer has half-closed the stream and may still read. Called once, immediately. If reading is paused, the
+    /// remaining input is delivered on resume, always followed by `receiveCompleted`.
     ///
-    /// - Returns: whether the owner has something left to answer and closes the connection after that; otherwise the
-    ///   stream ends now.
+    /// - Returns: true if the handler still has responses to send and will close the connection afterward. Otherwise
+    ///   the connection is closed now.
     func inputEnded() -> Bool
 
-    /// The stream has ended. The last call.
+    /// The connection is closed. Always the last call.
     func closed(_ error: NetworkError?)
 }
 
@@ -152,8 +151,8 @@ public enum NetworkError: Error, Equatable, Sendable {
     case addressInUse(SocketAddress)
     case unknownHost(String)
     case closed
-    /// The stream cannot be protected, or the other side is not who it has to be.
+    /// TLS could not be set up, or the peer failed authentication.
     case insecure(SecurityFault)
-    /// Anything else the system reports: its number and its words.
+    /// Any other system error, with its code and message.
     case failed(code: Int32, reason: String)
 }

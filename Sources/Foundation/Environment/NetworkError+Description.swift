@@ -1,5 +1,5 @@
 extension NetworkError: CustomStringConvertible {
-    /// One sentence without its point: where, and what is wrong there.
+    /// A sentence without a final period that names the address and the problem.
     public var description: String {
         switch self {
         case .refused(let address): "nobody listens at \(address)"

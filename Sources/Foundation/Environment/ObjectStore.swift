@@ -1,15 +1,15 @@
-/// Objects under keys, as in one S3 bucket. Safe to use from any loop.
+/// A store of objects by key, such as one S3 bucket. Safe to use from any loop.
 ///
-/// An object appears whole or not at all, and is durable and listed once the call that stores it has returned. A call that
-/// throws may have had its effect. Every call ends in bounded time, and soon after its task is cancelled.
+/// An object appears atomically, and is durable and listed once the call that stores it returns. A call that throws may
+/// still have taken effect. Every call finishes in bounded time, and soon after its task is canceled.
 public protocol ObjectStore: Sendable {
     /// Stores a small object, replacing one with the same key.
     func put(_ key: String, _ bytes: [UInt8]) async throws(ObjectStoreError)
 
-    /// Begins to store an object of any size.
+    /// Starts uploading an object of any size.
     func beginUpload(_ key: String, byteCount: Int) async throws(ObjectStoreError) -> any ObjectUpload
 
-    /// Reads `count` bytes from `offset`; fewer, or none, if the object ends there.
+    /// Reads `count` bytes at `offset`, or fewer, possibly none, at the end of the object.
     func get(_ key: String, _ count: Int, at offset: Int) async throws(ObjectStoreError) -> [UInt8]
 
     /// All objects below a folder, at any depth, in ascending byte order of their keys.
@@ -21,7 +21,7 @@ public protocol ObjectStore: Sendable {
     func delete(_ key: String) async throws(ObjectStoreError)
 }
 
-/// An object that is being stored, by one task. It must be ended with `finish` or, after any error, with `abort`.
+/// An upload in progress, used by one task. It must end with `finish` or, after any error, with `abort`.
 public protocol ObjectUpload: Sendable {
     /// The size of every part but the last.
     var partByteCount: Int { get }
@@ -29,7 +29,7 @@ public protocol ObjectUpload: Sendable {
     func append(_ part: [UInt8]) async throws(ObjectStoreError)
     func finish() async throws(ObjectStoreError)
 
-    /// Discards the parts, as far as the store can be reached. Works in a cancelled task.
+    /// Discards the parts, on a best-effort basis. Works in a canceled task.
     func abort() async
 }
 
@@ -43,12 +43,12 @@ public struct StoredObject: Hashable, Sendable {
     }
 }
 
-/// Why a call of an object store failed. The texts never contain credentials.
+/// Why an object store call failed. The messages never contain credentials.
 public enum ObjectStoreError: Error, Equatable, Sendable, CustomStringConvertible {
     case notFound(key: String)
     /// The same call may succeed later.
     case unavailable(String)
-    /// An operator has to act: the credentials are wrong, the bucket does not exist, the disk is full.
+    /// An operator must intervene, for example for wrong credentials, a missing bucket or a full disk.
     case refused(String)
     case cancelled
 

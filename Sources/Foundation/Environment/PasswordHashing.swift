@@ -1,27 +1,27 @@
-/// What is kept of a password instead of it: bcrypt, which is slow on purpose.
+/// Hashes passwords with bcrypt, which is deliberately slow.
 public protocol PasswordHashing: Sendable {
-    /// The hash of a password, `$2a$10$…`, with the cost and the salt that `setting` begins with: another hash, or one
-    /// without its last 31 characters. Nil when `setting` is none.
+    /// Returns the hash of a password, `$2a$10$…`, using the cost and salt at the start of `setting`. That is an
+    /// existing hash, with or without its last 31 characters. Returns nil if `setting` is invalid.
     ///
-    /// Takes a processor's twentieth of a second or more. Never on a loop, and few at a time: the others wait.
+    /// Takes 50 ms of CPU time or more. It never runs on a loop, and only a few calls run concurrently; the rest wait.
     func hash(_ password: [UInt8], as setting: String) async -> String?
 }
 
-/// The form of bcrypt's hashes.
+/// The format of bcrypt hashes.
 public enum PasswordHash {
-    /// Two to the power of this rounds; what Cassandra takes.
+    /// The base-2 logarithm of the number of rounds, as in Cassandra.
     public static let cost = 10
-    /// bcrypt looks at no more of a password.
+    /// bcrypt ignores the rest of a longer password.
     public static let maximumPasswordByteCount = 72
 
     private static let alphabet: [UInt8] = Array(
         "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789".utf8)
 
-    /// What a new hash begins with.
+    /// Returns the prefix for a new hash: version, cost and a random salt.
     public static func setting(cost: Int = cost, from entropy: any Entropy) -> String {
         var salt: [UInt8] = []
         while salt.count < 22 {
-            // The last character stands for two bits alone.
+            // The last character encodes only two bits.
             let isLast: Bool = salt.count == 21
             let number = Int(truncatingIfNeeded: entropy.next() >> 40)
             salt.append(alphabet[isLast ? (number & 3) << 4 : number & 63])
@@ -29,7 +29,7 @@ public enum PasswordHash {
         return "$2a$" + (cost < 10 ? "0" : "") + "\(cost)$" + String(decoding: salt, as: UTF8.self)
     }
 
-    /// Whether a text has the form of a hash, with a cost that a server can bear.
+    /// Whether the text is a well-formed hash with a cost that a server can afford.
     public static func isValid(_ text: String) -> Bool {
         let bytes: [UInt8] = Array(text.utf8)
         guard bytes.count == 60, text.hasPrefix("$2a$") || text.hasPrefix("$2b$") || text.hasPrefix("$2y$"),
@@ -38,7 +38,7 @@ public enum PasswordHash {
         return bytes[7...].allSatisfy(alphabet.contains)
     }
 
-    /// Whether a password is that of a hash.
+    /// Whether a password matches a hash.
     public static func matches(
         _ password: [UInt8], _ hash: String, by hashing: any PasswordHashing
     ) async -> Bool {
@@ -46,7 +46,7 @@ public enum PasswordHash {
         return areEqual(Array(made.utf8), Array(hash.utf8))
     }
 
-    /// Compares in a time that does not depend on where the two differ.
+    /// Compares in constant time.
     public static func areEqual(_ first: [UInt8], _ second: [UInt8]) -> Bool {
         guard first.count == second.count else { return false }
         var difference: UInt8 = 0

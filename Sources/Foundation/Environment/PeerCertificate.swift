@@ -1,11 +1,10 @@
-/// Who the other side of a stream has shown to be: what its certificate says, once that has been found to stand on a
-/// trusted one.
+/// The identity in a peer's certificate, after it has been verified against a trusted CA.
 public struct PeerCertificate: Equatable, Sendable {
-    /// The common name of its subject; nil where it has none, as certificates of today may.
+    /// The subject's common name. Modern certificates may have none.
     public var commonName: String?
-    /// The alternative names of its subject that are URIs, such as SPIFFE ids, in the certificate's order.
+    /// The subject alternative names that are URIs, such as SPIFFE IDs, in certificate order.
     public var uris: [String]
-    /// When it begins and ends, in seconds since 1970.
+    /// The validity period, in seconds since 1970.
     public var beginSeconds: Int64
     public var endSeconds: Int64
 

@@ -1,8 +1,7 @@
 #if PLANTS
-/// A deliberate bug that the simulation can switch on, to show that its checkers find what they are there for.
+/// A deliberate bug that the simulation can enable to verify that its checkers detect it.
 ///
-/// Compiled into debug builds, and into the release build of the simulator; nothing that is shipped has it
-/// (docs/simulation.md).
+/// Compiled only into debug builds and the simulator's release build, never into shipped binaries (docs/simulation.md).
 package enum Plant: String, CaseIterable, Sendable {
     case acknowledgeEarly = "acknowledge-early"
     case forgetHint = "forget-hint"
@@ -52,7 +51,7 @@ package enum Plant: String, CaseIterable, Sendable {
     case rankingSkipsTooMuch = "ranking-skips-too-much"
     case rankingTrustsIndex = "ranking-trusts-index"
 
-    /// The one that is on. Set before a world begins and by the simulator alone, in its one thread.
+    /// The enabled bug. Set only by the simulator, on its single thread, before a simulation starts.
     package nonisolated(unsafe) static var active: Plant?
 
     package static func isOn(_ plant: Plant) -> Bool { active == plant }

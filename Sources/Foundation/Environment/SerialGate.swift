@@ -1,6 +1,6 @@
-/// Lets one piece of `async` work at a time through, in the order in which they came.
+/// A FIFO mutex for `async` work.
 ///
-/// Confined to one loop, so it needs no lock: between two suspensions nothing else runs there.
+/// Confined to one loop, so it needs no lock: nothing else runs on the loop between two suspension points.
 ///
 /// `Sendable` is unchecked because every use is on the loop of the object that owns the gate.
 package final class SerialGate: @unchecked Sendable {
@@ -9,7 +9,7 @@ package final class SerialGate: @unchecked Sendable {
 
     package init() {}
 
-    /// Waits for everybody who came before; `leave` must follow.
+    /// Waits for all earlier callers. Must be followed by `leave`.
     package func enter() async {
         guard isTaken else {
             isTaken = true

@@ -1,4 +1,4 @@
-/// An Internet address and a port.
+/// An IP address and a port.
 public struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
     /// 4 bytes for IPv4, 16 for IPv6.
     public let host: [UInt8]
@@ -17,7 +17,7 @@ public struct SocketAddress: Hashable, Sendable, CustomStringConvertible {
         SocketAddress(ipv4: 127, 0, 0, 1, port: port)
     }
 
-    /// The host alone: dotted decimal, or hexadecimal groups without any shortening.
+    /// The host without the port: dotted decimal, or uncompressed hexadecimal groups.
     public var hostText: String {
         if host.count == 4 { return host.map { String($0) }.joined(separator: ".") }
         var groups: [String] = []

@@ -1,7 +1,7 @@
 #if PLANTS
-/// Changes of how nodes work that must change no answer. The differential test sets them (docs/TESTING.md).
+/// Switches that change how nodes work but must not change any result. Set by the differential test (docs/TESTING.md).
 ///
-/// Like planted bugs they affect the whole process, are set by the simulator's one thread, and are not in what is shipped.
+/// Like injected bugs, they affect the entire process, are set by the simulator's single thread, and are not shipped.
 package enum TestSwitches {
     /// Makes batch sizes and internal limits small, so that a few rows cross them.
     package nonisolated(unsafe) static var hasSmallLimits: Bool = false
@@ -9,7 +9,7 @@ package enum TestSwitches {
     package nonisolated(unsafe) static var skipsHotPath: Bool = false
 }
 
-/// A batch size or internal limit, and the value that it has under `TestSwitches.hasSmallLimits`.
+/// Returns a batch size or internal limit: `small` under `TestSwitches.hasSmallLimits`, otherwise `normal`.
 package func internalLimit(_ normal: Int, small: Int) -> Int { TestSwitches.hasSmallLimits ? small : normal }
 #else
 @inlinable @inline(__always)

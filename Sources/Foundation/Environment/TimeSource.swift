@@ -1,28 +1,28 @@
-/// The clocks, and waiting for them.
+/// Provides clocks and sleeping.
 public protocol TimeSource: Sendable {
     /// Microseconds since 1970-01-01 UTC. May jump in either direction.
     var wallMicroseconds: Int64 { get }
 
-    /// Nanoseconds since an arbitrary start; never goes back.
+    /// Nanoseconds since an arbitrary origin. Never decreases.
     var monotonicNanoseconds: UInt64 { get }
 
-    /// How many seconds the clocks of this place are ahead of UTC when they show a time.
+    /// Returns the local time zone's UTC offset in seconds at a local time.
     ///
-    /// - Parameter shown: the time, as seconds since 1970 on these clocks.
+    /// - Parameter shown: the local time, as seconds since 1970.
     func secondsAheadOfUTC(whenShowing shown: Int64) -> Int
 
-    /// Returns after `duration`; throws when the task is cancelled.
+    /// Returns after `duration`. Throws if the task is canceled.
     func sleep(for duration: Duration) async throws(CancellationError)
 }
 
-/// Where random bits come from.
+/// A source of random bits.
 public protocol Entropy: Sendable {
-    /// 64 unpredictable bits; in a simulation, the next 64 bits of its seed.
+    /// Returns 64 unpredictable bits. In a simulation, they are derived from the seed.
     func next() -> UInt64
 }
 
 extension TimeSource {
-    /// Where nothing else is known the place is Greenwich.
+    /// Defaults to UTC.
     public func secondsAheadOfUTC(whenShowing shown: Int64) -> Int { 0 }
 
     /// Seconds since 1970-01-01 UTC, the unit of expiry and deletion times.

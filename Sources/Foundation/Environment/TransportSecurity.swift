@@ -1,6 +1,6 @@
-/// A certificate with those that it stands on, and its key: how one side of a stream shows who it is.
+/// A certificate chain and its private key, with which one side of a connection authenticates.
 public struct TransportIdentity: Sendable {
-    /// In PEM, the own certificate first.
+    /// In PEM, with the leaf certificate first.
     public var certificateChain: [UInt8]
     /// In PEM, without a passphrase.
     public var privateKey: [UInt8]
@@ -11,22 +11,22 @@ public struct TransportIdentity: Sendable {
     }
 }
 
-/// How streams that others open are protected.
+/// The TLS settings for incoming connections.
 public struct ServerSecurity: Sendable {
     public enum ClientCertificates: Sendable {
         case ignored
-        /// One that is shown must be good; none need be.
+        /// A certificate is optional, but must be valid if presented.
         case checked
         case required
     }
 
     public var identity: TransportIdentity
     public var clientCertificates = ClientCertificates.ignored
-    /// Certificates in PEM that those of clients must stand on.
+    /// The CA certificates, in PEM, that client certificates must chain to.
     public var trusted: [UInt8] = []
-    /// Whether streams that do not begin with a handshake are taken as they are.
+    /// Whether connections that do not start with a TLS handshake are accepted as plaintext.
     public var acceptsPlain = false
-    /// Is asked about each certificate that was shown and found good, on the connection's loop; what it says ends that.
+    /// Called on the connection's loop for each verified client certificate. Returning a fault closes the connection.
     public var objection: Objection?
 
     public typealias Objection = @Sendable (PeerCertificate, SocketAddress) -> SecurityFault?
@@ -36,74 +36,74 @@ public struct ServerSecurity: Sendable {
     }
 }
 
-/// How streams that are opened to others are protected.
+/// The TLS settings for outgoing connections.
 public struct ClientSecurity: Sendable {
     public enum Verification: Sendable {
-        /// The certificate must be good and be made for the host.
+        /// The certificate must be valid and match the host.
         case full
-        /// The certificate must be good, whoever it is made for.
+        /// The certificate must be valid, but the host is not checked.
         case certificate
-        /// Insecure: whoever is in between can read and change everything.
+        /// Insecure: a man in the middle can read and change everything.
         case none
     }
 
-    /// The name or the address that the certificate must be made for; nil for the address that is connected to.
+    /// The name or address that the certificate must match. Nil means the address being connected to.
     public var hostName: String?
     public var verification = Verification.full
-    /// Certificates in PEM that the other side's must stand on; nil for those that the machine trusts.
+    /// The CA certificates, in PEM, that the peer's certificate must chain to. Nil means the system trust store.
     public var trusted: [UInt8]?
-    /// Who we are, when the other side wants to know.
+    /// The client certificate, presented if the peer requests one.
     public var identity: TransportIdentity?
 
     public init() {}
 }
 
-/// Keys and certificates that a network has checked and made ready. Only that network can use them.
+/// Keys and certificates that a network has validated and prepared. Only that network can use them.
 public protocol TransportSecurity: AnyObject, Sendable {
-    /// When the own certificate ends, or one that it stands on, in seconds since 1970; nil without one.
+    /// The earliest expiration in the local certificate chain, in seconds since 1970. Nil without a certificate.
     var endSeconds: Int64? { get }
 
-    /// From now on streams that begin are protected as `other` says, which the same network has made ready.
+    /// Makes new connections use the settings of `other`, which the same network must have prepared.
     func replace(with other: any TransportSecurity)
 }
 
-/// Why a stream cannot be protected.
+/// Why TLS could not be set up or a handshake failed.
 public enum SecurityFault: Error, Equatable, Sendable {
-    /// This network has no encryption.
+    /// This network does not support TLS.
     case unavailable
     case malformedCertificate
     case malformedKey
     /// The key is protected by a passphrase.
     case lockedKey
     case malformedTrust
-    /// The key is not that of the certificate.
+    /// The key does not match the certificate.
     case keyMismatch
-    /// The certificate has ended; seconds since 1970.
+    /// The certificate expired at this time, in seconds since 1970.
     case expired(endSeconds: Int64)
-    /// The certificate has not begun; seconds since 1970.
+    /// The certificate is not valid before this time, in seconds since 1970.
     case notYetValid(beginSeconds: Int64)
-    /// What protects streams cannot be set up otherwise.
+    /// TLS could not be set up for another reason.
     case unusable(String)
-    /// The other side's certificate does not stand on one that is trusted.
+    /// The peer's certificate does not chain to a trusted CA.
     case untrustedPeer(String)
-    /// The other side's certificate is made for somebody else.
+    /// The peer's certificate does not match the host.
     case wrongHost(String)
-    /// The other side's certificate is good, and not such as is wanted.
+    /// The peer's certificate is valid but was rejected.
     case refusedPeer(String)
-    /// The other side speaks something else, or agrees to nothing that we do.
+    /// The peer does not speak TLS, or has no parameters in common with this side.
     case failed(String)
-    /// The two sides have not agreed in time.
+    /// The handshake timed out.
     case lateHandshake
 }
 
 extension SecurityFault {
-    /// The other side has gone before the two had agreed. That happens when it is killed, too; what lasts means that it does
-    /// not speak TLS, or not with us.
+    /// The peer closed the connection during the handshake. This also happens when the peer is killed; if it persists,
+    /// the peer does not speak TLS or rejects this side.
     public static let hungUp = Self.failed("the other side hung up during the handshake")
 }
 
 extension SecurityFault: CustomStringConvertible {
-    /// A part of a sentence.
+    /// A clause for use in a longer message.
     public var description: String {
         switch self {
         case .unavailable: "there is no encryption in this program"
