@@ -1,7 +1,7 @@
-/// Reads integers and byte runs from the front of a buffer.
+/// Reads integers and byte strings sequentially from a buffer.
 ///
-/// Fixed-width integers are big-endian, as on the CQL wire and in our files. The reader borrows the buffer and copies
-/// nothing; it cannot outlive what it reads. Every read checks what is left, and a failed read does not move.
+/// Fixed-width integers are big-endian, as in the native protocol and Martlet's files. The reader borrows the buffer,
+/// copies nothing and cannot outlive it. Every read is bounds-checked, and a failed read does not advance.
 ///
 /// Hot: runs for every field of every frame and row. Nothing here allocates.
 public struct ByteReader: ~Escapable {
@@ -14,12 +14,12 @@ public struct ByteReader: ~Escapable {
         self.bytes = bytes
     }
 
-    /// How many bytes have been read.
+    /// The number of bytes read so far.
     @inlinable public var offset: Int { position }
     @inlinable public var remaining: Int { bytes.byteCount &- position }
     @inlinable public var isAtEnd: Bool { position == bytes.byteCount }
 
-    /// Fails unless `count` more bytes can be read.
+    /// Throws unless `count` more bytes are available.
     @inlinable
     @inline(__always)
     public func need(_ count: Int) throws(DecodingError) {
@@ -89,7 +89,7 @@ public struct ByteReader: ~Escapable {
         return try readLongVint(first)
     }
 
-    /// Reads an unsigned variable-length integer that must fit a length: 0 … Int32.max.
+    /// Reads a length: an unsigned variable-length integer in 0 … Int32.max.
     @inlinable
     @inline(__always)
     public mutating func readLength() throws(DecodingError) -> Int {
@@ -101,14 +101,14 @@ public struct ByteReader: ~Escapable {
         return Int(value)
     }
 
-    /// Reads a signed variable-length integer in zig-zag form.
+    /// Reads a signed, zigzag-encoded variable-length integer.
     @inlinable
     public mutating func readVint() throws(DecodingError) -> Int64 {
         let raw = try readUnsignedVint()
         return Int64(bitPattern: raw >> 1) ^ -Int64(bitPattern: raw & 1)
     }
 
-    /// Borrows the next `count` bytes and moves past them.
+    /// Borrows the next `count` bytes and advances past them.
     @_lifetime(copy self)
     @inlinable
     @inline(__always)
@@ -119,7 +119,6 @@ public struct ByteReader: ~Escapable {
         return bytes.extracting(start..<(start + count))
     }
 
-    /// Moves past `count` bytes.
     @inlinable
     @inline(__always)
     public mutating func skip(_ count: Int) throws(DecodingError) {
@@ -127,14 +126,14 @@ public struct ByteReader: ~Escapable {
         moveForward(count)
     }
 
-    /// Borrows everything that is left, without moving.
+    /// Borrows the remaining bytes without advancing.
     public var rest: RawSpan {
         @_lifetime(copy self)
         @inlinable
         get { bytes.extracting(offset..<bytes.byteCount) }
     }
 
-    /// Copies the next `count` bytes out and moves past them.
+    /// Copies the next `count` bytes and advances past them.
     @inlinable
     public mutating func readArray(_ count: Int) throws(DecodingError) -> [UInt8] {
         let run = try readBytes(count)
@@ -167,7 +166,6 @@ public struct ByteReader: ~Escapable {
 }
 
 extension [UInt8] {
-    /// Copies the bytes of a span.
     @inlinable
     public init(copying span: RawSpan) {
         self = span.withUnsafeBytes { unsafe [UInt8]($0) }

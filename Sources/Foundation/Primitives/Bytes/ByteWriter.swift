@@ -1,7 +1,7 @@
-/// Builds a run of bytes: one growing allocation, kept and reused by its owner.
+/// A growable byte buffer that its owner keeps and reuses.
 ///
-/// Fixed-width integers are big-endian. The writer owns its memory and cannot be copied; a class that holds one for its
-/// whole life calls `removeAll()` between uses, so that a warm writer allocates nothing.
+/// Fixed-width integers are big-endian. The writer owns its memory and is noncopyable. A long-lived owner calls
+/// `removeAll()` between uses, so that a warm writer allocates nothing.
 ///
 /// Hot: every frame, mutation and row is written through one.
 public struct ByteWriter: ~Copyable {
@@ -20,26 +20,24 @@ public struct ByteWriter: ~Copyable {
         self.capacity = 0
     }
 
-    /// A writer that has no memory until something is written: for what is seldom needed by owners that are made often.
+    /// Returns a writer that allocates on first write, for rarely used buffers in frequently created objects.
     public static func unallocated() -> ByteWriter { ByteWriter(unallocated: "nowhere") }
 
     deinit {
         if capacity > 0 { base.deallocate() }
     }
 
-    /// How many bytes have been written.
     @inlinable public var count: Int { used }
     @inlinable public var isEmpty: Bool { used == 0 }
-    /// How much memory the writer holds.
     @inlinable public var capacityByteCount: Int { capacity }
 
-    /// Forgets what was written and keeps the memory.
+    /// Discards the contents and keeps the memory.
     @inlinable
     public mutating func removeAll() {
         used = 0
     }
 
-    /// Forgets what was written and gives back memory beyond `limit` bytes, so that one large message does not stay.
+    /// Discards the contents and frees memory beyond `limit` bytes, so that one large message does not pin its memory.
     @inlinable
     @inline(__always)
     public mutating func removeAll(keepingAtMost limit: Int) {
@@ -55,7 +53,7 @@ public struct ByteWriter: ~Copyable {
         base = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 16)
     }
 
-    /// Forgets everything from `count` on.
+    /// Discards the bytes from offset `count` on.
     @inlinable
     public mutating func truncate(to count: Int) {
         require(count >= 0 && count <= used, "a writer is cut inside what was written")
@@ -69,7 +67,7 @@ public struct ByteWriter: ~Copyable {
         used -= count
     }
 
-    /// Copies bytes that were written over others that were; the two places may overlap.
+    /// Copies bytes within the written contents. The source and destination may overlap.
     public mutating func copy(_ range: Range<Int>, to offset: Int) {
         require(range.lowerBound >= 0 && range.upperBound <= used, "what is copied was written")
         require(offset >= 0 && offset <= used - range.count, "a copy stays inside what was written")
@@ -86,7 +84,7 @@ public struct ByteWriter: ~Copyable {
         }
     }
 
-    /// Hands the bytes written so far to `body` without copying.
+    /// Passes the bytes written so far to `body` without copying.
     @inlinable
     public borrowing func withUnsafeBytes<Result: ~Copyable, Failure: Error>(
         _ body: (UnsafeRawBufferPointer) throws(Failure) -> Result
@@ -99,7 +97,7 @@ public struct ByteWriter: ~Copyable {
         unsafe [UInt8](UnsafeRawBufferPointer(start: base, count: used))
     }
 
-    /// Makes room for `extra` more bytes.
+    /// Reserves capacity for `extra` more bytes.
     @inlinable
     public mutating func reserve(_ extra: Int) {
         if capacity &- used < extra { grow(extra) }
@@ -151,7 +149,7 @@ public struct ByteWriter: ~Copyable {
         writeUnsignedVint(UInt64(truncatingIfNeeded: value))
     }
 
-    /// Appends a signed variable-length integer in zig-zag form.
+    /// Appends a signed, zigzag-encoded variable-length integer.
     @inlinable
     public mutating func writeVint(_ value: Int64) {
         writeUnsignedVint(UInt64(bitPattern: value << 1) ^ UInt64(bitPattern: value >> 63))
@@ -196,7 +194,7 @@ public struct ByteWriter: ~Copyable {
         used &+= count
     }
 
-    /// Replaces four bytes that were written before, such as a length that is known only now.
+    /// Replaces four previously written bytes, such as a length that was not yet known.
     @inlinable
     public mutating func overwrite(_ value: UInt32, at offset: Int) {
         require(offset >= 0 && offset &+ 4 <= used, "an overwrite stays inside what was written")
@@ -207,14 +205,14 @@ public struct ByteWriter: ~Copyable {
         overwrite(UInt32(bitPattern: value), at: offset)
     }
 
-    /// Replaces one byte that was written before.
+    /// Replaces one previously written byte.
     @inlinable
     public mutating func overwrite(_ value: UInt8, at offset: Int) {
         require(offset >= 0 && offset < used, "an overwrite stays inside what was written")
         unsafe base.storeBytes(of: value, toByteOffset: offset, as: UInt8.self)
     }
 
-    /// Lets `body` fill up to `count` bytes past the end; it returns how many it wrote.
+    /// Lets `body` write up to `count` bytes at the end. `body` returns the number of bytes it wrote.
     @inlinable
     public mutating func writeDirectly<Failure: Error>(
         upTo count: Int, _ body: (UnsafeMutableRawBufferPointer) throws(Failure) -> Int

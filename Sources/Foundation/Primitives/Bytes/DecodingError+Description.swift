@@ -1,5 +1,5 @@
 extension DecodingError: CustomStringConvertible {
-    /// What is wrong, as part of a sentence.
+    /// A clause for use in a longer message.
     public var description: String {
         switch self {
         case .truncated(let offset, let missing): "it ends at byte \(offset), \(missing) bytes too early"

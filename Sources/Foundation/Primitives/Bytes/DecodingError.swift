@@ -1,12 +1,13 @@
 /// Why a sequence of bytes could not be decoded.
 public enum DecodingError: Error, Equatable, Sendable {
-    /// The input ended early. `missing` counts the bytes that were wanted past its end.
+    /// The input ended early. `missing` is the number of additional bytes that were needed.
     case truncated(offset: Int, missing: Int)
-    /// The stored checksum is not the checksum of the bytes it covers.
+    /// The stored checksum does not match the bytes it covers.
     case checksumMismatch(offset: Int, stored: UInt32, computed: UInt32)
-    /// A length, count or tag at `offset` that no writer produces. `what` says which.
+    /// An invalid length, count or tag at `offset`, described by `what`.
     case invalid(offset: Int, what: StaticString)
-    /// A later release has written it. Not damage: that release, and those after it, read it. `what` is a plural.
+    /// The data was written by a newer release. It is not corrupt: that release and later ones can read it. `what` is a
+    /// plural noun.
     case newer(what: StaticString, version: Int, known: Int)
 
     public static func == (left: DecodingError, right: DecodingError) -> Bool {

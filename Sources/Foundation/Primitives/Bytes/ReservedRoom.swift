@@ -1,10 +1,11 @@
-/// Room at the end of a `ByteWriter` that is filled without a look at its capacity for each piece.
+/// Reserved space at the end of a `ByteWriter` that is filled without a capacity check for each write.
 ///
 ///     var room = writer.room(for: 12) ─▶ room.put(…) ─▶ room.put(…) ─▶ writer.take(room)
 ///
-/// Whoever asks for it counts beforehand what he will put, and does not touch the writer meanwhile. Integers are big-endian.
+/// The caller must compute the size in advance and must not use the writer meanwhile. Integers are big-endian.
 ///
-/// Hot: it is one pointer, which stays in a register, where a writer's three fields are loaded again after every store.
+/// Hot: it is a single pointer that stays in a register, whereas a writer's three fields are reloaded after every
+/// store.
 public struct ReservedRoom {
     /// Where the next byte goes.
     public var place: UnsafeMutableRawPointer
@@ -44,7 +45,7 @@ extension ByteWriter {
         return unsafe ReservedRoom(base + used)
     }
 
-    /// Counts what was put into the room as written.
+    /// Commits the bytes written to the reserved space.
     @inlinable
     @inline(__always)
     public mutating func take(_ room: ReservedRoom) {

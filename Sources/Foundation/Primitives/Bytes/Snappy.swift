@@ -1,12 +1,13 @@
-/// The raw block format of Snappy (google/snappy, format_description.txt), for v3 and v4 connections and Cassandra's files.
+/// The raw block format of Snappy (google/snappy, format_description.txt), for v3 and v4 connections and Cassandra's
+/// files.
 ///
-/// A block is the uncompressed length as a little-endian base-128 integer, then literals and copies from what was
-/// produced before. A decoder never writes past the length that the block announces, which the caller has bounded.
+/// A block is the uncompressed length as a little-endian base-128 integer, followed by literals and back-references.
+/// The decoder never writes past the declared length, which the caller must bound.
 package enum Snappy {
-    /// The most that a block can grow by decompression: a copy of 64 bytes takes three.
+    /// An upper bound for the compression ratio: a 64-byte copy takes three bytes.
     package static let maximumExpansion: Int = 32
 
-    /// The length that a block announces, and where its elements start; nil when it announces none.
+    /// Returns a block's declared length and the offset of its first element, or nil if the header is malformed.
     package static func announcedLength(_ block: UnsafeRawBufferPointer) -> (byteCount: Int, start: Int)? {
         var length: UInt64 = 0
         for index in 0..<min(block.count, 5) {
@@ -18,9 +19,9 @@ package enum Snappy {
         return nil
     }
 
-    /// Decompresses the elements of a block into `target`, which has exactly the announced length.
+    /// Decompresses the elements of a block into `target`, which has exactly the declared length.
     ///
-    /// - Returns: whether the elements are sound and fill the target.
+    /// - Returns: whether the elements are valid and fill the target.
     package static func decompress(
         _ block: UnsafeRawBufferPointer, from start: Int, into target: UnsafeMutableRawBufferPointer
     ) -> Bool {
@@ -51,14 +52,14 @@ package enum Snappy {
                 offset |= Int(tag >> 5) << 8
             }
             guard offset > 0, offset <= output, length <= target.count - output else { return false }
-            // Byte by byte, because a copy may overlap what it produces.
+            // Copy byte by byte, because the source may overlap the output.
             for index in output..<(output + length) { target[index] = target[index - offset] }
             output += length
         }
         return output == target.count
     }
 
-    /// The length of a literal, which long ones carry in up to four bytes after the tag.
+    /// Reads the length of a literal. Long lengths follow the tag in up to four bytes.
     private static func literalLength(_ tag: UInt8, _ block: UnsafeRawBufferPointer, _ input: inout Int) -> Int? {
         let short = Int(tag >> 2)
         guard short >= 60 else { return short + 1 }
@@ -70,7 +71,7 @@ package enum Snappy {
         return length + 1
     }
 
-    /// Appends the compressed form of `source`.
+    /// Compresses `source` and appends the result.
     package static func compress(_ source: UnsafeRawBufferPointer, into writer: inout ByteWriter) {
         var length = source.count
         while length >= 0x80 {
@@ -78,7 +79,7 @@ package enum Snappy {
             length >>= 7
         }
         writer.write(UInt8(truncatingIfNeeded: length))
-        // Offsets of at most 16 bits: each 64 KiB are compressed on their own, as the reference does.
+        // Compress each 64 KiB separately, like the reference implementation, so that offsets fit in 16 bits.
         for start in stride(from: 0, to: source.count, by: 65_536) {
             let end = min(start + 65_536, source.count)
             compressFragment(UnsafeRawBufferPointer(rebasing: source[start..<end]), into: &writer)
@@ -102,7 +103,7 @@ package enum Snappy {
                 table[slot] = UInt16(truncatingIfNeeded: position)
                 guard candidate < position, source.loadUnaligned(fromByteOffset: candidate, as: UInt32.self) == four
                 else {
-                    // The longer nothing matches, the larger the steps, so that noise is passed quickly.
+                    // The step grows while nothing matches, so that incompressible data is skipped quickly.
                     position += misses >> 5
                     misses += 1
                     continue
@@ -138,7 +139,7 @@ package enum Snappy {
         writer.write(UnsafeRawBufferPointer(rebasing: source[start..<end]))
     }
 
-    /// Writes copies with two-byte offsets; each says 1 to 64 bytes.
+    /// Writes copies with two-byte offsets, each covering 1 to 64 bytes.
     private static func writeCopy(offset: Int, length: Int, into writer: inout ByteWriter) {
         var left = length
         while left > 0 {

@@ -1,6 +1,6 @@
-/// Stops the process when a rule of the program itself does not hold: carrying on would spread wrong data.
+/// Stops the process if an internal invariant is violated, because continuing could spread wrong data.
 ///
-/// For states that no input can cause, in release builds too. What bytes from outside can cause is thrown instead.
+/// Also active in release builds. Use it only for states that no input can cause; invalid input throws instead.
 @inlinable
 @inline(__always)
 public func require(

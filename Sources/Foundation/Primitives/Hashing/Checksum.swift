@@ -1,6 +1,6 @@
 private import CChecksums
 
-/// Checksums of byte runs, by hardware instructions where the machine has them.
+/// CRC checksums, hardware-accelerated where the CPU supports it.
 public enum Checksum {
     /// CRC-32C (Castagnoli), for files and internode messages. `seed` continues an earlier checksum.
     public static func crc32c(_ bytes: RawSpan, seed: UInt32 = 0) -> UInt32 {
@@ -16,7 +16,7 @@ public enum Checksum {
         bytes.withUnsafeBytes { unsafe martlet_crc32(seed, $0.baseAddress, $0.count) }
     }
 
-    /// The table-driven versions, which tests hold the fast ones against.
+    /// The table-driven implementations, which tests compare the fast ones with.
     package static func portable(_ bytes: [UInt8]) -> (crc32c: UInt32, crc32: UInt32) {
         bytes.withUnsafeBytes {
             unsafe (

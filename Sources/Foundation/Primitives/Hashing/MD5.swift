@@ -1,4 +1,4 @@
-/// MD5 (RFC 1321), for the identifiers that the native protocol and schema tables make with it; never for secrets.
+/// MD5 (RFC 1321), for identifiers in the native protocol and the schema tables. Never used for secrets.
 public enum MD5 {
     private static let shifts: [UInt32] = [
         7, 12, 17, 22, 7, 12, 17, 22, 7, 12, 17, 22, 7, 12, 17, 22, 5, 9, 14, 20, 5, 9, 14, 20, 5, 9, 14, 20, 5, 9, 14,
@@ -18,7 +18,7 @@ public enum MD5 {
         0x6fa8_7e4f, 0xfe2c_e6e0, 0xa301_4314, 0x4e08_11a1, 0xf753_7e82, 0xbd3a_f235, 0x2ad7_d2bb, 0xeb86_d391,
     ]
 
-    /// The 16 bytes of the digest of `message`.
+    /// Returns the 16-byte digest of `message`.
     public static func digest(_ message: [UInt8]) -> [UInt8] {
         var padded: [UInt8] = message
         padded.append(0x80)

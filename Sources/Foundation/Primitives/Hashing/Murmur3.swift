@@ -1,14 +1,14 @@
 /// The 128-bit x64 variant of MurmurHash3 with seed 0, as Cassandra's partitioner computes it.
 ///
-/// Cassandra sign-extends the bytes of the tail before shifting them, which the reference does not; tokens must agree
-/// with it to the bit, so this does the same.
+/// Unlike the reference implementation, Cassandra sign-extends the tail bytes before shifting them. Tokens must match
+/// exactly, so this does the same.
 public enum Murmur3 {
     @usableFromInline static let c1: UInt64 = 0x87c3_7b91_1142_53d5
     @usableFromInline static let c2: UInt64 = 0x4cf5_ad43_2745_937f
 
-    /// Hashes a byte run; `low` is the half that tokens are made of.
+    /// Hashes a byte string. Tokens use the `low` half.
     ///
-    /// Hot: once per partition key of a request, and per key of a filter.
+    /// Hot: once per partition key of a request, and per key of a Bloom filter.
     @inlinable
     public static func hash(_ bytes: RawSpan) -> (low: UInt64, high: UInt64) {
         let count: Int = bytes.byteCount
@@ -52,7 +52,8 @@ public enum Murmur3 {
         return UInt64(truncatingIfNeeded: Word(littleEndian: word))
     }
 
-    /// The last one to seven bytes as a number, the first of them lowest; they are all bytes where there are fewer than eight.
+    /// Loads the last one to seven bytes, little-endian. If there are fewer than eight bytes, `count` covers all of
+    /// them.
     @inlinable
     @inline(__always)
     static func last(_ count: Int, of bytes: RawSpan) -> UInt64 {
@@ -66,7 +67,7 @@ public enum Murmur3 {
             | load(bytes, last, as: UInt8.self) &<< (8 &* last)
     }
 
-    /// What comes of taking each byte with its sign: one that is negative inverts all above it.
+    /// Emulates sign-extending each byte: a negative byte inverts all higher bytes.
     @inlinable
     @inline(__always)
     static func signExtended(_ word: UInt64) -> UInt64 {

@@ -1,6 +1,6 @@
-/// SHA-1 (FIPS 180-4), for values that clients ask to be hashed; never for secrets.
+/// SHA-1 (FIPS 180-4), for hashing values at a client's request. Never used for secrets.
 public enum SHA1 {
-    /// The 20 bytes of the digest of `message`.
+    /// Returns the 20-byte digest of `message`.
     public static func digest(_ message: [UInt8]) -> [UInt8] {
         let padded: [UInt8] = SHA2.padded(message, blockByteCount: 64)
         var state: [UInt32] = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476, 0xc3d2_e1f0]
@@ -32,7 +32,7 @@ public enum SHA1 {
     private static func rotated(_ word: UInt32, _ count: UInt32) -> UInt32 { word << count | word >> (32 - count) }
 }
 
-/// SHA-224, SHA-256, SHA-384 and SHA-512 (FIPS 180-4), for values that clients ask to be hashed.
+/// SHA-224, SHA-256, SHA-384 and SHA-512 (FIPS 180-4), for hashing values at a client's request.
 public enum SHA2 {
     public static func digest224(_ message: [UInt8]) -> [UInt8] {
         Array(digest(message, start224, constants256, turns256)[..<28])
@@ -50,7 +50,7 @@ public enum SHA2 {
         digest(message, start512, constants512, turns512)
     }
 
-    /// By how much words are turned and shifted: two sums over the state, two over the message.
+    /// The rotation and shift amounts: Σ0 and Σ1 for the state, σ0 and σ1 for the message schedule.
     private struct Turns {
         let first: (Int, Int, Int)
         let second: (Int, Int, Int)
@@ -107,7 +107,7 @@ public enum SHA2 {
         word >> Word(count) | word << Word(Word.bitWidth - count)
     }
 
-    /// The message with a one behind it, zeros, and its length in bits in the last eighth of the last block.
+    /// Pads the message with a one bit, zeros, and its bit length in the last eighth of the last block.
     static func padded(_ message: [UInt8], blockByteCount: Int) -> [UInt8] {
         var padded: [UInt8] = message
         padded.append(0x80)
@@ -126,7 +126,7 @@ public enum SHA2 {
         }
     }
 
-    // Roots of primes, behind the point: square roots to start with, cube roots for the rounds.
+    // The fractional parts of roots of primes: square roots for the initial state, cube roots for the rounds.
 
     private static let start224: [UInt32] = [
         0xc105_9ed8, 0x367c_d507, 0x3070_dd17, 0xf70e_5939, 0xffc0_0b31, 0x6858_1511, 0x64f9_8fa7, 0xbefa_4fa4,

@@ -1,5 +1,5 @@
-/// Which Martlet this is.
+/// The Martlet release.
 package enum Release {
-    /// What `martlet --version` says, and what nodes tell each other.
+    /// The version that `martlet --version` prints and that nodes exchange.
     package static let name = "1.20"
 }

@@ -1,4 +1,4 @@
-/// A universally unique identifier: 16 bytes (RFC 9562), kept as two big-endian halves.
+/// A universally unique identifier (RFC 9562), stored as two big-endian 64-bit halves.
 public struct UUID: Hashable, Sendable, CustomStringConvertible {
     public let high: UInt64
     public let low: UInt64
@@ -9,14 +9,14 @@ public struct UUID: Hashable, Sendable, CustomStringConvertible {
         self.low = low
     }
 
-    /// Reads the first 16 bytes of `bytes`; nil when there are fewer.
+    /// Reads the first 16 bytes. Returns nil if there are fewer.
     public init?(_ bytes: RawSpan) {
         guard bytes.byteCount >= 16 else { return nil }
         self.high = UInt64(bigEndian: unsafe bytes.unsafeLoadUnaligned(as: UInt64.self))
         self.low = UInt64(bigEndian: unsafe bytes.unsafeLoadUnaligned(fromByteOffset: 8, as: UInt64.self))
     }
 
-    /// Parses the form `8-4-4-4-12` of hexadecimal digits; nil for anything else.
+    /// Parses the hexadecimal `8-4-4-4-12` format. Returns nil for any other text.
     public init?(text: String) {
         var nibbles = 0
         var high: UInt64 = 0
@@ -73,8 +73,8 @@ public struct UUID: Hashable, Sendable, CustomStringConvertible {
     /// 1970-01-01 in units of 100 ns since 1582-10-15.
     public static let unixEpoch: Int64 = 0x01b2_1dd2_1381_4000
 
-    /// Makes a version 1 identifier from a time in units of 100 ns since 1582-10-15 and the 64 bits that follow it;
-    /// the variant bits of `low` are set here.
+    /// Creates a version 1 UUID from a time in units of 100 ns since 1582-10-15 and the low 64 bits. Sets the variant
+    /// bits.
     public static func timeBased(timestamp: UInt64, low: UInt64) -> UUID {
         let timeLow: UInt64 = timestamp & 0xFFFF_FFFF
         let timeMiddle: UInt64 = timestamp >> 32 & 0xFFFF
@@ -83,12 +83,12 @@ public struct UUID: Hashable, Sendable, CustomStringConvertible {
         return UUID(high: high, low: low & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000)
     }
 
-    /// Makes a version 4 identifier from 128 bits, which the caller has drawn at random.
+    /// Creates a version 4 UUID from 128 random bits supplied by the caller.
     public static func version4(high: UInt64, low: UInt64) -> UUID {
         UUID(high: high & ~0xF000 | 0x4000, low: low & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000)
     }
 
-    /// Makes a version 3 identifier from 16 bytes of a digest of a name.
+    /// Creates a version 3 UUID from the 16-byte digest of a name.
     public static func named(digest: [UInt8]) -> UUID {
         guard let plain = UUID(digest.span.bytes) else { return UUID(high: 0, low: 0) }
         return UUID(high: plain.high & ~0xF000 | 0x3000, low: plain.low & 0x3FFF_FFFF_FFFF_FFFF | 0x8000_0000_0000_0000)

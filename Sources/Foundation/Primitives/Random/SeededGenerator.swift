@@ -1,7 +1,7 @@
-/// A generator of numbers that follow from a seed: the same seed gives the same numbers on every machine.
+/// A deterministic random number generator: a seed produces the same sequence on every machine.
 ///
-/// xoshiro256** (Blackman and Vigna, "Scrambled Linear Pseudorandom Number Generators"), its state filled by
-/// SplitMix64, so that neighbouring seeds give unrelated numbers. Not for secrets.
+/// It is xoshiro256** (Blackman and Vigna, "Scrambled Linear Pseudorandom Number Generators"), seeded with SplitMix64
+/// so that adjacent seeds produce unrelated sequences. Not for secrets.
 public struct SeededGenerator: RandomNumberGenerator, Sendable {
     private var a: UInt64
     private var b: UInt64
@@ -61,14 +61,14 @@ public struct SeededGenerator: RandomNumberGenerator, Sendable {
         return bytes
     }
 
-    /// A generator of its own for one part of a world, so that what one part draws does not disturb the others.
+    /// Derives an independent generator, so that one component's draws do not affect the others.
     public mutating func split() -> SeededGenerator {
         SeededGenerator(seed: next())
     }
 }
 
-/// The generator that fills the state of others from a single number (Steele, Lea and Flood, "Fast Splittable
-/// Pseudorandom Number Generators").
+/// Expands a single number into the seeds of other generators (Steele, Lea and Flood, "Fast Splittable Pseudorandom
+/// Number Generators").
 public struct SplitMix64: RandomNumberGenerator, Sendable {
     private var state: UInt64
 

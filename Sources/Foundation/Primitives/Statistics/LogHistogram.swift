@@ -1,21 +1,20 @@
-/// How often values of which size were seen: buckets that grow with the values, each at most an eighth wide of where it
-/// starts.
+/// A histogram with logarithmic buckets. The width of a bucket is at most one eighth of its lower bound.
 ///
 ///     0 1 2 3 4 5 6 7 │ 8 9 … 15 │ 16 18 … 30 │ 32 36 … 60 │ …        eight buckets for each power of two
 ///
-/// A value. Adding to one costs a few instructions, and memory only up to the largest value that was seen; sums of
-/// histograms are exact. Who records and who reads are on one loop; others get a copy.
+/// Recording costs a few instructions, and memory grows only up to the largest recorded value. Merging is exact.
+/// Recording and reading happen on one loop; other loops get a copy.
 public struct LogHistogram: Sendable, Hashable {
-    /// Values from here on count as this one.
+    /// Larger values are counted in this value's bucket.
     public static let largestValue: UInt64 = (1 << 48) - 1
     public static let bucketCount = (48 - 2) * 8
 
-    /// By bucket; as long as the largest value so far needs.
+    /// The count of each bucket, up to the highest one used.
     private var counts: [UInt64] = []
-    /// How many values there are.
+    /// The number of recorded values.
     public private(set) var count: UInt64 = 0
     public private(set) var sum: UInt64 = 0
-    /// The least and the greatest value; 0 when there is none.
+    /// The smallest and largest recorded values, or 0 if there are none.
     public private(set) var minimum: UInt64 = 0
     public private(set) var maximum: UInt64 = 0
 
@@ -23,7 +22,6 @@ public struct LogHistogram: Sendable, Hashable {
 
     public var isEmpty: Bool { count == 0 }
 
-    /// The bucket of a value.
     public static func bucket(of value: UInt64) -> Int {
         let value: UInt64 = Swift.min(value, largestValue)
         if value < 8 { return Int(truncatingIfNeeded: value) }
@@ -32,22 +30,22 @@ public struct LogHistogram: Sendable, Hashable {
             &+ Int(truncatingIfNeeded: (value &>> UInt64(truncatingIfNeeded: exponent &- 3)) & 7)
     }
 
-    /// The least value of a bucket.
+    /// The smallest value in a bucket.
     public static func lowerBound(of bucket: Int) -> UInt64 {
         if bucket < 8 { return UInt64(bucket) }
         let exponent: Int = bucket / 8 + 2
         return UInt64(8 + bucket % 8) << UInt64(exponent - 3)
     }
 
-    /// The greatest value of a bucket.
+    /// The largest value in a bucket.
     public static func upperBound(of bucket: Int) -> UInt64 { lowerBound(of: bucket + 1) - 1 }
 
-    /// Counts a value. Hot: once per request or per sample.
+    /// Records a value. Hot: once per request or per sample.
     public mutating func record(_ value: UInt64, times: UInt64 = 1) {
         record(value, in: LogHistogram.bucket(of: value), times: times)
     }
 
-    /// Counts a value here and in another one, for little more than the cost of one.
+    /// Records a value in two histograms, computing the bucket only once.
     package mutating func record(_ value: UInt64, alsoIn other: inout LogHistogram) {
         let bucket: Int = LogHistogram.bucket(of: value)
         record(value, in: bucket, times: 1)
@@ -69,7 +67,7 @@ public struct LogHistogram: Sendable, Hashable {
         counts += [UInt64](repeating: 0, count: bucket + 1 - counts.count)
     }
 
-    /// Adds what another one has seen.
+    /// Merges another histogram into this one.
     public mutating func add(_ other: LogHistogram) {
         guard other.count > 0 else { return }
         if count == 0 {
@@ -84,14 +82,14 @@ public struct LogHistogram: Sendable, Hashable {
         sum &+= other.sum
     }
 
-    /// The buckets that have anything, ascending.
+    /// The non-empty buckets, in ascending order.
     public var filledBuckets: [(bucket: Int, count: UInt64)] {
         counts.indices.filter { counts[$0] > 0 }.map { ($0, counts[$0]) }
     }
 
     public var mean: Double { count == 0 ? 0 : Double(sum) / Double(count) }
 
-    /// A value that at least this share of the values does not exceed; 0 when there are none.
+    /// Returns an upper bound for the given fraction of the values, or 0 if there are none.
     ///
     /// - Parameter share: 0 to 1.
     public func percentile(_ share: Double) -> UInt64 {
@@ -105,7 +103,7 @@ public struct LogHistogram: Sendable, Hashable {
         return maximum
     }
 
-    /// How many values there are in some buckets that follow each other.
+    /// Returns the number of values in a range of buckets.
     public func count(inBuckets range: Range<Int>) -> UInt64 {
         var seen: UInt64 = 0
         for bucket in range.clamped(to: 0..<counts.count) { seen &+= counts[bucket] }
@@ -114,8 +112,8 @@ public struct LogHistogram: Sendable, Hashable {
 
     // MARK: Encoding
 
-    /// Writes the histogram: u16 how many buckets have anything, then for each u16 bucket · u64 count; sum, least and
-    /// greatest value u64.
+    /// Writes the number of non-empty buckets (u16), then u16 bucket · u64 count for each, then the sum, minimum and
+    /// maximum (u64 each).
     public func write(to writer: inout ByteWriter) {
         let filled: [(bucket: Int, count: UInt64)] = filledBuckets
         writer.write(UInt16(truncatingIfNeeded: filled.count))

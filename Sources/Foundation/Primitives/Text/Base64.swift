@@ -1,4 +1,4 @@
-/// Base64 with the standard alphabet (RFC 4648). Padding is optional when decoding.
+/// Base64 as defined in RFC 4648, section 4. Padding is optional when decoding.
 package enum Base64 {
     private static let alphabet: [UInt8] = Array(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)

@@ -1,6 +1,6 @@
-/// How alike two names are: for "did you mean".
+/// Levenshtein distance, for "did you mean" suggestions.
 package enum EditDistance {
-    /// How many insertions, deletions and replacements of bytes turn one name into the other.
+    /// Returns the number of byte insertions, deletions and substitutions that turn one name into the other.
     package static func between(_ left: String, _ right: String) -> Int {
         let a = Array(left.utf8)
         let b = Array(right.utf8)
@@ -17,7 +17,7 @@ package enum EditDistance {
         return row[b.count]
     }
 
-    /// The name that is nearest to a wrong one, the first of those that are equally near; nil when there are none.
+    /// Returns the closest name, breaking ties alphabetically, or nil if there are no candidates.
     package static func nearest(to name: String, among names: [String]) -> String? {
         let ranked = names.map { (distance: between(name, $0), name: $0) }
         return ranked.min { ($0.distance, $0.name) < ($1.distance, $1.name) }?.name

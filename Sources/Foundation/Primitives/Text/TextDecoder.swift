@@ -1,11 +1,11 @@
-/// Bytes that are no text in the encoding that they should have.
+/// The error for bytes that are invalid in the expected text encoding.
 package struct UndecodableText: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Both from 1; a column is a character.
+    /// Both start at 1. Columns count characters.
     package let line: Int
     package let column: Int
     package let byte: UInt8
     package let encoding: TextEncoding
-    /// What the file is probably written in; nil when nothing speaks for one.
+    /// The file's probable encoding, if there is evidence for one.
     package let likely: TextEncoding?
 
     package var description: String {
@@ -16,26 +16,26 @@ package struct UndecodableText: Error, Equatable, Sendable, CustomStringConverti
     }
 }
 
-/// Turns the bytes of a person's file into UTF-8, however they are cut into pieces.
+/// Converts a user's file to UTF-8 incrementally, with arbitrary chunk boundaries.
 ///
-/// UTF-8 with and without its mark and UTF-16 with its mark are known by themselves; others have to be named. Bytes that
-/// cannot be read are an error, never another character.
+/// It detects UTF-8, and UTF-16 with a byte order mark. Other encodings must be specified. Invalid bytes cause an error
+/// and are never replaced.
 package struct TextDecoder {
     private var encoding: TextEncoding
     private let isChosen: Bool
     private var hasStarted = false
-    /// The beginning of a character whose end has not come.
+    /// The bytes of an incomplete character.
     private var pending: [UInt8] = []
     private var line = 1
     private var column = 1
 
-    /// - Parameter encoding: nil for UTF-8, or what the text says itself.
+    /// - Parameter encoding: nil for UTF-8, or for the encoding indicated by the byte order mark.
     package init(_ encoding: TextEncoding? = nil) {
         self.encoding = encoding ?? .utf8
         self.isChosen = encoding != nil
     }
 
-    /// Reads a whole text.
+    /// Decodes a complete text.
     package static func decode(
         _ bytes: [UInt8], _ encoding: TextEncoding? = nil
     ) throws(UndecodableText) -> [UInt8] {
@@ -43,9 +43,9 @@ package struct TextDecoder {
         return try decoder.decode(bytes, isLast: true)
     }
 
-    /// Reads the next piece.
+    /// Decodes the next chunk.
     ///
-    /// - Parameter isLast: whether nothing follows, so that half a character is an error.
+    /// - Parameter isLast: whether this is the last chunk, in which case an incomplete character is an error.
     package mutating func decode(_ more: [UInt8], isLast: Bool) throws(UndecodableText) -> [UInt8] {
         var bytes: [UInt8] = pending.isEmpty ? more : pending + more
         pending = []
@@ -65,13 +65,13 @@ package struct TextDecoder {
         }
     }
 
-    /// Whether more has to come before it shows whether the text has a mark, or is UTF-16 without one.
+    /// Whether more bytes are needed to detect a byte order mark, or UTF-16 without one.
     private static func mayBeMarked(_ bytes: [UInt8]) -> Bool {
         if bytes.count < 2 { return true }
         return bytes.count < 4 && (bytes[0] == 0 || bytes[0] >= 0xEF || bytes[1] == 0)
     }
 
-    /// Looks at the mark, and takes it away.
+    /// Detects and removes the byte order mark.
     private mutating func start(_ bytes: inout [UInt8]) throws(UndecodableText) {
         if bytes.starts(with: [0xEF, 0xBB, 0xBF]) {
             encoding = .utf8
@@ -83,7 +83,7 @@ package struct TextDecoder {
             encoding = .utf16BigEndian
             bytes.removeFirst(2)
         } else if !isChosen, bytes.count >= 4 {
-            // Letters of UTF-16 without a mark are valid UTF-8, with a NUL at each.
+            // ASCII in UTF-16 without a byte order mark is valid UTF-8, with a NUL next to each character.
             let isZero: [Bool] = bytes.prefix(4).map { $0 == 0 }
             if isZero == [false, true, false, true] { throw fault(0, .utf16LittleEndian) }
             if isZero == [true, false, true, false] { throw fault(0, .utf16BigEndian) }
@@ -114,7 +114,7 @@ package struct TextDecoder {
         }
     }
 
-    /// Where a character begins whose end is missing; the end of the bytes when there is none.
+    /// Returns the offset of a trailing incomplete character, or the byte count if there is none.
     private static func lastWholeCharacter(_ bytes: [UInt8]) -> Int {
         for back in 1...3 where back <= bytes.count {
             let byte: UInt8 = bytes[bytes.count - back]
@@ -125,7 +125,7 @@ package struct TextDecoder {
         return bytes.count
     }
 
-    /// Counts lines, and characters behind the last line end.
+    /// Advances the line and column.
     private mutating func advance(_ bytes: ArraySlice<UInt8>) {
         for byte in bytes {
             if byte == UInt8(ascii: "\n") {
@@ -137,10 +137,10 @@ package struct TextDecoder {
         }
     }
 
-    /// What somebody writes in whose letter this byte is.
+    /// Guesses the legacy encoding of text that is invalid UTF-8 at `offset`.
     private static func guess(_ bytes: [UInt8], at offset: Int) -> TextEncoding {
-        // Between two letters there is a letter. Windows has accented ones from 0xC0 on, DOS has them before 0xA6, where
-        // Windows has quotes and signs, of which only the apostrophe (0x92) stands inside of words.
+        // A byte between two letters is probably a letter. Windows has accented letters from 0xC0 up. DOS has them
+        // below 0xA6, where Windows has punctuation, of which only the apostrophe (0x92) occurs inside words.
         var (windows, dos): (Int, Int) = (0, 0)
         for index in max(1, offset)..<max(1, offset, min(bytes.count - 1, offset + 4_096)) where bytes[index] >= 0x80 {
             guard isLetter(bytes[index - 1]), isLetter(bytes[index + 1]) else { continue }
@@ -158,7 +158,7 @@ package struct TextDecoder {
         UndecodableText(line: line, column: column, byte: byte, encoding: encoding, likely: likely)
     }
 
-    // MARK: Others
+    // MARK: Other encodings
 
     private mutating func decodeUTF16(
         _ bytes: [UInt8], highIndex: Int, isLast: Bool

@@ -1,7 +1,7 @@
-/// How the characters of a file are written as bytes: the encodings that people's files have.
+/// The character encodings supported for users' files.
 package enum TextEncoding: String, CaseIterable, Sendable {
     case utf8 = "UTF-8"
-    /// Little-endian, as Windows writes it, unless a mark at the beginning says otherwise.
+    /// Little-endian, as Windows writes it, unless a byte order mark indicates otherwise.
     case utf16 = "UTF-16"
     case utf16LittleEndian = "UTF-16LE"
     case utf16BigEndian = "UTF-16BE"
@@ -14,7 +14,7 @@ package enum TextEncoding: String, CaseIterable, Sendable {
     case codePage850 = "CP850"
     case macRoman = "MacRoman"
 
-    /// Finds an encoding by one of its names, in any case of letters and with or without hyphens; nil for others.
+    /// Looks up an encoding by name or alias, ignoring case and hyphens.
     package init?(named name: String) {
         let letters: String = name.lowercased().filter { $0.isLetter || $0.isNumber }
         if let known = TextEncoding.otherNames[letters] {
@@ -28,7 +28,7 @@ package enum TextEncoding: String, CaseIterable, Sendable {
         self = same
     }
 
-    /// The names of all encodings, for whoever has to choose one.
+    /// A list of all encoding names, to show to the user.
     package static var names: String { allCases.map(\.rawValue).joined(separator: ", ") }
 
     private static let otherNames: [String: TextEncoding] = [
@@ -38,8 +38,8 @@ package enum TextEncoding: String, CaseIterable, Sendable {
         "macintosh": .macRoman, "mac": .macRoman,
     ]
 
-    /// For encodings of one byte, the characters of the bytes from 0x80 on, as UTF-8; empty where a byte means nothing.
-    /// Nil for the others.
+    /// For a single-byte encoding, the UTF-8 of each byte from 0x80 up, empty if the byte is undefined. Nil for other
+    /// encodings.
     var upperHalf: [[UInt8]]? {
         guard let letters = upperLetters else { return nil }
         // The ISO encodings have control characters before 0xA0.

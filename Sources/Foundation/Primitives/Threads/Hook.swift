@@ -1,9 +1,9 @@
 import Synchronization
 
-/// A function that is given later, and called from any thread.
+/// A callback that is set later and called from any thread.
 ///
-/// A `Mutex` of a function does not do: with each `withLock` the compiler wraps what is stored in two more closures, so that it
-/// grows until a call overflows the stack. Generic code does not see that it is a function, and leaves it as it is.
+/// A plain `Mutex` of a function does not work: each `withLock` makes the compiler wrap the stored function in two more
+/// closures, until a call overflows the stack. Generic code does not see that it is a function and leaves it unchanged.
 package final class Hook<Function: Sendable>: Sendable {
     private let stored = Mutex<Function?>(nil)
 
@@ -15,7 +15,7 @@ package final class Hook<Function: Sendable>: Sendable {
         stored.withLock { $0 = function }
     }
 
-    /// The function, for the first who asks.
+    /// Removes and returns the function, so that only the first caller gets it.
     package func take() -> Function? {
         stored.withLock { $0.take() }
     }
