@@ -1,14 +1,14 @@
 import CYAML
 
-/// Reads a text that is one document in YAML 1.1, with libyaml.
+/// Parses a single YAML 1.1 document with libyaml.
 ///
-/// Texts come from people's files: depth and size are limited, also where an alias repeats what stands elsewhere.
+/// The input comes from users' files, so depth and size are limited, including after alias expansion.
 package struct YAMLReader {
     private static let depthLimit = 64
-    /// Scalars, lists and mappings, those behind aliases counted each time.
+    /// The maximum number of scalars, lists and mappings, counting every expansion of an alias.
     private static let valueLimit = 200_000
 
-    /// A value, and of how many it consists.
+    /// A value and the number of nodes in it.
     private struct Part {
         var value: YAMLValue
         var count: Int
@@ -26,7 +26,7 @@ package struct YAMLReader {
     private let parser: UnsafeMutablePointer<yaml_parser_t>
     private let source: [UInt8]
     private var anchors: [String: Part] = [:]
-    /// The line of the event that was read last, from 1.
+    /// The line of the last event, starting at 1.
     private var line = 1
     /// The line on which the latest document begins.
     private var documentLine: Int = 1
@@ -67,8 +67,8 @@ package struct YAMLReader {
         return value
     }
 
-    /// Reads to the end of the text. libyaml ends a value at a line that is indented less than the first, and reports the
-    /// fault only with a later event.
+    /// Reads to the end of the text. libyaml ends a value at a line that is indented less than the first, and reports
+    /// the error only with a later event.
     private mutating func requireEnd() throws(YAMLFault) {
         let firstLine: Int = uncheckedLine
         while !isAtEnd {
@@ -84,7 +84,7 @@ package struct YAMLReader {
             }
             switch start {
             case .end: continue
-            // A `---` with nothing after it loses nothing.
+            // An empty document after `---` is harmless.
             case .scalar(let value) where value == .scalar("", isPlain: true): continue
             default: throw YAMLFault(line: documentLine, reason: "a second document begins, but only one is allowed")
             }
@@ -138,7 +138,7 @@ package struct YAMLReader {
         return Part(value: .mapping(entries), count: count)
     }
 
-    /// The next value of a list or mapping; nil at its end.
+    /// Reads the next value of a list or mapping. Returns nil at its end.
     private mutating func inner(_ depth: Int) throws(YAMLFault) -> Part? {
         var anchor: String?
         let start: Start = try next(&anchor)

@@ -1,6 +1,6 @@
-/// Finds the characters that editors and web pages put into YAML, and that are hard to see.
+/// Detects hard-to-see characters that editors and web pages introduce into YAML.
 package enum YAMLTypo {
-    /// The first such mistake on some lines, which count from 1. Use it only to explain a text that was refused.
+    /// Returns the first typo in a range of 1-based lines. Use it only to explain why a text was rejected.
     package static func first(in text: [UInt8], lines wanted: ClosedRange<Int> = 1...Int.max) -> YAMLFault? {
         let lines: [Substring] = String(decoding: text, as: UTF8.self)
             .split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
@@ -10,7 +10,7 @@ package enum YAMLTypo {
         return nil
     }
 
-    /// Names a character that looks like a space, or like nothing, but is text in YAML; nil for all others.
+    /// Names a character that is invisible or looks like a space but is text in YAML. Returns nil for other characters.
     package static func name(ofInvisible scalar: Unicode.Scalar) -> String? {
         guard !scalar.isASCII, scalar.properties.isWhitespace || scalar.properties.generalCategory == .format
         else { return nil }

@@ -1,16 +1,15 @@
-/// What stands in a YAML document.
+/// A node of a YAML document.
 package indirect enum YAMLValue: Sendable, Equatable {
-    /// A text; numbers and truth values are texts here too. `isPlain` says that it stands without quotes.
+    /// A scalar as text, including numbers and booleans. `isPlain` means that it is unquoted.
     case scalar(String, isPlain: Bool)
     case list([YAMLValue])
     /// Keys with their values, in the order of the document.
     case mapping([Entry])
 
-    /// A key and its value.
     package struct Entry: Sendable, Equatable {
         package let key: YAMLValue
         package let value: YAMLValue
-        /// The line of the key, from 1; 0 if unknown. Equality ignores it.
+        /// The line of the key, starting at 1, or 0 if unknown. Equality ignores it.
         package let line: Int
 
         package init(key: YAMLValue, value: YAMLValue, line: Int = 0) {
@@ -24,16 +23,16 @@ package indirect enum YAMLValue: Sendable, Equatable {
         }
     }
 
-    /// The text of a scalar; nil for null, for nothing, and for lists and mappings.
+    /// The text of a scalar. Nil for null, an empty scalar, a list or a mapping.
     package var text: String? {
         guard case .scalar(let text, let isPlain) = self, !text.isEmpty else { return nil }
         return isPlain && ["~", "null"].contains(text.lowercased()) ? nil : text
     }
 }
 
-/// Why a text is not YAML.
+/// A YAML syntax error.
 package struct YAMLFault: Error, Sendable, Equatable, CustomStringConvertible {
-    /// From 1; 0 when the fault has no place.
+    /// Starts at 1. 0 if the error has no position.
     package let line: Int
     package let reason: String
 
